@@ -13,11 +13,13 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 AGENT, PRIMACY = "src/failover_agent", "src/primacy"
+STAND_ALONE = "verify_account.yml sends this file alone, as an instance's user data"
 
 # For each mechanism: the module that implements it, then the exceptions with their reasons.
 ALLOWED: dict[str, dict[str, str]] = {
     "fsync": {
         f"{PRIMACY}/common/files.py": "implements it",
+        f"{PRIMACY}/hosts/filesystem.py": STAND_ALONE,
         "plugins/modules/file_set.py": "stages and validates a whole set before it replaces any file",
     },
     "aws_client": {
@@ -37,6 +39,7 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{PRIMACY}/cli/ssh.py": "the user's ProxyCommand, on a socket",
         f"{PRIMACY}/common/journal.py": "follows journalctl without end",
         f"{PRIMACY}/controller/build_wheel.py": "a stand-alone script; pip needs the user's environment",
+        f"{PRIMACY}/hosts/filesystem.py": STAND_ALONE,
         f"{PRIMACY}/node/backup/restore/new_cluster.py": "starts a server",
         f"{PRIMACY}/node/backup/stanza.py": "stays in the process group that ends with the lease",
         f"{PRIMACY}/node/migrate/schema.py": "passes dumps as bytes",
@@ -52,6 +55,7 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{AGENT}/adapters/postgres/rebuild/executor.py": "its time limit restarts with any progress",
         f"{PRIMACY}/cli/migrate/steps.py": "follows a copy for as long as it takes",
         f"{PRIMACY}/controller/lock_keeper.py": "renews the lock for as long as the playbook runs",
+        f"{PRIMACY}/hosts/filesystem.py": STAND_ALONE,
         f"{PRIMACY}/node/ctl/restore.py": "a fixed number of attempts",
         f"{PRIMACY}/node/upgrade/extensions.py": "a fixed number of attempts",
     },
