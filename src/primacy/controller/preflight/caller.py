@@ -106,7 +106,7 @@ _DECIDED = re.compile(r"aws:RequestTag/(?!Name$|primacy\b)|iam:PermissionsBounda
 
 
 @dataclass
-class Said:
+class Decisions:
     """The simulator's answers about one action."""
 
     decisions: set[str] = field(default_factory=set)  # with UNDECIDED if a denial proves nothing
@@ -186,8 +186,8 @@ class Simulation:
         is_denied = not is_implicit or action not in WITHOUT_ARN or verdict.lacked
         return False if is_denied and UNDECIDED not in verdict.decisions else None
 
-    def _ask(self, actions: list[str], service: str, kinds: Sequence[str]) -> dict[str, Said]:
-        found = {action: Said() for action in actions}
+    def _ask(self, actions: list[str], service: str, kinds: Sequence[str]) -> dict[str, Decisions]:
+        found = {action: Decisions() for action in actions}
         if not actions:
             return found
         pages = self._iam.get_paginator("simulate_principal_policy").paginate(
