@@ -12,13 +12,13 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import Any
 
 from ansible import constants, context
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.primacy.primacy.src.primacy.common.wait import wait_until
 from ansible_collections.primacy.primacy.src.primacy.controller import processes
 
 SOURCE = Path(__file__).resolve().parents[2] / "src"
@@ -35,13 +35,13 @@ class ActionModule(ActionBase):
         super().run(tmp, task_vars)
         # This directory belongs to one run, whereas a fact could come from the cache of another.
         record = Path(constants.DEFAULT_LOCAL_TMP, "primacy-lock.json")
-        known = json.loads(record.read_text()) if record.is_file() else {"state": "", "keeper": ""}
+        previous = json.loads(record.read_text()) if record.is_file() else {"state": "", "keeper": ""}
         if self._task.args["state"] == "released":
             record.unlink(missing_ok=True)
-            _release(known["keeper"])
+            _release(previous["keeper"])
             return {"changed": False}
-        if processes.is_running(known["keeper"]) or known["state"] in ("denied", "unavailable"):
-            return {"changed": False, "state": known["state"]}
+        if processes.is_running(previous["keeper"]) or previous["state"] in ("denied", "unavailable"):
+            return {"changed": False, "state": previous["state"]}
         found = _take(self._task.args)
         state, message = found["state"], found["message"]
         if state == "unavailable" and self._task.args.get("is_optional"):
@@ -57,12 +57,12 @@ class ActionModule(ActionBase):
         return {"changed": False, "state": state}
 
 
-def _take(asked: dict[str, Any]) -> dict[str, str]:
+def _take(args: dict[str, Any]) -> dict[str, str]:
     request = {
-        **{name: str(asked[name]) for name in ("region", "table", "cluster")},
+        **{name: str(args[name]) for name in ("region", "table", "cluster")},
         "playbook": " ".join(Path(playbook).name for playbook in context.CLIARGS["args"]),
         "process": processes.name(os.getppid()),
-        "deletes_lock": bool(asked.get("deletes_lock")),
+        "deletes_lock": bool(args.get("deletes_lock")),
     }
     keeper = subprocess.Popen(
         [sys.executable, "-m", "primacy.controller.lock_keeper", json.dumps(request)],
@@ -86,6 +86,4 @@ def _release(keeper: str) -> None:
     if processes.is_running(keeper):
         with contextlib.suppress(ProcessLookupError):
             os.kill(processes.pid_of(keeper), signal.SIGTERM)
-    deadline = time.monotonic() + RELEASE_S
-    while processes.is_running(keeper) and time.monotonic() < deadline:
-        time.sleep(POLL_S)
+    wait_until(lambda: not processes.is_running(keeper), RELEASE_S, POLL_S)

@@ -42,7 +42,7 @@ def issuers(
                 "FederationDisabled",
                 f"postgresql_iam_logins names {arn}, but outbound identity federation is disabled in the"
                 f" account {account}.",
-                f"{ENABLE}",
+                ENABLE,
             )
         found[url] = account
     return found

@@ -76,7 +76,7 @@ def _require_ours(owner: Owner, request: Request, found: Mapping[str, Any]) -> N
     """The role `ownership` has looked already, but the same name may be built in two regions at once."""
     if owner.standing(tags_from(found.get("Tags"))) is not Standing.OURS:
         remedy = REMEDY.format(cluster=owner.cluster, region=owner.region)
-        raise Failure("ResourceTaken", f"{found['Arn']} does not belong to this cluster.", f"{remedy}")
+        raise Failure("ResourceTaken", f"{found['Arn']} does not belong to this cluster.", remedy)
     if found["Path"] != request.path:
         raise Failure(
             "ChangeRefused",

@@ -91,7 +91,7 @@ class Machines:
             if self.owner.standing(tags_from(key.get("Tags"))) is not Standing.OURS:
                 remedy = REMEDY.format(cluster=self.owner.cluster, region=self.owner.region)
                 raise Failure(
-                    "ResourceTaken", f"the key pair {name} does not belong to this cluster.", f"{remedy}"
+                    "ResourceTaken", f"the key pair {name} does not belong to this cluster.", remedy
                 )
             if key["PublicKey"].split()[:2] == self.request.public_key.split()[:2]:  # the rest is a comment
                 return
@@ -224,9 +224,8 @@ class Machines:
 @aws.failing_as("MachinesRefused", HINT)
 def main(**fields: Any) -> dict[str, object]:
     request = Request(**fields)
-    client = aws.clients(
-        aws.session(request.region), aws.profile(10, 60, attempts=8)
-    )  # EC2 throttles launches
+    config = aws.profile(10, 60, attempts=8)  # EC2 throttles launches
+    client = aws.clients(aws.session(request.region), config)
     owner = Owner.from_environment(request.cluster, request.region)
     return {"changed": Machines(client("ec2"), client("iam"), owner, request).apply()}
 

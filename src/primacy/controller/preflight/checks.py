@@ -25,7 +25,7 @@ SERVICES = ("ec2", "iam", "service-quotas", "sts")
 
 
 def run_checks(request: dict[str, Any]) -> dict[str, object]:
-    """Run the checks for `request`, the request from roles/preflight/tasks/account.yml."""
+    """Run the checks for the request from roles/preflight/tasks/account.yml."""
     client = aws.clients(aws.session(request["region"]), aws.BRIEF)
     clients = {name: client(name) for name in SERVICES}  # before the threads start
     findings = _run("the caller", lambda: controller.identity(clients["sts"]))
