@@ -5,8 +5,9 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
-import subprocess
 from pathlib import Path
+
+from ..common import programs
 
 PROC = Path("/proc")
 
@@ -59,5 +60,5 @@ def _has_proc() -> bool:
 
 
 def _output(*argv: str) -> str:
-    environment = os.environ | {"LC_ALL": "C", "TZ": "UTC"}  # a start time must read the same everywhere
-    return subprocess.run(argv, env=environment, capture_output=True, text=True, timeout=60).stdout.strip()
+    # With this locale and `run`'s TZ, a start time reads the same everywhere.
+    return programs.run(argv, env={"LC_ALL": "C"}, timeout_s=60).out.strip()
