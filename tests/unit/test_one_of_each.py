@@ -64,6 +64,7 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{PRIMACY}/hosts/filesystem.py": STAND_ALONE,
         f"{PRIMACY}/node/ctl/restore.py": "a fixed number of attempts",
         f"{PRIMACY}/node/upgrade/extensions.py": "a fixed number of attempts",
+        f"{PRIMACY}/node/upgrade/finish.py": "a standby may become the primary until the work is done",
     },
     "session_options": {},  # common/session_options.py builds them from a table
 }

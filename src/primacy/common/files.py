@@ -32,7 +32,7 @@ def write_durably(
 
     If the file `like` exists, its owner, group and mode are used.
     """
-    temporary = path.with_name(f".{path.name}.{threading.get_native_id()}")  # unique among live threads
+    temporary = path.with_name(f".{path.name}.{threading.get_native_id()}.half")  # unique among live threads
     fd = _open_new(temporary)
     try:
         with os.fdopen(fd, "wb") as file:

@@ -19,6 +19,7 @@ from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.roles.region import ROOT
 from tests.unit.secrets.controllers import APP, FIRST, SECRET, Controller, launch
 
+from primacy.common.files import write_durably
 from primacy.controller.secret_store import directory
 
 
@@ -32,7 +33,7 @@ def crash() -> None:
 
 def test_a_second_controller_gets_every_file_with_its_mode(first: Controller, second: Controller) -> None:
     (first.root / "empty").mkdir(0o700)
-    directory.write(first.root / ".keytab", bytes(range(256)), 0o640)
+    write_durably(first.root / ".keytab", bytes(range(256)), mode=0o640)
     first.step("store")
 
     assert (second.step("fetch"), second.step("store")) == (False, False)

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from primacy.common.files import write_durably
 from primacy.controller import aws
 from primacy.controller.aws import BRIEF
 from primacy.controller.partner import Refused
@@ -102,5 +103,5 @@ def write(root: Path, files: Files) -> bool:
     for name, content in differing.items():
         directory.create(root)
         (root / name).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        directory.write(root / name, content)
+        write_durably(root / name, content)
     return bool(differing)

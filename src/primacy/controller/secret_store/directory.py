@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from primacy.common.files import sync_directory
+from primacy.common.files import write_durably
 
 STATE = "stored.json"  # not hidden, so that `rm *` removes it together with the files that it lists
 LOCAL = (STATE, ".gitignore", "cluster.json")  # each controller writes its own
@@ -54,7 +54,7 @@ def create(root: Path) -> None:
     """Create the directory if it is missing, and make Git ignore it."""
     root.mkdir(mode=0o700, parents=True, exist_ok=True)
     if not (root / ".gitignore").exists():
-        write(root / ".gitignore", b"*\n")
+        write_durably(root / ".gitignore", b"*\n")
 
 
 def update(root: Path, old: Files, new: Files) -> None:
@@ -73,20 +73,7 @@ def update(root: Path, old: Files, new: Files) -> None:
             path.mkdir(exist_ok=True)
             path.chmod(entry.mode)
         else:
-            write(path, entry.content, entry.mode)
-
-
-def write(path: Path, content: bytes, mode: int = 0o600) -> None:
-    """Replace the file atomically and durably."""
-    half = path.with_name(f".{path.name}.half")
-    half.unlink(missing_ok=True)
-    with os.fdopen(os.open(half, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        file.write(content)
-        file.flush()
-        os.fchmod(file.fileno(), mode)
-        os.fsync(file.fileno())
-    half.replace(path)
-    sync_directory(path.parent)
+            write_durably(path, entry.content, mode=entry.mode)
 
 
 def pack(files: Files) -> bytes:

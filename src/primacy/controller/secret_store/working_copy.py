@@ -20,6 +20,7 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from primacy.common.files import write_durably
 from primacy.controller.secret_store import Refused, directory
 from primacy.controller.secret_store.account import CURRENT, Account, Version
 from primacy.controller.secret_store.directory import STATE, Entry, Files
@@ -183,7 +184,7 @@ class WorkingCopy:
     def _record(self, version: str, files: Files) -> None:
         state = State(self._name, version, _digests(files))
         if state != self.state:
-            directory.write(self.root / STATE, json.dumps(asdict(state), indent=1).encode())
+            write_durably(self.root / STATE, json.dumps(asdict(state), indent=1))
             self.state = state
 
     def _missing(self, evidence: list[str]) -> Refused:

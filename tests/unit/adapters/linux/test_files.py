@@ -97,7 +97,7 @@ def test_a_token_is_spent_once_and_an_empty_one_is_none(tmp_path: Path) -> None:
 
 def test_what_a_writer_left_that_died_over_it_is_in_nobodys_way(tmp_path: Path) -> None:
     note = tmp_path / "note"
-    (tmp_path / f".note.{threading.get_native_id()}").write_text("half")
+    (tmp_path / f".note.{threading.get_native_id()}.half").write_text("half")
 
     write_durably(note, "whole")
 
