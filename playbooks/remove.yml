@@ -52,7 +52,7 @@
     - name: Inspect the cluster and check the request
       ansible.builtin.include_role:
         name: remove
-        tasks_from: inspect
+        tasks_from: look
 
 - name: Remove the CloudWatch alarms and dashboard, before the monitors stop
   hosts: localhost

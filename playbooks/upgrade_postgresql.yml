@@ -22,7 +22,7 @@
   gather_facts: false
   tasks:
     - name: Read the nodes, and refuse what cannot work
-      ansible.builtin.include_role: {name: upgrade, tasks_from: inspect}
+      ansible.builtin.include_role: {name: upgrade, tasks_from: look}
 
 - name: Install the new version
   hosts: ~^(db|app)$:&up

@@ -34,7 +34,7 @@
     - name: Plan the restore
       ansible.builtin.include_role:
         name: restore
-        tasks_from: inspect
+        tasks_from: look
       vars:
         restore_cluster: "{{ prove_backup__restore.cluster }}"
         restore_generation: "{{ primacy_generation }}"

@@ -1,6 +1,6 @@
 ---
 argument_specs:
-  inspect:
+  look:
     short_description: Removing Primacy from a cluster
     options: &options
       remove_cluster: {type: str, description: "The cluster's name."}

@@ -24,7 +24,7 @@ argument_specs:
   data:
     short_description: Data restore without a cluster
     options: *options
-  inspect:
+  look:
     short_description: Restore preview
     options: *options
   plan:

@@ -39,7 +39,7 @@
       with its data volumes in teardown_data_volumes.
 
 - name: Check the target against the backups
-  ansible.builtin.import_tasks: inspect.yml
+  ansible.builtin.import_tasks: look.yml
 
 - name: Report the restore plan
   ansible.builtin.debug:

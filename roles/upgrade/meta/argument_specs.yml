@@ -1,6 +1,6 @@
 ---
 argument_specs:
-  inspect:
+  look:
     short_description: A major upgrade of PostgreSQL
     options:
       upgrade_check_only: {type: bool, description: "Only install the new version, run the checks and estimate the downtime."}

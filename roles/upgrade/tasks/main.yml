@@ -1,5 +1,5 @@
 ---
-# Runs the step that inspect.yml has chosen.
+# Runs the step that look.yml has chosen.
 - name: Stage the files, and try the upgrade
   ansible.builtin.include_tasks: "{{ upgrade__tasks }}"
   loop: [stage.yml, check.yml]

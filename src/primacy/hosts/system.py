@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Callable
 from typing import Any
 
@@ -13,11 +14,14 @@ from ..common.programs import Finished
 TIMEOUT_S = 600.0
 LONGEST_S = 6 * 3600.0  # for a checkpoint, a recovery or an installation
 STATUS_S = 60.0
+OPERATOR = ("PRIMACY_OPERATOR", "SUDO_USER")  # failoverctl records who gave an order
 
 
 def run(*argv: str, stdin: str = "") -> Finished:
     """Run a program. Raises TookTooLong; systemctl gets the time that PostgreSQL needs to stop or start."""
-    return programs.run(argv, stdin=stdin, timeout_s=LONGEST_S if argv[0] == "systemctl" else TIMEOUT_S)
+    timeout_s = LONGEST_S if argv[0] == "systemctl" else TIMEOUT_S
+    env = {name: os.environ[name] for name in OPERATOR if name in os.environ}
+    return programs.run(argv, stdin=stdin, env=env, timeout_s=timeout_s)
 
 
 def must(

@@ -174,7 +174,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
     collations = owned.isolated(sys.executable, "-c", step)
     roles = {
         "remove": [
-            task("remove/tasks/inspect.yml", "remove__inspection"),
+            task("remove/tasks/look.yml", "remove__inspection"),
             task("remove/tasks/primary.yml", "remove__after"),
             {"ansible.builtin.debug": {"msg": "{{ remove__backup }}"}, "register": "backup"},
         ],

@@ -32,6 +32,12 @@ def test_every_released_playbook_and_role_exists():
     assert [path for path in RELEASED["paths"] if not (ROOT / path).exists()] == []
 
 
+@pytest.mark.parametrize("role", ["remove", "restore", "upgrade"])
+def test_the_released_entry_point_look_exists(role):
+    assert "\n  look:\n" in (ROOT / f"roles/{role}/meta/argument_specs.yml").read_text()
+    assert (ROOT / f"roles/{role}/tasks/look.yml").is_file()
+
+
 def test_every_released_unit_is_still_installed_by_a_role():
     files = [
         path for path in (ROOT / "roles").rglob("*") if path.is_file() and path.suffix not in (".md", ".pyc")

@@ -15,7 +15,7 @@ import pytest
 from tests.unit.roles.programs import ROLES, copy_program
 
 from primacy.common.errors import Failure
-from primacy.hosts import healthy
+from primacy.hosts import healthy, system
 
 ROOT = ROLES.parent
 
@@ -113,3 +113,10 @@ def test_the_module_gives_up_on_a_file_that_never_answers(tmp_path: Path) -> Non
     )
 
     assert "HostProgramFailed: read_node took longer than 0.5 s." in done.stdout
+
+
+def test_programs_get_the_operators_name_and_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SUDO_USER", "alice")
+    monkeypatch.setenv("PGHOST", "elsewhere")
+
+    assert system.run("printenv", "SUDO_USER", "PGHOST").out == "alice\n"
