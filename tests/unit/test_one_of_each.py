@@ -33,7 +33,7 @@ ALLOWED: dict[str, dict[str, str]] = {
     "subprocess": {
         f"{PRIMACY}/common/programs.py": "implements it",
         f"{AGENT}/adapters/archive.py": "starts for every WAL segment, and is stopped by the agent's verdict",
-        f"{AGENT}/adapters/postgres/rebuild/fetch.py": "starts for every WAL segment, and imports nothing",
+        f"{AGENT}/adapters/fetch_wal.py": "starts for every WAL segment, and imports nothing",
         f"{AGENT}/adapters/probes/child.py": "keeps a child that may hang, and never waits for it",
         f"{PRIMACY}/cli/keys.py": "OpenSSH needs the user's directory and environment",
         f"{PRIMACY}/cli/run_ansible.py": "streams a playbook's output, for as long as it runs",
@@ -55,7 +55,7 @@ ALLOWED: dict[str, dict[str, str]] = {
     "sleep_loop": {
         f"{PRIMACY}/common/wait.py": "implements it",
         f"{AGENT}/adapters/http/peers.py": "a fixed series of pauses",
-        f"{AGENT}/adapters/postgres/rebuild/fetch.py": "starts for every WAL segment, and imports nothing",
+        f"{AGENT}/adapters/fetch_wal.py": "starts for every WAL segment, and imports nothing",
         f"{AGENT}/adapters/postgres/rebuild/initdb_and_clone.py": "waits for the next second",
         f"{AGENT}/adapters/postgres/rebuild/executor.py": "its time limit restarts with any progress",
         f"{PRIMACY}/cli/migrate/steps.py": "follows a copy for as long as it takes",

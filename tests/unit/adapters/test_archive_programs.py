@@ -15,6 +15,7 @@ from tests.unit.adapters.http.test_listeners import FakeAgent
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
+from failover_agent.adapters.postgres.rebuild.executor import FETCH
 from primacy.common.wait import poll
 
 NAME = "000000010000000000000002"
@@ -206,3 +207,10 @@ archive.run("sleep 60", lambda: "")
     done = subprocess.run((sys.executable, "-c", program), capture_output=True, timeout=SOON_S)
 
     assert done.returncode == 125
+
+
+@pytest.mark.parametrize("module", ["failover_agent.archive", FETCH[-1]])
+def test_a_program_that_starts_for_every_segment_imports_no_library(module: str) -> None:
+    code = f"import sys, {module}; print(*sys.modules)"
+    loaded = subprocess.run((sys.executable, "-c", code), capture_output=True, text=True, check=True).stdout
+    assert {"botocore", "psycopg", "pydantic"}.isdisjoint(loaded.split())

@@ -27,6 +27,7 @@ Query = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises Post
 Progress = Callable[[str], None]
 
 COPY_S, COMMAND_S, POLL_S = 7 * 86400.0, 120.0, 0.2
+FETCH = (sys.executable, "-m", "failover_agent.adapters.fetch_wal")
 FETCH_TRIES = 6  # over half a minute
 STALLED_S = 300.0
 STANDBY_STALLED_S = 60.0  # the primary waits for it, with clients shut out
@@ -125,12 +126,7 @@ class Executor:
     def recovery_settings(self) -> dict[str, str]:
         """Return the recovery settings. A request from release 24e36fc has a time and no LSN."""
         order = self.order
-        fetch = (
-            sys.executable,
-            "-m",
-            "failover_agent.adapters.postgres.rebuild.fetch",
-            order.wal if order.end_lsn else "all",
-        )
+        fetch = (*FETCH, order.wal if order.end_lsn else "all")
         ours = shlex.join((*fetch, order.whole_before, str(FETCH_TRIES))).replace("%", "%%")
         theirs = shlex.join((*self._command(), "--log-level-stderr=error")).replace("%", "%%")
         target = {"recovery_target_time": order.until.replace("Z", "+00")}

@@ -1,9 +1,10 @@
 """The `restore_command` of a restore: fetches the planned WAL segments, and nothing else.
 
-Usage: fetch.py RANGES LOCAL_BEFORE TRIES NAME PATH PGBACKREST...
+Usage: python -m failover_agent.adapters.fetch_wal RANGES LOCAL_BEFORE TRIES NAME PATH PGBACKREST...
 
 PostgreSQL takes every exit status from 1 to 125 for "the archive ends here", and pgBackRest reports its
 errors in that range. So a planned segment is retried, and if it stays unavailable, recovery is aborted.
+It starts for every segment, so it stays outside `adapters.postgres`, which imports psycopg and pydantic.
 """
 
 from __future__ import annotations
