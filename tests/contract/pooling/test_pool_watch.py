@@ -137,7 +137,7 @@ def test_who_may_not_end_a_connection_ends_the_process_that_holds_it(postgres: P
     hold = (
         f"import socket, time; held = socket.create_connection(({place})); print(flush=True); time.sleep(600)"
     )
-    end = f"from failover_agent.adapters.linux import sockets as s; print(s.end(s.leading_to({place})))"
+    end = f"from primacy.common import sockets as s; print(s.end(s.leading_to({place})))"
     with subprocess.Popen((sys.executable, "-c", hold), stdout=subprocess.PIPE) as pooler:
         assert pooler.stdout is not None
         pooler.stdout.readline()
