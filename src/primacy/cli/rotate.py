@@ -60,7 +60,8 @@ def _passwords(cluster: Cluster, roles: Sequence[str], yes: bool) -> None:
     for line in done.stdout.splitlines() if yes or not done.ok else _described(json.loads(done.stdout)):
         click.echo(printable(line))
     if not done.ok:
-        raise Failure("RotationFailed", done.stderr.strip() or f"the rotation failed on {done.host}", AGAIN)
+        why, _, hint = done.stderr.strip().removeprefix("RotationFailed: ").partition(" HINT: ")
+        raise Failure("RotationFailed", why or f"the rotation failed on {done.host}", hint or AGAIN)
 
 
 def _described(plans: Sequence[Mapping[str, Any]]) -> Iterator[str]:

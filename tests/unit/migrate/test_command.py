@@ -107,7 +107,8 @@ def as_json(*args):
     answer = json.loads(ran.stdout)
     assert ran.exit_code == int(not answer["ok"])
     if not answer["ok"]:
-        assert (answer["error"], answer["remedy"]) == (answer["code"], answer["hint"])
+        assert answer["code"] in (answer["error"], "Failure")
+        assert answer["remedy"] == answer["hint"]
     return answer
 
 
@@ -187,7 +188,8 @@ def test_a_cluster_that_stays_without_a_primary_is_a_failure(nodes, monkeypatch)
     monkeypatch.setattr(remote, "FAILOVER_S", 0)
     nodes.dead = set(BLUE)
 
-    assert as_json("status")["error"] == "Unreachable"
+    answer = as_json("status")
+    assert (answer["error"], answer["code"]) == ("Unreachable", "Failure")
 
 
 def test_ctrl_c_says_that_the_work_continues(nodes):
@@ -223,7 +225,7 @@ def test_after_an_interruption_only_the_generation_without_clients_is_retired(
     nodes.names, nodes.with_clients, nodes.enabled = BLUE + GREEN, with_clients, set(enabled)
     nodes.answers["status"] = [NONE]
 
-    assert not as_json(wrong, "--yes")["ok"]
+    assert as_json(wrong, "--yes")["code"] == "Refused"
     assert as_json(right, "--yes")["ok"]
     assert nodes.generations == [f"after_{right}"]
 

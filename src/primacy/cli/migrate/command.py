@@ -76,8 +76,9 @@ def subcommand(body: Body) -> click.Command:
             except KeyboardInterrupt:
                 raise Failure("Canceled", "interrupted", INTERRUPTED.get(body.__name__, LATER)) from None
         except Failure as failure:
-            answer = failure.answer if isinstance(failure, Refused) else {"code": failure.name}
-            answer |= {"ok": False, "message": failure.message, "hint": failure.hint}
+            # `code` keeps its released values: for the controller's own errors, that is their class.
+            answer = failure.answer if isinstance(failure, Refused) else {"code": type(failure).__name__}
+            answer |= {"ok": False, "error": failure.name, "message": failure.message, "hint": failure.hint}
             details = report.findings(answer.get("findings", ()))
             _print(answer, (*details, *report.differences(answer.get("differences", ()))), as_json)
             raise
@@ -233,6 +234,6 @@ def _with_problem(state: Json) -> Json:
 
 def _print(answer: Json, lines: Iterable[str], as_json: bool) -> None:
     if not answer["ok"]:  # the names that the other commands use
-        answer = answer | {"error": answer["code"], "remedy": answer["hint"]}
+        answer = {"error": answer["code"], "remedy": answer["hint"]} | answer
     for line in [json.dumps(answer)] if as_json else lines:
         click.echo(printable(line))

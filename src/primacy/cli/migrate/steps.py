@@ -133,7 +133,7 @@ def _require_clients_on(side: str, verb: str) -> None:
     if side != ENDS_ON[verb]:
         move, other = ("switch", "abort") if verb == "finish" else ("back", "finish")
         hint = f"Run `primacy migrate {move}` first, or end the migration there with `{other}`."
-        raise Failure("Refused", f"the clients are on the {side}", hint)
+        raise Refused({"code": "Refused", "message": f"the clients are on the {side}", "hint": hint})
 
 
 def _side_with_clients(old: Cluster, new: Cluster) -> str:
