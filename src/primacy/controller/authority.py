@@ -19,8 +19,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from primacy.common.errors import Failure
+from primacy.common.files import write_durably
 from primacy.controller import program
-from primacy.controller.secret_store.directory import write
 
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
 PEM = serialization.Encoding.PEM
@@ -36,7 +36,7 @@ class Authority:
 
 def new_key(path: Path) -> ec.EllipticCurvePrivateKey:
     key, form = ec.generate_private_key(ec.SECP256R1()), serialization.PrivateFormat.TraditionalOpenSSL
-    write(path, key.private_bytes(PEM, form, serialization.NoEncryption()))
+    write_durably(path, key.private_bytes(PEM, form, serialization.NoEncryption()))
     return key
 
 
@@ -104,8 +104,8 @@ def trust(folder: Path, days: int) -> None:
     trusted, old = (folder / "ca.crt").read_bytes(), find_authority(folder, "ca.key")
     subject, key = x509.load_pem_x509_certificate(trusted).subject, new_key(folder / "next-ca.key")
     if old is not None:
-        write(folder / "ca-chain.crt", certify(subject, key, old.key, days))
-    write(folder / "ca.crt", trusted.rstrip() + b"\n" + certify(subject, key, key, days))
+        write_durably(folder / "ca-chain.crt", certify(subject, key, old.key, days))
+    write_durably(folder / "ca.crt", trusted.rstrip() + b"\n" + certify(subject, key, key, days))
 
 
 def sign(folder: Path, _days: int) -> None:
@@ -113,12 +113,12 @@ def sign(folder: Path, _days: int) -> None:
     if find_authority(folder, "next-ca.key") is None:
         hint = "run `primacy rotate authority` again."
         raise Failure("AuthorityKeyLost", f"{folder}/next-ca.key is missing.", hint)
-    write(folder / "ca.key", (folder / "next-ca.key").read_bytes())
+    write_durably(folder / "ca.key", (folder / "next-ca.key").read_bytes())
 
 
 def drop(folder: Path, _days: int) -> None:
     """Trust only the CA that signs."""
-    write(folder / "ca.crt", read_authority(folder).certificate.public_bytes(PEM))
+    write_durably(folder / "ca.crt", read_authority(folder).certificate.public_bytes(PEM))
 
 
 def finish(folder: Path, _days: int) -> None:

@@ -26,9 +26,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from primacy.common.files import write_durably
 from primacy.controller import program
 from primacy.controller.authority import CLOCK_SKEW, PEM, Authority, new_key, read_authority, read_key
-from primacy.controller.secret_store.directory import write
 
 # Folder: (hosts, organizational unit). Agents and monitors each accept only their own unit.
 KINDS = {
@@ -80,7 +80,7 @@ def leave_to_postgresql(folder: Path, name: str) -> None:
     if not has_unit(x509.load_pem_x509_certificate(shared.read_bytes())):
         own.parent.mkdir(mode=0o700, exist_ok=True)
         for suffix in (".key", ".crt"):
-            write(own.with_suffix(suffix), shared.with_suffix(suffix).read_bytes())
+            write_durably(own.with_suffix(suffix), shared.with_suffix(suffix).read_bytes())
 
 
 def is_good(wanted: Wanted, authority: Authority, until: datetime) -> bool:
@@ -116,7 +116,7 @@ def issue(wanted: Wanted, authority: Authority, days: int, host_key: str) -> Non
     if host_key:
         public_key = serialization.load_pem_public_key(host_key.encode())
         assert isinstance(public_key, ec.EllipticCurvePublicKey), "as make_keys.sh makes it"
-        write(key_file, key_on_host(public_key))
+        write_durably(key_file, key_on_host(public_key))
     else:
         public_key = new_key(key_file).public_key()
     subject = [
@@ -143,7 +143,7 @@ def issue(wanted: Wanted, authority: Authority, days: int, host_key: str) -> Non
     )
     # Only applications may still have the previous CA.
     chain = authority.chain if wanted.unit in ("postgresql", "pooler") else b""
-    write(wanted.path, certificate.public_bytes(PEM) + chain)
+    write_durably(wanted.path, certificate.public_bytes(PEM) + chain)
 
 
 def main(**request: Any) -> list[str]:
@@ -169,7 +169,7 @@ def main(**request: Any) -> list[str]:
                 issue(wanted, authority, request["days"], host_keys.get(name, {}).get(kind, ""))
                 issued.append(f"{kind}/{name}.crt")
             if instance and instance != recorded:
-                write(record, instance.encode())
+                write_durably(record, instance.encode())
     for unused in {f"{kind}/{name}.crt" for name in host_keys for kind in host_keys[name]} - {*issued}:
         for suffix in (".crt", ".key"):
             (folder / unused).with_suffix(suffix).unlink(missing_ok=True)

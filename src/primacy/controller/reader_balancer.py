@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Any
 
 from primacy.common.errors import Failure
+from primacy.common.files import write_durably
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.common.wait import poll
 from primacy.controller import aws, program
 from primacy.controller.aws import unless
 from primacy.controller.ownership.guard import is_foreign, is_ours, objection
-from primacy.controller.secret_store.directory import write
 
 STEP_S, PATIENCE_S = 2.0, 600.0
 HEALTH_CHECK = {  # the shortest that AWS allows
@@ -93,7 +93,7 @@ class ReaderBalancer:
         elb, named = self._elb, {"Name": self._name, "Tags": tag_list(self._owner.tags())}
         group, balancer = self._find("TargetGroup"), self._find("LoadBalancer")
         if not self._record.exists():
-            write(self._record, b"")
+            write_durably(self._record, b"")
         check = HEALTH_CHECK | {"HealthCheckPort": check_port}
         if group is None:
             # Not `ip`: AWS skips stopped instances, even when no target is healthy and all get connections.
@@ -120,7 +120,7 @@ class ReaderBalancer:
             listener = {"Protocol": "TCP", "Port": int(port), "DefaultActions": forward}
             self._change(elb.create_listener, **of_balancer, **listener, Tags=named["Tags"])
         if self._record.read_text() != balancer["DNSName"]:
-            write(self._record, balancer["DNSName"].encode())
+            write_durably(self._record, balancer["DNSName"].encode())
             self.changed.append("record")
 
     def register(self, *instances: str) -> None:

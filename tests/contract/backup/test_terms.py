@@ -123,10 +123,10 @@ def test_a_gap_in_the_writers_own_wal_is_still_a_fault(cluster: Cluster) -> None
 
 def restore_test_result(cluster: Cluster) -> object:
     """Judge a faithful copy, so that only the archive can fail the test."""
-    program.note(cluster.settings)
+    program.insert_marker(cluster.settings)
     time.sleep(1.1)  # targets are whole seconds
     moment, ledger = time.strftime("%F %TZ", time.gmtime()), cluster.server.ask(READ)
     cluster.server.ask("insert into rows values (3)")
-    program.note(cluster.settings)
+    program.insert_marker(cluster.settings)
     result = {"moment": moment, "is_random": True, "began": time.time(), "wrong": "", "ledger": ledger}
     return restore_test.end(cluster.settings, result)["wrong"]
