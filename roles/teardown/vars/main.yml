@@ -1,5 +1,4 @@
 ---
-teardown_backup_bucket: "{{ ['primacy', teardown_cluster, teardown_caller.account, teardown_region] | join('-') }}"
 # Nodes that report themselves as primary, in the generation with the clients; another node's view may be out of date.
 teardown_primaries: >-
   {%- set found = [] -%}
