@@ -14,6 +14,7 @@ from tests.support.postgres_plan import PLAN
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.server.settings import agent_config, quoted, written_upstream
 from failover_agent.errors import PostgresFailed
+from primacy.common.errors import Failure
 from primacy.common.scram import scram_verifier
 
 
@@ -70,5 +71,6 @@ def test_a_verifier_lets_the_password_in_and_does_not_show_it() -> None:
     assert hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest() == stored
     assert hmac.digest(salted, b"Server Key", "sha256") == server
     assert "pass word" not in verifier
-    with pytest.raises(PostgresFailed):
+    with pytest.raises(Failure) as raised:
         scram_verifier("pässword")
+    assert raised.value.name == PostgresFailed.__name__
