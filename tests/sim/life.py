@@ -10,8 +10,8 @@ from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES, REPLICAS_ASK_S
 from failover_agent.journal import Journal
 from failover_agent.runtime.agent import Agent, Ports, Settings
-from failover_agent.runtime.egress.watch import NoEgress
-from failover_agent.runtime.pacemaker.requests import NoPacemaker
+from failover_agent.runtime.connection_reset import NoClients
+from failover_agent.runtime.context import NoPooler
 from tests.sim.egress import SimEgress
 from tests.sim.fence import SimFence
 from tests.sim.heartbeats import SimHeartbeats
@@ -30,6 +30,7 @@ from tests.sim.ports import (
 )
 from tests.sim.readers import READER
 from tests.sim.sched import Actor
+from tests.support.null_ports import NoEgress, NoInPlaceRestore, NoPacemaker
 
 if TYPE_CHECKING:
     from tests.sim.world import World
@@ -96,7 +97,10 @@ class Life(Actor):
             fence=SimFence(self.world, host),
             way_out=SimEgress(self.world, egresses, host) if egresses else NoEgress(),
             heartbeats=self.heartbeats,
+            clients=NoClients(),
+            pooler=NoPooler(),
             pacemaker=SimPacemakerTools(pacemaker, host) if pacemaker else NoPacemaker(),
+            in_place_restore=NoInPlaceRestore(),
             upgrade=self._upgrade,
             bundles=self._upgrade,
         )

@@ -17,7 +17,6 @@ from failover_agent.core.model import Endpoint, LeaseItem, Member, Mode, ServerS
 from failover_agent.core.timings import PROFILES
 from failover_agent.journal import Journal
 from failover_agent.runtime.agent import Agent, Ports, Settings
-from failover_agent.runtime.lease.no_heartbeats import NoHeartbeats
 from tests.support.backup_copies import LastBackup, MemoryCopies
 from tests.support.egress import NodeHeartbeats, NodePeers, NodeRoutes, NodeStore
 from tests.support.fence import Cloud, NodeFence
@@ -27,6 +26,7 @@ from tests.support.machine import Dummy, HandClock, HandProbes, KernelGate, Page
 from tests.support.memory import MemoryLeaseStore
 from tests.support.memory_postgres import Disk, MemoryPostgres
 from tests.support.node import Node, WellPooler
+from tests.support.null_ports import NoEgress, NoHeartbeats
 
 VIP = "172.16.52.1"
 WRITER = Endpoint("writer", VIP, 5432)
@@ -61,7 +61,7 @@ class World:
         heartbeats: bool = False,  # most promises hold without
         endpoints: tuple[Endpoint, ...] = (),  # beside the writer's
     ) -> None:
-        self.endpoints = (WRITER, *endpoints)
+        self.endpoints, self.lag_limit_bytes = (WRITER, *endpoints), lag_limit_bytes
         self.heartbeats, self.deaf = heartbeats, set[str]()  # who answers none, as an agent of a42a8e5
         self.cloud, self.moments = Cloud(), dict[str, Disk]()  # that a node can be put back to
         self.checked: set[str] = set()  # interfaces whose source/destination check is on
@@ -70,7 +70,6 @@ class World:
         self.nofailover: set[str] = set()  # marked so, from the next life of their agents on
         self.mode: Mode = mode
         self.leave_after_s, self.most_members = leave_after_s, most_members
-        self.lag_limit_bytes = lag_limit_bytes
         self.clock = HandClock(self._go_on)
         self._runs = False
         self.store = MemoryLeaseStore()
@@ -138,6 +137,7 @@ class World:
             bootstrap_token=node.token,
             probes=node.probes,
             fence=NodeFence(self, node.name),
+            way_out=NoEgress(),
             heartbeats=node.heartbeats if self.heartbeats else NoHeartbeats(),
             clients=node.clients,
             pooler=WellPooler(),

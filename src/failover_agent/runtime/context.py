@@ -41,27 +41,26 @@ from failover_agent.ports import (
 from failover_agent.runtime.actions.promotions import Promotions
 from failover_agent.runtime.archived import LastArchived
 from failover_agent.runtime.commands.pending import Pending
-from failover_agent.runtime.connection_reset import ConnectionReset, NoClients
+from failover_agent.runtime.connection_reset import ConnectionReset
 from failover_agent.runtime.drain import DrainState
-from failover_agent.runtime.egress.watch import EgressWatch, NoEgress
-from failover_agent.runtime.fencing.fence import Fencer, NoFencing
+from failover_agent.runtime.egress.watch import EgressWatch
+from failover_agent.runtime.fencing.fence import Fencer
 from failover_agent.runtime.fencing.unfence import Unfencer
 from failover_agent.runtime.generations import Generations, OtherGeneration
-from failover_agent.runtime.health import HealthMonitor, NoProbes
+from failover_agent.runtime.health import HealthMonitor
 from failover_agent.runtime.jobs import Jobs
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from failover_agent.runtime.lease.no_heartbeats import NoHeartbeats
 from failover_agent.runtime.lease.reads import StandbyReadAccess
 from failover_agent.runtime.lease.relay import Relay, RelayedStore
 from failover_agent.runtime.pacemaker.fence import FenceForPacemaker
-from failover_agent.runtime.pacemaker.requests import NoPacemaker, PacemakerRequests
+from failover_agent.runtime.pacemaker.requests import PacemakerRequests
 from failover_agent.runtime.quorum.collect_seals import SealCollector
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
 from failover_agent.runtime.regions import Partner, Regions
 from failover_agent.runtime.reinit import Reinit
-from failover_agent.runtime.restores import NoInPlaceRestore, Restores
+from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.stream_first import StreamFirst
@@ -93,14 +92,14 @@ class Ports:
     run_notes: StateFiles  # cleared by a reboot
     state_notes: StateFiles  # survives a reboot
     bootstrap_token: BootstrapToken
-    probes: Probes = field(default_factory=NoProbes)
-    fence: Fence = field(default_factory=NoFencing)
-    way_out: Egress = field(default_factory=NoEgress)
-    heartbeats: Heartbeats = field(default_factory=NoHeartbeats)
-    clients: Clients = field(default_factory=NoClients)
-    pooler: Pooler = field(default_factory=NoPooler)
-    pacemaker: Pacemaker = field(default_factory=NoPacemaker)
-    in_place_restore: InPlaceRestore = field(default_factory=NoInPlaceRestore)
+    probes: Probes
+    fence: Fence
+    way_out: Egress
+    heartbeats: Heartbeats
+    clients: Clients
+    pooler: Pooler
+    pacemaker: Pacemaker
+    in_place_restore: InPlaceRestore
     copies: BackupCopies | None = None  # None: no backups, or cloning from them is disabled
     upgrade: MajorUpgrade | None = None  # None: this node is never prepared for one
     bundles: Bundles | None = None

@@ -7,21 +7,10 @@ from dataclasses import replace
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.core.monitoring import liveness
 from failover_agent.core.monitoring.health import Health, Limits
-from failover_agent.core.monitoring.liveness import HealthHistory, Readings
+from failover_agent.core.monitoring.liveness import HealthHistory
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Probes
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-
-
-class NoProbes:
-    """Null `ports.Probes`: never reports anything as stuck, hung or full."""
-
-    def start(self) -> None: ...
-
-    def watch_primary(self, primary: bool) -> None: ...
-
-    def readings(self) -> Readings:
-        return Readings()
 
 
 class HealthMonitor:

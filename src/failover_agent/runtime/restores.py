@@ -3,40 +3,14 @@
 from __future__ import annotations
 
 import threading
-from typing import NoReturn
 
 from failover_agent.core.backup.restoring import Restoring, from_plain
-from failover_agent.core.replication.delayed_standby import Replayed
-from failover_agent.errors import BackupsOff, RestoreRefused
+from failover_agent.errors import RestoreRefused
 from failover_agent.journal import Journal
-from failover_agent.ports import Clock, Progress, StateFiles
+from failover_agent.ports import Clock, StateFiles
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 NOTE = "restoring"
-
-
-class NoInPlaceRestore:
-    """Null `ports.InPlaceRestore`, used when backups are not configured."""
-
-    def archive_all(self, timeout_s: float) -> tuple[str, int]:  # noqa: ARG002  # unused
-        _refuse()
-
-    def restore(self, order: Restoring, named: int, progress: Progress) -> None:  # noqa: ARG002  # likewise
-        _refuse()
-
-    def replay(self, order: Restoring, progress: Progress) -> None:  # noqa: ARG002  # likewise
-        _refuse()
-
-    def replayed(self) -> Replayed:
-        _refuse()
-
-    def discard_abandoned(self, upstream: str, *, half_restored: bool) -> None:
-        pass
-
-
-def _refuse() -> NoReturn:
-    off = "backups are not configured"
-    raise BackupsOff.about("in-place restore", value=off, expected="a backup", hint=BackupsOff.remedy)
 
 
 class Restores:

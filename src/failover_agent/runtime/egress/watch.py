@@ -45,22 +45,6 @@ KNOWN = "nat-instances"  # state file that survives an agent restart
 NOT_READ = Unknown("not read yet")
 
 
-class NoEgress:
-    """Null `ports.Egress`, used when egress is not monitored."""
-
-    def is_open(self) -> bool:
-        return True
-
-    def look(self) -> NatsSeen | Unknown:
-        return NOT_READ
-
-    def leads_to(self, table_id: str) -> str | Unknown:  # noqa: ARG002  # unused
-        return NOT_READ
-
-    def lead(self, table_id: str, interface_id: str) -> Unknown | None:  # noqa: ARG002  # unused
-        return NOT_READ
-
-
 class EgressWatch:
     def __init__(
         self,

@@ -14,9 +14,8 @@ from dataclasses import replace
 from typing import Literal, NamedTuple
 
 from failover_agent.core.failover import pacemaker as core
-from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.failover.pausing import failover_is_paused
-from failover_agent.core.model import PacemakerRequest, Role, Server, ServerState, Unknown
+from failover_agent.core.model import PacemakerRequest, Role, Server, ServerState
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PacemakerUnable
 from failover_agent.journal import Journal
@@ -45,19 +44,6 @@ class Answer(NamedTuple):
 
 DONE, FAILED, NOT_RUNNING, PROMOTED = Answer(0), 1, Answer(7), Answer(8)
 _WANTED: dict[str, Role] = {"start": "standby", "stop": "stopped", "promote": "primary", "demote": "standby"}
-
-
-class NoPacemaker:
-    """Null `ports.Pacemaker`, used when Pacemaker is not installed."""
-
-    def offer(self, score: int, node: str = "") -> None: ...
-
-    def hands_off(self, off: bool) -> None: ...
-
-    def standing(self, node: str) -> Membership | Unknown:
-        return Unknown(f"no Pacemaker is available to report on {node}")
-
-    def confirm_off(self, node: str) -> None: ...
 
 
 class PacemakerRequests:
