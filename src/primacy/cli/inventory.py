@@ -52,7 +52,6 @@ class Host:
 
     name: str
     group: str
-    zone: str
     instance_id: str
     address: str
     state: str  # as EC2 reported it when the inventory was read; empty in a static inventory
@@ -176,7 +175,6 @@ def _host(name: str, values: Mapping[str, Any]) -> Host:
     return Host(
         name=name,
         group="db" if "db" in groups else values.get("primacy_role", groups[0]),
-        zone=values.get("primacy_az", ""),
         instance_id=values.get("primacy_instance", {}).get("id", ""),
         address=values.get("ansible_host") or name,
         state=values.get("ec2_state", {}).get("name", ""),

@@ -64,12 +64,12 @@ def _open_new(path: Path) -> int:
     raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), str(path))
 
 
-def write_if_other(path: Path, text: str, *, mode: int = 0o600, owner: str | None = None) -> bool:
+def write_if_other(path: Path, text: str, *, owner: str | None = None) -> bool:
     """Call `write_durably` unless the file already has this text. True if written. Raises OSError."""
     with contextlib.suppress(FileNotFoundError):
         if path.read_text() == text:
             return False
-    write_durably(path, text, mode=mode, owner=owner)
+    write_durably(path, text, owner=owner)
     return True
 
 

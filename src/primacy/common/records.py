@@ -39,9 +39,9 @@ def load_or_default(kind: type[T], path: Path) -> T:
         return kind()
 
 
-def save(path: Path, record: Any, *, mode: int = 0o600, owner: str | None = None) -> None:
+def save(path: Path, record: Any, *, mode: int = 0o600) -> None:
     """Write a record durably. Raises OSError."""
-    write_durably(path, json.dumps(asdict(record)), mode=mode, owner=owner)
+    write_durably(path, json.dumps(asdict(record)), mode=mode)
 
 
 def _convert(kind: Any, plain: Any) -> Any:

@@ -169,7 +169,7 @@ def test_an_existing_file_is_replaced_only_with_a_yes(tmp_path: Path) -> None:
 
 
 def test_the_logs_that_explain_a_refused_login_are_collected() -> None:
-    node = Host("db1", "db", "", "", "", "", (), 1)
+    node = Host("db1", "db", "", "", "", (), 1)
     names = {Path(item.name).stem for item in items(node, Limits(1, 1, 1))}
 
     assert names >= {"failover-rotation", "failover-iam-login", "primacy-ldap-sync"}

@@ -56,7 +56,7 @@ class Nodes:
         self.calls, self.generations = [], []
 
     def inventory(self):
-        host = Host("", "db", "a", "i-1", "", "running", (), 1)
+        host = Host("", "db", "i-1", "", "running", (), 1)
         hosts = (replace(host, name=name, group="db" if name in BLUE else "db_next") for name in self.names)
         return Inventory("primacy", "eu", Path(), tuple(hosts))
 

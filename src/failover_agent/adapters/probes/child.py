@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import IO
 
 _MOST_WORDS = 4096
@@ -17,14 +17,13 @@ _MOST_WORDS = 4096
 class Child:
     """One attempt. Raises OSError if it cannot be started, which says nothing about the probed object."""
 
-    def __init__(self, argv: Sequence[str], started: float, env: Mapping[str, str] | None = None) -> None:
-        self.started = started
+    def __init__(self, argv: Sequence[str]) -> None:
         self._process = subprocess.Popen(
             argv,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
-            env={"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C.UTF-8", **(env or {})},
+            env={"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C.UTF-8"},
             cwd="/",
             start_new_session=True,
         )

@@ -48,7 +48,7 @@ class _Write:
             target = f"of={self.folder / PROBE}"
             argv = (DD, "if=/dev/zero", target, "bs=512", "count=1", "conv=notrunc,fsync", "status=none")
             with contextlib.suppress(OSError):  # a failed fork says nothing about the volume
-                self.child = Child(argv, now)
+                self.child = Child(argv)
         return False
 
     def shown(self) -> Volume:
@@ -79,7 +79,7 @@ class DiskProbe:
             with contextlib.suppress(OSError):
                 self._look_for_wal()
                 self._measure()
-                self._keep_ballast(now)
+                self._keep_ballast()
 
     def _look_for_wal(self) -> None:
         """Detect a separate WAL volume, once the data directory exists. It does not move afterwards."""
@@ -105,17 +105,17 @@ class DiskProbe:
         except FileNotFoundError:
             return False
 
-    def _keep_ballast(self, now: float) -> None:
+    def _keep_ballast(self) -> None:
         if self._keeper is not None:
             return
         if liveness.free_ballast(self.free_bytes, self._ballast.exists()):
             # Sync, because a file system releases the space only with its next commit.
-            self._keeper = self._shell(now, 'rm -f -- "$1" && sync -f -- "$2"')
+            self._keeper = self._shell('rm -f -- "$1" && sync -f -- "$2"')
         elif liveness.make_ballast(self.free_bytes, self.ballast, self._limits):
-            self._keeper = self._shell(now, 'fallocate -l "$3" -- "$1" || rm -f -- "$1"')
+            self._keeper = self._shell('fallocate -l "$3" -- "$1" || rm -f -- "$1"')
 
-    def _shell(self, now: float, script: str) -> Child:
+    def _shell(self, script: str) -> Child:
         size = str(self._limits.ballast_bytes)
         return Child(
-            ("/bin/sh", "-c", script, "ballast", str(self._ballast), str(self._ballast.parent), size), now
+            ("/bin/sh", "-c", script, "ballast", str(self._ballast), str(self._ballast.parent), size)
         )

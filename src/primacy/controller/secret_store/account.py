@@ -95,7 +95,6 @@ class Version:
 
 @dataclass(frozen=True, slots=True)
 class Described:
-    arn: str
     is_deleted: bool
     labels: dict[str, str]  # staging label: version ID
 
@@ -121,7 +120,7 @@ class Secret:
             raise Refused("ResourceTaken", *objection(found, self.account.owner))
         versions = response.get("VersionIdsToStages", {})
         labels = {label: version for version in versions for label in versions[version]}
-        return Described(response["ARN"], bool(response.get("DeletedDate")), labels)
+        return Described(bool(response.get("DeletedDate")), labels)
 
     def read(self) -> Version | None:
         """Return the current version, or None if AWS says that the secret is missing or deleted."""

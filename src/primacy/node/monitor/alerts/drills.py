@@ -16,15 +16,15 @@ WINDOW_FILE = Path("/etc/systemd/system/failover-schedule.service.d/drill.conf")
 
 
 class Drills:
-    def __init__(self, store: Callable[[], LeaseStore], window_file: Path = WINDOW_FILE) -> None:
-        self._store, self._window_file = store, window_file
+    def __init__(self, store: Callable[[], LeaseStore]) -> None:
+        self._store = store
         self._read_at = self._passed_at = 0.0
         self.facts: Json | None = None  # empty without a window
 
     def read(self) -> None:
         """Read all reports at first, and later only this month's. A failed read changes nothing."""
         try:
-            scheduled_at = self._window_file.stat().st_mtime
+            scheduled_at = WINDOW_FILE.stat().st_mtime
         except FileNotFoundError:
             self.facts = {}
             return
