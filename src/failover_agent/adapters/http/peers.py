@@ -174,11 +174,7 @@ class HttpPeers:
         return False
 
     def ask_vote(self, name: str, seal: Seal) -> str | Unknown:
-        answer = self._post(name, "/vote", encode(seal), self._timeout_s)
-        if isinstance(answer, Unknown):
-            return answer
-        why = answer.get("why_not")
-        return why if isinstance(why, str) else Unknown(str(answer.get("why", answer)))
+        return _why_not(self._post(name, "/vote", encode(seal), self._timeout_s))
 
     def ask_seal(self, name: str, seal: Seal) -> Sealed | Unknown:
         answer = self._post(name, "/seal", encode(seal), SEAL_TIMEOUT_S)
@@ -191,11 +187,7 @@ class HttpPeers:
         return sealed if sealed.name == name else Unknown(f"its address answers as {sealed.name}")
 
     def ask_promise(self, name: str, promise: Promise) -> str | Unknown:
-        answer = self._post(name, "/promise", encode(promise), self._timeout_s)
-        if isinstance(answer, Unknown):
-            return answer
-        why = answer.get("why_not")
-        return why if isinstance(why, str) else Unknown(str(answer.get("why", answer)))
+        return _why_not(self._post(name, "/promise", encode(promise), self._timeout_s))
 
     def ask_heartbeat_key(self, name: str) -> bytes | None:
         """Fetch the key that signs our heartbeats to `name`; None if it does not respond or has none."""
@@ -312,3 +304,11 @@ class HttpPeers:
         except (HTTPError, CallTimedOut, ValueError) as error:
             return Unknown(f"{type(error).__name__}: {error}")
         return answer if isinstance(answer, dict) else Unknown("the response is not a JSON object")
+
+
+def _why_not(answer: Mapping[str, object] | Unknown) -> str | Unknown:
+    """Return the reason for refusing a vote or a promise; "" if the member agrees."""
+    if isinstance(answer, Unknown):
+        return answer
+    why = answer.get("why_not")
+    return why if isinstance(why, str) else Unknown(str(answer.get("why", answer)))

@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from failover_agent.core.model import Unknown
-from failover_agent.core.network.nat import Nat, NatsSeen, Repair, Seen, is_dead, nodes_behind
+from failover_agent.core.network.nat import Nat, NatsSeen, Repair, Seen, is_dead, nat_at, nodes_behind
 from failover_agent.errors import AgentError, NatInstanceDead, NoWayOut
 
 
@@ -17,7 +17,7 @@ def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
     rows: list[dict[str, object]] = []
     for table in sorted(shown.tables, key=lambda t: (t.az, t.table_id)):
         told = [way for way in map(seen.ways.get, table.nodes) if isinstance(way, bool)]
-        nat, repair = _nat(shown, table.leads_to), _standing(seen).get(table.table_id)
+        nat, repair = nat_at(shown, table.leads_to), _standing(seen).get(table.table_id)
         rows.append(
             {
                 "az": table.az,
@@ -56,10 +56,6 @@ def _standing(seen: Seen) -> dict[str, Repair]:
     if isinstance(seen.repairs, Unknown):
         return {}
     return {table: repair for table, repair in seen.repairs.items() if repair.to != repair.home}
-
-
-def _nat(shown: NatsSeen, interface_id: str) -> Nat | None:
-    return next((nat for nat in shown.nats if nat.interface_id == interface_id), None)
 
 
 def _time(repair: Repair) -> str:

@@ -214,7 +214,7 @@ def nodes_behind(seen: Seen, nat: Nat) -> tuple[str, ...]:
     return tuple(node for table in tables if table.leads_to == nat.interface_id for node in table.nodes)
 
 
-def nat_at(seen: Seen, interface_id: str) -> Nat | None:
+def nat_at(seen: Seen | NatsSeen, interface_id: str) -> Nat | None:
     return next((nat for nat in seen.nats if nat.interface_id == interface_id), None)
 
 

@@ -13,9 +13,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.backup.archive import Unarchived, is_segment
-from failover_agent.errors import PostgresFailed
 from primacy.common import files
 
 DONE, READY = ".done", ".ready"
@@ -26,7 +26,7 @@ def offer(
 ) -> list[str]:
     """Mark unarchived segments as ready, except those in `offered`. Returns them. Raises PostgresFailed."""
     place = plan.wal_dir / "archive_status"
-    try:
+    with changing(f"a file in {place}", "renamed"):
         marks = {path.name for path in place.iterdir()}
         done = {name.removesuffix(DONE) for name in marks if name.endswith(DONE)}
         segments = {path.name for path in plan.wal_dir.iterdir() if is_segment(path.name)}
@@ -36,8 +36,6 @@ def offer(
             files.write_if_other(place / f"{name}{READY}", "", owner=plan.user)
         if renamed := [name for name in names if name in done]:
             _mark(place, renamed)
-    except OSError as error:
-        raise _failed(place, error) from error
     return names
 
 
@@ -47,11 +45,9 @@ def leave_to_source(plan: PostgresPlan) -> None:
     The source archives those segments. Archiving them again would block an archive that rejects duplicates.
     """
     place = plan.wal_dir / "archive_status"
-    try:
+    with changing(f"a file in {place}", "renamed"):
         for path in place.glob(f"*{READY}"):
             path.rename(path.with_suffix(DONE))
-    except OSError as error:
-        raise _failed(place, error) from error
 
 
 def _mark(place: Path, names: Iterable[str]) -> None:
@@ -74,10 +70,3 @@ def offer_rest(
     forks = on_disk.read_history(plan.wal_dir, timeline)
     line = replace(unarchived, ends=tuple((fork.timeline, fork.lsn) for fork in forks))
     offer(plan, line, segment_bytes, offered)
-
-
-def _failed(place: Path, error: OSError) -> PostgresFailed:
-    return PostgresFailed(
-        f"a file in {place} could not be renamed: {error.strerror or error}",
-        hint="Check whether the disk is full or mounted read-only.",
-    )

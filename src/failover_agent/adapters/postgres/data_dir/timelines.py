@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import re
 
+from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.regions.terms import next_own
-from failover_agent.errors import PostgresFailed
 from primacy.common import files
 
 MARK = "# Passed over by failover-agent: another node had this timeline, and nobody followed it.\n"
@@ -21,39 +21,33 @@ _HISTORY = re.compile(r"^([0-9A-F]{8})\.history$")
 
 def pass_over(plan: PostgresPlan, own: int, above: int) -> None:
     """Make the next promotion from timeline `own` choose an ID greater than `above`. Raises AgentError."""
-    try:
+    with changing(f"a timeline history in {plan.wal_dir}"):
         if plan.timeline_parity is not None:  # the partner's history files raise the ID, too (X4)
             above = next_own(max([own, above, *_with_history(plan)]), plan.timeline_parity) - 1
         for timeline in range(own + 1, above + 1):
             path = plan.wal_dir / f"{timeline:08X}.history"
             if not path.exists():
                 files.write_durably(path, MARK, owner=plan.user)
-    except OSError as error:
-        raise _failed(plan, error) from error
 
 
 def tell_archiver(plan: PostgresPlan) -> None:
     """Archive the reserving history files, which a restore needs, too. Raises PostgresFailed."""
-    try:
+    with changing(f"a timeline history in {plan.wal_dir}"):
         for timeline in _passed_over(plan):
             name = f"{timeline:08X}.history"
             done = plan.wal_dir / "archive_status" / f"{name}.done"
             if not done.exists():
                 files.write_if_other(done.with_name(f"{name}.ready"), "", owner=plan.user)
-    except OSError as error:
-        raise _failed(plan, error) from error
 
 
 def tidy(plan: PostgresPlan) -> None:
     """Remove reservations after the last real timeline, which prevent startup. Raises PostgresFailed."""
-    try:
+    with changing(f"a timeline history in {plan.wal_dir}"):
         passed = _passed_over(plan)
         last = max(set(_with_history(plan)) - set(passed), default=0)
         for timeline in passed:
             if timeline > last:
                 files.remove_durably(plan.wal_dir / f"{timeline:08X}.history")
-    except OSError as error:
-        raise _failed(plan, error) from error
 
 
 def _passed_over(plan: PostgresPlan) -> list[int]:
@@ -63,10 +57,3 @@ def _passed_over(plan: PostgresPlan) -> list[int]:
 def _with_history(plan: PostgresPlan) -> list[int]:
     found = (_HISTORY.match(path.name) for path in plan.wal_dir.iterdir())
     return sorted(int(match.group(1), 16) for match in found if match)
-
-
-def _failed(plan: PostgresPlan, error: OSError) -> PostgresFailed:
-    return PostgresFailed(
-        f"a timeline history in {plan.wal_dir} could not be changed: {error.strerror or error}",
-        hint="Check whether the disk is full or mounted read-only.",
-    )

@@ -15,6 +15,7 @@ from pathlib import Path
 from types import MappingProxyType
 
 from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
 from failover_agent.core.model import Unknown
@@ -63,10 +64,8 @@ def slots_config(plan: PostgresPlan, slot: str = "", logical: bool = False, held
 
 def write_slots_config(plan: PostgresPlan, text: str) -> bool:
     """Write slots.conf. True if it changed. Raises PostgresFailed."""
-    try:
+    with changing(plan.slots_config_file):
         return files.write_if_other(plan.slots_config_file, text, owner=plan.user)
-    except OSError as error:
-        raise _not_written(plan.slots_config_file, error) from error
 
 
 def quoted(value: str) -> str:
@@ -82,10 +81,8 @@ def write_agent_config(
 ) -> bool:
     """Write agent.conf. True if it changed. Raises PostgresFailed."""
     text = agent_config(plan, upstream, wait, raised)
-    try:
+    with changing(plan.agent_config_file):
         return files.write_if_other(plan.agent_config_file, text, owner=plan.user)
-    except OSError as error:
-        raise _not_written(plan.agent_config_file, error) from error
 
 
 def in_files(plan: PostgresPlan, names: Iterable[str]) -> dict[str, int]:
@@ -129,7 +126,7 @@ def renew_conninfo(plan: PostgresPlan) -> bool:
 
     The upstream and all other settings stay. Raises PostgresFailed.
     """
-    try:
+    with changing(plan.agent_config_file):
         written = written_upstream(plan)
         host = re.search(r"\bhost=(\S+)", written)
         upstream = plan.member_at(host.group(1)) if host else ""
@@ -137,8 +134,6 @@ def renew_conninfo(plan: PostgresPlan) -> bool:
             return False
         text = plan.agent_config_file.read_text().replace(written, quoted(session.receiver(plan, upstream)))
         return files.write_if_other(plan.agent_config_file, text, owner=plan.user)
-    except OSError as error:
-        raise _not_written(plan.agent_config_file, error) from error
 
 
 def written_upstream(plan: PostgresPlan) -> str:
@@ -157,10 +152,8 @@ def write_passfile(plan: PostgresPlan) -> None:
     for user, secret in ((REPLICATOR, plan.replication_secret), (REWINDER, plan.rewind_secret)):
         password = read_secret(secret).replace("\\", "\\\\").replace(":", "\\:")
         lines.append(f"*:*:*:{user}:{password}\n")
-    try:
+    with changing(plan.passfile):
         files.write_if_other(plan.passfile, "".join(lines), owner=plan.user)
-    except OSError as error:
-        raise _not_written(plan.passfile, error) from error
 
 
 def read_secret(path: Path) -> str:
@@ -179,18 +172,14 @@ def read_secret(path: Path) -> str:
 def put_standby_signal(plan: PostgresPlan, data_dir: Path | None = None) -> None:
     """Create standby.signal, so that the server always starts as a standby (N1). Raises PostgresFailed."""
     path = (data_dir or plan.data_dir) / plan.standby_signal.name
-    try:
+    with changing(path):
         files.write_if_other(path, "", owner=plan.user)
-    except OSError as error:
-        raise _not_written(path, error) from error
 
 
 def take_standby_signal(plan: PostgresPlan) -> None:
     """Remove standby.signal. Raises PostgresFailed."""
-    try:
+    with changing(plan.standby_signal):
         files.remove_durably(plan.standby_signal)
-    except OSError as error:
-        raise _not_written(plan.standby_signal, error) from error
 
 
 def give_to_postgres(plan: PostgresPlan, path: Path, mode: int) -> None:
@@ -202,10 +191,3 @@ def give_to_postgres(plan: PostgresPlan, path: Path, mode: int) -> None:
         os.fchown(fd, entry.pw_uid, entry.pw_gid)
     finally:
         os.close(fd)
-
-
-def _not_written(path: Path, error: OSError) -> PostgresFailed:
-    return PostgresFailed(
-        f"{path} could not be changed: {error.strerror or error}",
-        hint="Check whether the disk is full or mounted read-only.",
-    )
