@@ -73,7 +73,7 @@ def identifier(plan: PostgresPlan) -> str:
     return on_disk.read_control(plan).system_identifier
 
 
-def test_it_gets_the_clusters_roles_keeps_its_own_and_starts_as_a_standby_from_now_on(
+def test_adopted_data_gets_the_clusters_roles_keeps_its_tables_and_starts_as_a_standby(
     plan: PostgresPlan,
 ) -> None:
     single_user(plan, "CREATE TABLE precious AS SELECT generate_series(1, 40) AS n")
@@ -93,7 +93,7 @@ def test_it_gets_the_clusters_roles_keeps_its_own_and_starts_as_a_standby_from_n
     assert 'n = "40"' in single_user(plan, "SELECT count(*) AS n FROM precious")
 
 
-def test_an_attempt_that_lost_its_power_is_taken_up_again(plan: PostgresPlan) -> None:
+def test_an_attempt_interrupted_by_a_power_loss_is_resumed(plan: PostgresPlan) -> None:
     single_user(plan, "CREATE TABLE precious AS SELECT 1 AS n")
     own = f"-c listen_addresses='' -k {plan.socket_dir}"
     as_postgres(
@@ -108,7 +108,7 @@ def test_an_attempt_that_lost_its_power_is_taken_up_again(plan: PostgresPlan) ->
     assert on_disk.read_control(plan).clean
 
 
-def test_settings_of_alter_system_are_kept_aside_and_rule_no_more(plan: PostgresPlan) -> None:
+def test_alter_system_settings_are_saved_aside_and_no_longer_apply(plan: PostgresPlan) -> None:
     auto = plan.data_dir / "postgresql.auto.conf"
     auto.write_text("# a comment\nsynchronous_standby_names = 'nobody'\n")
 
@@ -120,7 +120,7 @@ def test_settings_of_alter_system_are_kept_aside_and_rule_no_more(plan: Postgres
     assert [path.read_text() for path in kept] == ["# a comment\nsynchronous_standby_names = 'nobody'\n"]
 
 
-def test_an_original_on_another_file_system_stays_whole_with_its_tablespaces(plan: PostgresPlan) -> None:
+def test_an_original_on_another_file_system_stays_intact_with_its_tablespaces(plan: PostgresPlan) -> None:
     """Also where the run that copies it was cut short and begins anew."""
     place = plan.data_dir.parent
     space = place / "space"
@@ -143,14 +143,14 @@ def test_an_original_on_another_file_system_stays_whole_with_its_tablespaces(pla
         assert 'n = "40"' in single_user(plan, "SELECT count(*) AS n FROM far")
 
 
-def test_other_data_than_was_named_is_refused_and_left_as_it_is(plan: PostgresPlan) -> None:
+def test_data_with_another_system_identifier_is_refused_and_left_unchanged(plan: PostgresPlan) -> None:
     with pytest.raises(DataDirectoryRefused):
         adopt.prepare(plan, "1")
 
     assert not plan.standby_signal.exists()
 
 
-def test_data_that_was_not_shut_down_is_refused_and_left_as_it_is(plan: PostgresPlan) -> None:
+def test_data_that_was_not_shut_down_cleanly_is_refused_and_left_unchanged(plan: PostgresPlan) -> None:
     pg_ctl = plan.bin_dir / "pg_ctl"
     own = f"-c listen_addresses='' -k {plan.socket_dir}"
     as_postgres(pg_ctl, "-D", str(plan.data_dir), "-o", own, "-l", "/dev/null", "-w", "start")

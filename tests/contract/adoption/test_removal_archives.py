@@ -33,7 +33,7 @@ ASKED: dict[str, dict[str, Any]] = {
 TOLD = "{{ {'archive': remove__archive_command, 'backup': remove__backup} | to_json }}"
 
 
-def test_a_server_archives_unless_it_leaves_a_cluster_that_goes_on_or_a_person_says_so(
+def test_a_removed_server_keeps_archiving_unless_the_cluster_continues_or_the_operator_opts_out(
     tmp_path: Path,
 ) -> None:
     files = [str(ROLES / "remove" / name) for name in ("defaults/main.yml", "vars/main.yml")]

@@ -123,7 +123,7 @@ def test_an_export_is_encrypted_with_the_given_key(server: Server, app: Session)
         r"CSV HEADER DELIMITER AS ';' QUOTE '''' ESCAPE AS '\'",
     ],
 )
-def test_rows_go_out_and_come_back_as_with_copy(server: Server, app: Session, options: str) -> None:
+def test_an_export_and_import_round_trip_matches_copy(server: Server, app: Session, options: str) -> None:
     body = copied_out(app, AWKWARD, options)
     assert exported(app, AWKWARD, options) == (5, 1, len(body))
     assert server.objects() == {"out": body}
@@ -216,7 +216,7 @@ def test_gzip_is_unpacked(server: Server, app: Session, metadata: dict[str, str]
 @pytest.mark.parametrize(
     "key", ['a b/\'; $(id) `id` "%s" \\ *.csv', "-rf", "Köln/雪 +&?#%2F=", "tab\tstop", "../secret/x"]
 )
-def test_a_key_stays_data(server: Server, app: Session, key: str) -> None:
+def test_special_characters_in_a_key_are_not_interpreted(server: Server, app: Session, key: str) -> None:
     app.execute("CREATE TABLE t (n int)")
     exported(app, "SELECT 1", key=key)
     assert server.objects() == {key: b"1\n"}

@@ -73,7 +73,9 @@ def test_a_grant_on_one_function_is_enough_for_it(admin: Session, reader: Sessio
     assert [one for one, call in BEHIND.items() if works(reader, call)] == [function.partition("(")[0]]
 
 
-def test_a_role_without_a_grant_gets_no_step(server: Server, admin: Session, reader: Session) -> None:
+def test_a_role_without_a_grant_can_call_no_public_or_internal_function(
+    server: Server, admin: Session, reader: Session
+) -> None:
     server.s3.requests.clear()
     direct = ("aws_s3._start(gen_random_uuid(), '{}')", "aws_s3._ask('abort', gen_random_uuid())")
     steps = (STEP.format(permit).removeprefix("SELECT ") for permit in (PERMIT, "NULL", "'export'"))

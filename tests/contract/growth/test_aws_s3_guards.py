@@ -295,7 +295,7 @@ def test_a_role_that_may_create_in_the_schema_cannot_replace_a_function(server: 
             superuser.execute("REVOKE CREATE ON SCHEMA aws_s3 FROM app")
 
 
-def test_exports_in_one_transaction_do_not_add_up_on_the_volume(server: Server, app: Session) -> None:
+def test_exports_in_one_transaction_do_not_accumulate_temporary_data(server: Server, app: Session) -> None:
     with app.transaction():
         exported(app, megabytes(2))
         assert sum(file.stat().st_size for file in server.place.glob("*/base/*/t[0-9]*")) < 1 << 20

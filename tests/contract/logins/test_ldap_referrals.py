@@ -42,7 +42,7 @@ def answer(client: socket.socket) -> None:
             client.sendall(b"".join(ber(0x30, message_id + reply) for reply in replies))
 
 
-def test_a_reference_is_not_followed(place: Path) -> None:
+def test_a_referral_is_not_followed(place: Path) -> None:
     server = Server(place)
     with socket.create_server(("127.0.0.1", 0)) as directory, ThreadPoolExecutor(4) as pool:
         url = f"ldap://127.0.0.1:{directory.getsockname()[1]}/dc=example?uid?sub"

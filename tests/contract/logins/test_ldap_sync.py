@@ -153,7 +153,7 @@ def world(server: World) -> World:
     return server
 
 
-def test_a_leaver_is_disabled_but_kept_and_can_return(world):
+def test_a_user_who_leaves_the_group_is_disabled_but_kept_and_can_return(world):
     assert world.sync(ONLY_KIM) == ""
     assert world.roles() == {"kim": (True, MEMBER), "lee": (False, set())}
 
@@ -254,7 +254,7 @@ def test_a_failed_login_logs_its_line_without_the_bind_password(world):
     assert ("ldapbinddn" in log, BIND_PASSWORD in log) == (True, False)
 
 
-def test_a_server_that_hangs_in_the_handshake_is_passed_over(world):
+def test_a_server_that_hangs_in_the_handshake_is_skipped(world):
     with socket.create_server(("127.0.0.1", 0)) as hung:
         urls = [f"ldaps://127.0.0.1:{hung.getsockname()[1]}", world.url]
 

@@ -62,7 +62,7 @@ def test_a_copy_with_a_row_of_its_own_is_kept_and_one_that_only_lags_is_dropped(
     assert move.source.sql("SELECT FROM pg_replication_slots") == []
 
 
-def test_whatever_only_the_copy_has_keeps_it_unless_the_operator_waives_that(move_of, monkeypatch):
+def test_data_that_only_the_copy_has_prevents_its_drop_unless_waived(move_of, monkeypatch):
     monkeypatch.setattr(discarding, "WAIT_S", 1)
     move = move_of("CREATE UNLOGGED TABLE cache (n int); INSERT INTO ledger DEFAULT VALUES", old=17)
     move.start(reverse=False)
@@ -91,7 +91,7 @@ def test_whatever_only_the_copy_has_keeps_it_unless_the_operator_waives_that(mov
     assert databases(move.target) == {}
 
 
-def test_abort_ends_after_an_interrupted_drop_database(move_of):
+def test_abort_completes_after_an_interrupted_drop_database(move_of):
     move = move_of(old=17)
     move.start(die_at="slot-before-subscription")
     move.wait_for_crash()

@@ -98,7 +98,7 @@ def test_every_catalog_and_column_is_compared_named_or_left_out_with_a_reason(se
     assert {one.catalog for one in found.values() if one.is_altered} == {"pg_ts_config"}
 
 
-def test_every_change_is_found_and_moves_the_stamp_but_daily_work_does_not(server):
+def test_every_schema_change_is_found_and_changes_the_stamp_but_routine_work_does_not(server):
     postgres = server(18, "source")
     postgres.sql("CREATE ROLE app; CREATE ROLE other", database="postgres")
     postgres.sql("CREATE DATABASE shop OWNER app", database="postgres")

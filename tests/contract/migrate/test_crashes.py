@@ -38,7 +38,7 @@ def fail_over(primary, standby):
     standby.control("promote")
 
 
-def test_a_switch_goes_on_after_a_crash_at_every_step_in_both_directions(move_of):
+def test_a_switch_resumes_after_a_crash_at_every_step_in_both_directions(move_of):
     move = move_of()
     move.start(die_at="slot-before-subscription")
     move.wait_for_crash()
@@ -183,7 +183,7 @@ def test_a_failover_of_the_source_needs_a_new_copy_before_17_and_a_comparison_si
     assert move.target.value("SELECT count(*) FROM ledger WHERE side = 'after'") == 1
 
 
-def test_finish_works_without_a_source_that_was_lost_while_going_back(move_of):
+def test_finish_works_without_a_source_that_was_lost_during_the_switch_back(move_of):
     move = move_of()
     move.copy()
     move.succeed("switch")
@@ -197,7 +197,7 @@ def test_finish_works_without_a_source_that_was_lost_while_going_back(move_of):
     assert (move.writable(), move.target.sql("SELECT FROM pg_replication_slots")) == (["target"], [])
 
 
-def test_a_switch_stands_although_a_failover_of_the_source_loses_its_decision(move_of, server):
+def test_a_switch_stays_in_effect_although_a_failover_of_the_source_loses_its_decision(move_of, server):
     move = move_of()
     standby = standby_of(server, move.source)
     move.copy(ports=(move.source.port, standby.port))
@@ -232,7 +232,7 @@ def test_finish_works_without_a_source_that_was_lost_just_after_the_switch(move_
     assert (move.do("finish", source_is_gone=True)["ok"], move.writable()) == (True, ["target"])
 
 
-def test_abort_ends_a_step_that_waits_on_the_source(move_of):
+def test_abort_interrupts_a_step_that_waits_on_the_source(move_of):
     move = move_of()
     with move.source.connect() as blocker, blocker.transaction():
         blocker.execute("INSERT INTO ledger DEFAULT VALUES")

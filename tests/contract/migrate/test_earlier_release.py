@@ -30,7 +30,7 @@ for verb in ("verify", "switch"):
 """
 
 
-def test_a_move_that_has_switched_can_go_back_and_finish(move_of, tmp_path):
+def test_a_migration_switched_by_the_earlier_release_can_switch_back_and_finish(move_of, tmp_path):
     archive = subprocess.run(("git", "archive", "345bc99b:src"), cwd=ROOT, check=True, capture_output=True)
     subprocess.run(("tar", "-x"), cwd=tmp_path, input=archive.stdout, check=True)
     move = move_of("CREATE EXTENSION pg_trgm; CREATE VIEW ids AS SELECT l.id FROM ledger l", old=14)

@@ -57,7 +57,7 @@ def test_a_change_while_the_switch_prepares_stops_it(move_of):
 
 
 @pytest.mark.parametrize(("old", "padding"), [(17, 0), (12, 50_000)])
-def test_another_row_of_equal_value_stops_the_switch(move_of, old, padding):
+def test_deleting_another_row_of_equal_value_stops_the_switch(move_of, old, padding):
     rows = f"VALUES (1.0), (1.00) UNION ALL SELECT generate_series(2, {padding})"
     move = move_of(f"CREATE TABLE amount (n numeric); INSERT INTO amount {rows}", old=old)
     move.copy()

@@ -65,7 +65,7 @@ def test_a_database_moves_there_and_back_under_load_and_loses_nothing(move_of, o
 
 
 @slow
-def test_all_databases_move_with_their_locales_and_named_ones_alone(move_of):
+def test_all_databases_move_with_their_locales_or_only_the_named_ones(move_of):
     move = move_of(old=17)
     move.source.sql("CREATE DATABASE \"a=b 'c'\" OWNER app TEMPLATE template0 LOCALE 'C' ENCODING LATIN1")
     move.source.sql("CREATE TABLE words AS SELECT 'é' AS word", user="app", database="a=b 'c'")
@@ -89,7 +89,7 @@ def test_all_databases_move_with_their_locales_and_named_ones_alone(move_of):
 
 
 @slow
-def test_a_superuser_brings_the_passwords_along_but_no_superusers(move_of):
+def test_a_superuser_copies_passwords_but_no_superuser_roles(move_of):
     move = move_of()
     move.source.sql("ALTER ROLE mover SUPERUSER; CREATE ROLE report LOGIN PASSWORD 'report'")
     move.copy(reverse=False)
@@ -116,7 +116,7 @@ def test_abort_during_the_copy_leaves_nothing_on_the_source(move_of):
 
 
 @slow
-def test_status_shows_each_table_while_one_is_held_up(move_of):
+def test_status_shows_each_table_while_the_copy_is_blocked(move_of):
     move = move_of(
         "CREATE TABLE held AS SELECT generate_series(1, 9999) AS id; ALTER TABLE held ADD PRIMARY KEY (id)"
     )

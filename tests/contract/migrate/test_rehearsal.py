@@ -54,7 +54,7 @@ def scratch_of(process):
     return [file.parent for file in files if file.name == "in-use" and scratch.PREFIX in str(file)]
 
 
-def test_what_only_a_rehearsal_shows_is_named_until_it_is_remedied(move_of, root):
+def test_obstacles_that_only_a_trial_restore_finds_are_named_until_remedied(move_of, root):
     shutil.copy(next(bin_dir(16).parent.glob("lib/**/auto_explain.so")), root / "house_rules.so")
     move = move_of(OF_APP, old=16, settings=f"dynamic_library_path = '$libdir:{root}'")
     move.source.sql(OF_SUPERUSERS)
@@ -82,7 +82,7 @@ def test_what_only_a_rehearsal_shows_is_named_until_it_is_remedied(move_of, root
     move.succeed("switch", "back", "verify")
 
 
-def test_a_hash_of_an_enum_and_a_name_that_is_no_utf8_are_refused(move_of):
+def test_hash_partitioning_by_an_enum_and_a_name_that_is_not_utf8_are_refused(move_of):
     move = move_of("""CREATE TYPE kind AS ENUM ('a'); CREATE DOMAIN kinds AS kind[];
         CREATE TABLE job (k kind) PARTITION BY HASH (k); CREATE TABLE jobs (k kinds) PARTITION BY HASH (k);
         CREATE TABLE listed (k kind) PARTITION BY LIST (k)""")

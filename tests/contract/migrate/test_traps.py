@@ -95,7 +95,7 @@ def test_rows_behind_row_security_arrive_or_the_comparison_fails(move_of):
     assert move.do("verify")["code"] == "InsufficientPrivilege"
 
 
-def test_what_is_not_replicated_arrives_with_the_switch(move_of):
+def test_unlogged_tables_sequences_and_materialized_views_arrive_with_the_switch(move_of):
     move = move_of("""
         CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
         CREATE UNLOGGED TABLE a_part (id int REFERENCES cache);
@@ -166,7 +166,7 @@ def test_a_late_large_object_or_database_stops_the_switch(move_of):
     assert move.target.admits(database="late")
 
 
-def test_a_new_column_is_reported_and_the_move_goes_on_once_both_sides_have_it(move_of):
+def test_a_new_column_is_reported_and_replication_resumes_once_both_sides_have_it(move_of):
     move = move_of()
     move.copy()
     move.source.sql("ALTER TABLE ledger ADD note text; INSERT INTO ledger (note) VALUES ('x')", user="app")
@@ -188,7 +188,7 @@ def test_a_view_that_two_versions_print_differently_can_be_accepted_but_a_missin
     move.succeed("switch")
 
 
-def test_a_frozen_schema_refuses_only_lasting_changes(move_of):
+def test_a_frozen_schema_refuses_ddl_except_on_temporary_tables(move_of):
     move = move_of(PARTS)
     move.source.sql("ALTER ROLE mover SUPERUSER")
     move.copy(freeze_schema=True)
@@ -234,7 +234,7 @@ def test_writers_that_cannot_be_stopped_refuse_the_switch(move_of):
     assert move.target.value("SELECT count(*) FROM ledger") == 1
 
 
-def test_a_switch_that_runs_out_of_time_gives_the_clients_back(move_of):
+def test_a_switch_that_times_out_reopens_the_source(move_of):
     move = move_of("CREATE UNLOGGED TABLE cache (n int)")
     move.copy()
     with move.target.connect("postgres") as blocker, blocker.transaction():
@@ -244,7 +244,7 @@ def test_a_switch_that_runs_out_of_time_gives_the_clients_back(move_of):
     move.succeed("switch")
 
 
-def test_a_slot_that_max_slot_wal_keep_size_ends_calls_for_another_copy(move_of):
+def test_a_slot_invalidated_by_max_slot_wal_keep_size_requires_a_new_copy(move_of):
     move = move_of(settings="max_slot_wal_keep_size = 16MB\nmax_wal_size = 32MB\nmin_wal_size = 32MB")
     move.copy(ignore=("wal_kept",))
     move.target.crash()

@@ -98,7 +98,7 @@ def test_definitions_keep_their_operators_and_values_the_databases_time_zone(mov
     assert found == [(True, "2024-01-02")]
 
 
-def test_a_definition_that_the_target_rejects_is_refused_or_later_the_problem(move_of):
+def test_a_definition_that_the_target_rejects_fails_the_check_or_is_reported_during_the_copy(move_of):
     view = "CREATE VIEW old AS SELECT datlastsysoid FROM pg_database"
     move = move_of(view, old=12, new=18)
     assert list(move.check()["error"]) == ["schema"]

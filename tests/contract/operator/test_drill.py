@@ -182,7 +182,9 @@ def test_a_failed_switchover_fails_the_drill(server: PostgresPlan, monkeypatch: 
     assert (report["result"], report["reasons"]) == ("failed", ["db1: db2 does not serve"])
 
 
-def test_doctor_on_any_node_prevents_the_fault(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_doctor_finding_on_any_node_refuses_the_drill(
+    server: PostgresPlan, monkeypatch: pytest.MonkeyPatch
+) -> None:
     agents = Agents(sick="db2")
 
     report = drilled(agents, server, monkeypatch)

@@ -92,7 +92,7 @@ def test_a_gap_is_drawn_as_a_gap_and_the_range_can_be_chosen(browser: Browser) -
 
 
 @pytest.mark.slow
-def test_a_change_of_primary_that_the_reader_folds_stays_folded(browser: Browser) -> None:
+def test_a_collapsed_history_entry_stays_collapsed_after_an_update(browser: Browser) -> None:
     nodes = Nodes()
     with showing(browser, nodes) as page:
         expect(page.locator(".phases")).to_be_visible()
@@ -158,7 +158,7 @@ def test_without_monitors_the_agents_supply_nodes_and_problems(browser: Browser)
 
 
 @pytest.mark.slow
-def test_the_page_says_so_when_the_command_has_ended(browser: Browser) -> None:
+def test_the_page_shows_an_alert_when_the_command_has_exited(browser: Browser) -> None:
     with Feed(Nodes()) as feed, ExitStack() as server:
         address = server.enter_context(serving(feed, 0))
         with opened(browser, address, tolerated="net::ERR_") as page:

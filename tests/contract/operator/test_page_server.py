@@ -48,7 +48,7 @@ def test_only_a_local_get_with_the_token_is_served(
     assert answer.headers["Content-Security-Policy"].startswith("default-src 'none'; script-src 'self';")
 
 
-def test_a_primary_that_is_cut_off_gives_way_to_the_nodes_with_the_newer_epoch() -> None:
+def test_the_newer_epoch_is_shown_instead_of_a_partitioned_primarys_view() -> None:
     nodes = Nodes()
     nodes.views["db1"] = nodes.status()
     nodes.primary, nodes.epoch = "db3", 3

@@ -138,7 +138,7 @@ def agent(site: Site, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 
 @pytest.mark.parametrize("kept", ["private", "public"])
-def test_the_inventorys_key_is_the_first_that_is_offered_of_an_agents_many(
+def test_the_inventorys_key_is_offered_before_the_ssh_agents_other_keys(
     site: Site, agent: Path, kept: str
 ) -> None:
     (site.folder / "key.pub").replace(site.folder / ("key" if kept == "public" else "elsewhere"))
@@ -168,7 +168,7 @@ def test_the_agents_other_keys_are_offered_unless_the_options_forbid_it(
     assert (site.db1.rejected, site.db1.logins) == (1, 0 if only else 1)
 
 
-def test_what_the_login_shell_prints_is_no_part_of_the_output(site: Site) -> None:
+def test_output_of_the_login_shell_is_not_part_of_the_commands_output(site: Site) -> None:
     site.db1.profile = "echo hello; printf 'no newline'; "
 
     assert site.cluster.run("db1", ["echo", "{}"]).stdout == "{}\n"
@@ -215,7 +215,7 @@ def test_the_deadline_ends_a_command_that_hangs(site: Site) -> None:
     assert site.cluster.run("db1", ["true"]).ok
 
 
-def test_a_connection_that_falls_silent_ends_its_command_and_is_replaced(
+def test_an_unresponsive_connection_interrupts_its_command_and_is_replaced(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(ssh, "ALIVE_EVERY_S", 0.05)
@@ -278,7 +278,7 @@ def test_without_a_primary_a_node_whose_agent_answers_is_chosen(site: Site) -> N
     assert choose(site.cluster, patience_s=60).node.name == "db2"
 
 
-def test_the_monitor_is_asked_through_one_channel_and_may_come_later(
+def test_the_monitor_is_queried_through_one_channel_even_if_it_starts_later(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     class Echo(BaseHTTPRequestHandler):
@@ -340,7 +340,7 @@ def test_ansible_renders_the_example_inventory_again_when_it_changes(
 
 
 @pytest.mark.slow
-def test_the_last_hosts_stand_in_for_an_unreadable_inventory_but_not_for_an_empty_one(
+def test_cached_hosts_replace_an_unreadable_inventory_but_not_an_empty_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))

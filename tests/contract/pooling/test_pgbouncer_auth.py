@@ -26,7 +26,7 @@ def ask(server: Server, name: str, user: str = pgbouncer_auth.ROLE) -> list[tupl
         return session.execute(ASK, (name,)).fetchall()
 
 
-def test_only_what_differs_counts_as_a_change(server: Server) -> None:
+def test_a_change_is_reported_only_if_something_differs(server: Server) -> None:
     runs: list[dict[str, object]] = [{"dry": True}, {}, {}, {"password": "second"}, {"password": "second"}]
 
     assert [prepare(server, **overrides)["changed"] for overrides in runs] == [True, True, False, True, False]
@@ -58,7 +58,9 @@ def test_damage_is_repaired(server: Server, damage: str) -> None:
         ("PASSWORD NULL", False),
     ],
 )
-def test_only_ordinary_roles_that_may_log_in_are_told(server: Server, attributes: str, is_told: bool) -> None:
+def test_the_lookup_returns_only_ordinary_roles_that_may_log_in(
+    server: Server, attributes: str, is_told: bool
+) -> None:
     prepare(server)
     server.execute("SET password_encryption = 'scram-sha-256'; DROP ROLE IF EXISTS \"o'brien\"")
     server.execute(f"""CREATE USER "o'brien" PASSWORD 'x'; ALTER ROLE "o'brien" {attributes}""".encode())
@@ -86,7 +88,7 @@ def test_the_lookup_ignores_defaults_that_would_fail_every_login(
         server.execute("ALTER ROLE ALL RESET ALL")
 
 
-def test_no_other_role_may_ask(server: Server) -> None:
+def test_no_other_role_may_call_the_lookup(server: Server) -> None:
     prepare(server)
     server.execute("CREATE USER curious PASSWORD 'x'")
 
@@ -94,5 +96,5 @@ def test_no_other_role_may_ask(server: Server) -> None:
         ask(server, "curious", user="curious")
 
 
-def test_a_server_that_is_down_is_no_primary(server: Server) -> None:
+def test_a_server_that_is_down_is_not_reported_as_primary(server: Server) -> None:
     assert prepare(server, port=1)["is_primary"] is False

@@ -105,7 +105,7 @@ def test_no_write_commits_after_a_failed_read(servers: Servers, inventory: dict[
         assert committed(servers, port, "app", fails=False) == set(WAYS)
 
 
-def test_splitting_gives_that_up_even_without_begin(servers: Servers) -> None:
+def test_read_splitting_loses_atomicity_even_without_begin(servers: Servers) -> None:
     """This is why no setting of pgpool can keep single reads on a standby safely."""
     with servers.pgpool(pgpool_split_roles=["all"]) as port:
         assert reads(port, "app") == [STANDBY]

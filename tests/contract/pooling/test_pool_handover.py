@@ -76,7 +76,7 @@ def end_watches(db1: Node) -> None:
     until(lambda: db1.sql(f"SELECT pid {theirs}") == [])
 
 
-def test_the_watch_hears_that_the_primary_is_about_to_leave(pair: tuple[Node, Node], secret: Path) -> None:
+def test_the_watch_is_notified_before_a_handover(pair: tuple[Node, Node], secret: Path) -> None:
     db1, db2 = pair
     watch = Watch(db2, secret)
 
@@ -89,7 +89,7 @@ def test_the_watch_hears_that_the_primary_is_about_to_leave(pair: tuple[Node, No
 
 
 @pytest.mark.parametrize("hold_s", [0, 100])
-def test_the_watch_hears_for_how_long_to_hold_clients(
+def test_the_notification_carries_how_long_to_hold_clients(
     pair: tuple[Node, Node], secret: Path, hold_s: int
 ) -> None:
     db1, db2 = pair
@@ -114,7 +114,7 @@ def test_a_long_hold_waits_for_a_watch_that_is_slow(pair: tuple[Node, Node], sec
     watch.join()
 
 
-def test_only_a_superuser_can_make_clients_wait(pair: tuple[Node, Node], secret: Path) -> None:
+def test_only_a_superuser_can_pause_clients(pair: tuple[Node, Node], secret: Path) -> None:
     db1, db2 = pair
     watch = Watch(db2, secret)
     with client(db2) as stranger:
@@ -129,7 +129,7 @@ def test_only_a_superuser_can_make_clients_wait(pair: tuple[Node, Node], secret:
     assert not watch.heard.is_set()
 
 
-def test_a_gate_that_shuts_after_that_is_noticed_without_a_word(
+def test_a_gate_that_closes_after_the_notification_is_detected_promptly(
     pair: tuple[Node, Node], secret: Path
 ) -> None:
     """The old primary spares the sockets of members, and a pooler may run beside one."""
@@ -154,7 +154,9 @@ def test_a_gate_that_shuts_after_that_is_noticed_without_a_word(
     end_watches(db1)
 
 
-def test_transactions_of_its_host_get_time_to_end_and_no_more(pair: tuple[Node, Node], secret: Path) -> None:
+def test_transactions_from_the_poolers_host_are_awaited_until_the_timeout(
+    pair: tuple[Node, Node], secret: Path
+) -> None:
     db1, db2 = pair
     watch, busy = Watch(db2, secret), client(db2)
     busy.execute("SELECT 1")
@@ -167,7 +169,7 @@ def test_transactions_of_its_host_get_time_to_end_and_no_more(pair: tuple[Node, 
     watch.join()
 
 
-def test_nobody_waits_where_no_pooler_listens(pair: tuple[Node, Node]) -> None:
+def test_a_handover_does_not_wait_if_no_pooler_listens(pair: tuple[Node, Node]) -> None:
     db1, db2 = pair
     with client(db2) as busy:
         busy.execute("SELECT 1")
@@ -178,7 +180,7 @@ def test_nobody_waits_where_no_pooler_listens(pair: tuple[Node, Node]) -> None:
         assert time.monotonic() - began < LIMIT_S * 20
 
 
-def test_who_is_not_let_in_hears_so(pair: tuple[Node, Node], tmp_path: Path) -> None:
+def test_a_wrong_password_raises_login_refused(pair: tuple[Node, Node], tmp_path: Path) -> None:
     _, db2 = pair
     wrong = tmp_path / "wrong"
     wrong.write_text("of another cluster\n")
@@ -187,7 +189,7 @@ def test_who_is_not_let_in_hears_so(pair: tuple[Node, Node], tmp_path: Path) -> 
         server.Connection(MEMBERS["db1"], PORT, wrong)
 
 
-def test_a_server_that_goes_silent_after_the_login_is_given_up(pair: tuple[Node, Node], secret: Path) -> None:
+def test_a_server_that_hangs_after_the_login_times_out(pair: tuple[Node, Node], secret: Path) -> None:
     db1, db2 = pair
     with entered(db2.namespace):
         session = login.Session(MEMBERS["db1"], PORT, secret)

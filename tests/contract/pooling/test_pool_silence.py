@@ -35,7 +35,7 @@ def met(address: str) -> type[OSError]:
     raise AssertionError(f"{address} answered")
 
 
-def test_a_pooler_is_refused_what_has_been_silent_for_long_and_waits_again_when_it_answered(
+def test_a_reader_that_keeps_timing_out_is_blocked_until_it_answers_again(
     host: None,
 ) -> None:
     now, past = [100.0], list[str]()
@@ -58,7 +58,7 @@ def test_a_pooler_is_refused_what_has_been_silent_for_long_and_waits_again_when_
     assert met(READER) is TimeoutError
 
 
-def test_what_an_earlier_watch_left_is_forgotten(host: None) -> None:
+def test_blocks_left_by_an_earlier_watch_are_removed(host: None) -> None:
     now = [0.0]
     left = Silence(READER, PORT, lambda _: None, lambda: now[0])
     left.record_timeout()
@@ -71,7 +71,7 @@ def test_what_an_earlier_watch_left_is_forgotten(host: None) -> None:
     assert met(READER) is TimeoutError
 
 
-def test_a_reader_can_return_and_fall_silent_again_after_the_firewall_was_flushed(host: None) -> None:
+def test_a_reader_can_recover_and_be_blocked_again_after_the_firewall_was_flushed(host: None) -> None:
     now = [0.0]
     reader = Silence(READER, PORT, lambda _: None, lambda: now[0])
     for _ in range(2):

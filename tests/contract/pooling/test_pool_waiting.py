@@ -17,7 +17,7 @@ def told(file: Path) -> float:
     return float(file.read_text().split()[-1])
 
 
-def test_clients_that_wait_are_a_metric_at_once_and_an_event_when_they_go_on_waiting(tmp_path: Path) -> None:
+def test_waiting_clients_are_a_metric_at_once_and_an_event_if_they_keep_waiting(tmp_path: Path) -> None:
     events: list[str] = []
     file = tmp_path / "pool.prom"
     with socket.create_server(("127.0.0.1", 0), backlog=10) as pooler, contextlib.ExitStack() as clients:

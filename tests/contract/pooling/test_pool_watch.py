@@ -70,7 +70,7 @@ def postgres(authority: Authority) -> Iterator[Postgres]:
         made.stop()
 
 
-def test_two_servers_at_one_address_are_told_apart_by_their_certificates(
+def test_two_servers_at_one_address_are_distinguished_by_their_certificates(
     postgres: Postgres, authority: Authority
 ) -> None:
     first = server.Connection(HOST, postgres.port).server
@@ -100,7 +100,7 @@ def test_a_server_is_the_same_after_its_certificate_is_renewed(
     assert after == before
 
 
-def test_a_server_that_ends_the_connection_does_so_in_order(postgres: Postgres) -> None:
+def test_a_connection_that_the_server_closes_is_reported_as_an_orderly_end(postgres: Postgres) -> None:
     held = server.Connection(HOST, postgres.port)
 
     postgres.stop()
@@ -109,7 +109,7 @@ def test_a_server_that_ends_the_connection_does_so_in_order(postgres: Postgres) 
 
 
 @needs_root
-def test_a_connection_that_was_reset_was_lost(postgres: Postgres) -> None:
+def test_a_reset_connection_is_reported_as_reset(postgres: Postgres) -> None:
     held = server.Connection(HOST, postgres.port)
 
     sockets.end(sockets.leading_to(HOST, postgres.port))
@@ -118,7 +118,7 @@ def test_a_connection_that_was_reset_was_lost(postgres: Postgres) -> None:
 
 
 @needs_root
-def test_connections_are_ended_at_once_and_later_ones_live_on(postgres: Postgres) -> None:
+def test_listed_connections_are_terminated_at_once_and_later_ones_are_kept(postgres: Postgres) -> None:
     before = socket.create_connection((HOST, postgres.port))
     found = sockets.leading_to(HOST, postgres.port)
     after = socket.create_connection((HOST, postgres.port))
@@ -131,7 +131,7 @@ def test_connections_are_ended_at_once_and_later_ones_live_on(postgres: Postgres
 
 
 @needs_root
-def test_who_may_not_end_a_connection_ends_the_process_that_holds_it(postgres: Postgres) -> None:
+def test_without_cap_net_admin_the_process_that_holds_a_connection_is_killed(postgres: Postgres) -> None:
     """As in a container without CAP_NET_ADMIN."""
     place = f"'{HOST}', {postgres.port}"
     hold = (
@@ -148,7 +148,7 @@ def test_who_may_not_end_a_connection_ends_the_process_that_holds_it(postgres: P
 
 
 @needs_root
-def test_a_server_that_has_nothing_to_say_is_not_silent(postgres: Postgres) -> None:
+def test_an_idle_server_is_not_taken_for_unreachable(postgres: Postgres) -> None:
     """Its kernel answers the watch's probes."""
     held = server.Connection(HOST, postgres.port)
     threading.Timer(2 * server.SILENT_S, postgres.stop).start()
@@ -157,7 +157,7 @@ def test_a_server_that_has_nothing_to_say_is_not_silent(postgres: Postgres) -> N
 
 
 @needs_root
-def test_an_address_that_leaves_this_host_takes_its_connections_with_it(authority: Authority) -> None:
+def test_removing_the_address_from_this_host_ends_its_connections_promptly(authority: Authority) -> None:
     """No packet tells of it: on a primary, the pooler's connections to the virtual address are its own."""
     with node_with_neighbours("pw") as (node, _, _), entered(node):
         ip("address", "add", f"{VIP}/32", "dev", "lo")

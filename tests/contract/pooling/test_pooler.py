@@ -39,7 +39,7 @@ def process() -> Iterator[tuple[subprocess.Popen[str], int]]:
         running.kill()
 
 
-def test_a_pooler_is_well_until_its_main_process_ends(process: tuple[subprocess.Popen[str], int]) -> None:
+def test_a_pooler_is_healthy_until_its_main_process_exits(process: tuple[subprocess.Popen[str], int]) -> None:
     running, port = process
     pooler = OnePooler(port, running.pid)
     assert pooler.is_well() is True
@@ -64,7 +64,7 @@ def test_a_pooler_whose_children_are_all_busy_is_not_dead(process: tuple[subproc
         one.close()
 
 
-def test_a_main_process_that_does_not_listen_is_not_well(process: tuple[subprocess.Popen[str], int]) -> None:
+def test_a_main_process_that_does_not_listen_is_unhealthy(process: tuple[subprocess.Popen[str], int]) -> None:
     running, _ = process
     with socket.create_server(("127.0.0.1", 0)) as gone:
         free = gone.getsockname()[1]
@@ -72,5 +72,5 @@ def test_a_main_process_that_does_not_listen_is_not_well(process: tuple[subproce
     assert OnePooler(free, running.pid).is_well() is False
 
 
-def test_where_there_is_no_unit_there_is_no_pooler() -> None:
+def test_without_a_unit_no_pooler_health_is_reported() -> None:
     assert OnePooler(1, 0, there=False).is_well() is None

@@ -86,7 +86,7 @@ def test_the_check_of_ownership_can_read_a_proxy_command() -> None:
     assert task["vars"]["primacy_instance"]["id"]
 
 
-def test_an_issuers_zone_of_another_account_is_passed_over(account: Account) -> None:
+def test_an_issuers_zone_of_another_account_is_skipped(account: Account) -> None:
     route53, vpc = account.lab.client("route53"), Vpc(account.ec2, account.lab.vpc)
     here = {"VPC": {"VPCId": vpc.id, "VPCRegion": REGION}, "HostedZoneConfig": {"PrivateZone": True}}
     route53.create_hosted_zone(Name=ISSUER, CallerReference="theirs", **here)

@@ -125,7 +125,9 @@ def test_the_policy_does_not_reach_a_cluster_with_a_longer_name(action: str, res
 
 
 @pytest.mark.playbook
-def test_the_command_needs_no_credentials_and_says_when_it_must_be_split(lab: Lab, tmp_path: Path) -> None:
+def test_the_command_needs_no_credentials_and_reports_when_the_policy_must_be_split(
+    lab: Lab, tmp_path: Path
+) -> None:
     (tmp_path / "group_vars").mkdir()
     (tmp_path / "aws_ec2.yml").write_text("plugin: amazon.aws.aws_ec2\n")
     templated = INVENTORY | {"primacy_iam_prefix": "{{ primacy_cluster }}-eu", "primacy_backup": "yes"}

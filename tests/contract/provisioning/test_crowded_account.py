@@ -220,9 +220,7 @@ def test_the_cluster_is_built_with_every_feature(before: Stage, built: Stage) ->
     }
 
 
-def test_all_that_the_clusters_create_has_the_tag_the_path_and_the_boundary(
-    company: Stage, built: Stage
-) -> None:
+def test_every_created_resource_has_the_tag_the_path_and_the_boundary(company: Stage, built: Stage) -> None:
     def is_made_by_aws(key: Key, found: dict[str, Any]) -> bool:
         is_main = any(link.get("Main") for link in found.get("Associations", ()))
         is_default = is_main or found.get("IsDefault") or found.get("GroupName") == "default"
@@ -238,7 +236,7 @@ def test_all_that_the_clusters_create_has_the_tag_the_path_and_the_boundary(
     assert {role["PermissionsBoundary"]["PermissionsBoundaryArn"] for role in roles} == {BOUNDARY}
 
 
-def test_a_running_cluster_adds_only_routes_and_its_record_of_use_to_others(
+def test_a_running_cluster_adds_only_routes_and_usage_tags_to_foreign_resources(
     before: Stage, built: Stage
 ) -> None:
     def without_users(snapshot: Snapshot) -> Snapshot:
@@ -265,14 +263,14 @@ def test_after_teardown_everything_else_is_as_before(before: Stage, after: Stage
     assert differences(before.snapshot, after.snapshot) == {}
 
 
-def test_nothing_of_the_cluster_is_left_but_what_the_manual_says(before: Stage, after: Stage) -> None:
+def test_teardown_leaves_only_the_documented_resources(before: Stage, after: Stage) -> None:
     left = after.added_to(before)
 
     assert left.keys() == {*stays(HOME), Key("", "bucket", f"primacy-shop-{ACCOUNT}-{FAR}-copy")}
     assert all(found["DeletedDate"] for key, found in left.items() if key.kind == "secret")
 
 
-def test_the_namesake_leaves_with_its_own_vpc_in_the_same_way(
+def test_teardown_of_a_namesake_with_its_own_vpc_also_leaves_everything_else_unchanged(
     two_neighbours: Stage, before: Stage, after: Stage
 ) -> None:
     its = before.added_to(two_neighbours)

@@ -44,7 +44,7 @@ def run(region: Region, *steps: str, **settings: object) -> str:
     )
 
 
-def test_a_governed_cluster_is_built_and_removed_beside_foreign_things_of_its_name(region: Region) -> None:
+def test_a_governed_cluster_is_built_and_removed_beside_foreign_resources_of_its_name(region: Region) -> None:
     account = Account(region.lab)
     account.iam.create_role(RoleName="shop-db", AssumeRolePolicyDocument=json.dumps({"Statement": []}))
     account.ec2.import_key_pair(KeyName="shop", PublicKeyMaterial=public_key().encode())
@@ -151,7 +151,7 @@ def test_a_type_without_nvme_and_another_distribution_are_refused(region: Region
         run(region, "host_base/distribution", ansible_facts={"distribution": "Ubuntu"})
 
 
-def test_the_restore_tests_instance_is_tagged_but_no_member(region: Region) -> None:
+def test_the_restore_tests_instance_is_tagged_but_not_as_a_cluster_member(region: Region) -> None:
     account = Account(region.lab)
     account.roles("shop-eu-db")
     account.machines(machines=[], prefix="shop-eu")

@@ -218,7 +218,7 @@ def test_an_outage_stops_a_run_until_the_user_accepts_it(region: Region) -> None
     assert done, said
 
 
-def test_a_released_controllers_policy_runs_with_a_warning(region: Region) -> None:
+def test_the_policy_of_an_earlier_release_runs_without_the_lock_and_warns(region: Region) -> None:
     iam = region.lab.client("iam")
     reads = {
         "Version": "2012-10-17",

@@ -56,7 +56,7 @@ def test_released_roles_belong_to_the_region_in_the_nodes_policy(account: Accoun
     ] * 4
 
 
-def test_a_foreign_role_of_a_feature_that_is_off_is_in_nobodys_way(account: Account) -> None:
+def test_a_foreign_role_of_a_disabled_feature_is_ignored(account: Account) -> None:
     existing_role(account, "shop-mon", {})
     existing_role(account, "shop-host", {})
 

@@ -100,7 +100,7 @@ def test_collection_and_package_have_one_version() -> None:
     assert yaml.safe_load((ROOT / "galaxy.yml").read_text())["version"] == package["version"]
 
 
-def test_every_playbook_is_there_by_its_name(collection: Path, folder: Path) -> None:
+def test_every_playbook_resolves_by_its_collection_name(collection: Path, folder: Path) -> None:
     names = [f"primacy.primacy.{path.stem}" for path in PLAYBOOKS]
 
     said = play(collection, folder, "--syntax-check", *names)
@@ -115,7 +115,7 @@ def test_a_failure_on_one_host_ends_every_play_whatever_the_settings_of_ansible(
     assert [play["name"] for play in plays if play.get("any_errors_fatal") is not True] == []
 
 
-def test_a_role_alone_works_in_a_playbook_of_ones_own(collection: Path, folder: Path) -> None:
+def test_a_single_role_works_in_a_users_own_playbook(collection: Path, folder: Path) -> None:
     (folder / "own.yml").write_text(OWN_PLAYBOOK)
 
     said = play(collection, folder, "own.yml", "--check", "--diff")

@@ -44,7 +44,7 @@ def test_everything_has_its_tags_from_the_creating_call(account: Account) -> Non
     assert [account.instance(name)["SourceDestCheck"] for name in ("db1", "app1")] == [False, True]
 
 
-def test_a_new_tag_reaches_what_exists_and_no_neighbour(account: Account) -> None:
+def test_a_new_tag_is_added_to_existing_resources_but_not_to_a_neighbours(account: Account) -> None:
     account.roles()
     account.machines(machines=[DB1])
     neighbour, interface = account.lab.run("db1")
@@ -155,7 +155,9 @@ def test_a_cluster_that_lost_its_role_to_another_region_can_move_to_a_prefix(acc
     assert account.machines(machines=[DB1], prefix="shop-eu") == []
 
 
-def test_protection_follows_the_setting_but_a_persons_is_never_lifted(account: Account) -> None:
+def test_deletion_protection_follows_the_setting_but_manual_protection_is_never_lifted(
+    account: Account,
+) -> None:
     account.roles()
     account.machines(protects_nodes=True)
     node, app = (account.instance(name)["InstanceId"] for name in ("db1", "app1"))
@@ -196,7 +198,7 @@ def test_preflight_refuses_images_and_types_that_cannot_run_a_node(account: Acco
     assert not any(images.lacks_nvme(account.ec2, name) for name in ("t3.nano", "m7i.large", "m5.metal"))
 
 
-def test_preflight_refuses_policies_and_groups_that_are_not_there(account: Account) -> None:
+def test_preflight_refuses_missing_policies_and_security_groups(account: Account) -> None:
     policy, group = account.policy("ssm"), account.group("scanner")
     named = {"region": REGION, "security_group_ids": [group], "network": {"vpc_id": ""}}
 

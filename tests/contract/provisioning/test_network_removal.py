@@ -82,7 +82,7 @@ def group(shop: Cluster) -> str:
         (group, [VPC, GROUP]),
     ],
 )
-def test_what_a_foreign_resource_in_the_clusters_vpc_needs_is_kept_and_named(
+def test_resources_that_a_foreign_one_in_the_clusters_vpc_needs_are_kept_and_named(
     lab: Lab, ec2: Any, theirs: Callable[[Cluster], str], kept: list[str]
 ) -> None:
     shop = Cluster(lab, ec2, "shop").build()
@@ -117,7 +117,7 @@ def test_a_neighbour_keeps_its_paths_and_removes_them_as_the_last_user(
 
 
 @pytest.mark.parametrize("way_out", ["nat-gateway", "endpoints"])
-def test_a_cluster_that_came_second_leaves_the_first_as_it_was(lab: Lab, ec2: Any, way_out: str) -> None:
+def test_teardown_of_a_second_cluster_leaves_the_first_unchanged(lab: Lab, ec2: Any, way_out: str) -> None:
     shop = Cluster(lab, ec2, "shop", way_out).build(connect=True)
     was = contents(ec2, shop.vpc)
 
@@ -166,7 +166,7 @@ def test_the_last_user_finishes_after_a_crash_that_followed_the_nat_gateways_del
     assert contents(ec2, crm.vpc) == empty
 
 
-def test_a_cluster_that_was_built_again_keeps_what_it_had_left_to_a_neighbour(lab: Lab, ec2: Any) -> None:
+def test_a_rebuilt_cluster_keeps_the_resources_that_it_had_left_to_a_neighbour(lab: Lab, ec2: Any) -> None:
     named = their_vpc(ec2)
     shop, crm = (Cluster(lab, ec2, name, **named).build() for name in ("shop", "crm"))
     shop.tear_down()
@@ -177,7 +177,7 @@ def test_a_cluster_that_was_built_again_keeps_what_it_had_left_to_a_neighbour(la
     assert paths(shop) == was
 
 
-def test_a_host_that_came_later_keeps_the_endpoints_of_a_named_subnet(lab: Lab, ec2: Any) -> None:
+def test_endpoints_are_kept_for_a_host_launched_later_in_a_named_subnet(lab: Lab, ec2: Any) -> None:
     named = their_vpc(ec2)
     shop = Cluster(lab, ec2, "shop", "endpoints", **named).build()
     instance(shop)
@@ -186,7 +186,7 @@ def test_a_host_that_came_later_keeps_the_endpoints_of_a_named_subnet(lab: Lab, 
 
 
 @pytest.mark.parametrize("way_out", ["nat-instances", "nat-gateway", "endpoints"])
-def test_a_host_that_was_there_before_the_cluster_keeps_nothing(lab: Lab, ec2: Any, way_out: str) -> None:
+def test_no_resource_is_kept_for_a_host_that_predates_the_cluster(lab: Lab, ec2: Any, way_out: str) -> None:
     named = their_vpc(ec2)
     shop = Cluster(lab, ec2, "shop", way_out, **named)
     lab.api.engine.backend.get_instance(instance(shop)).launch_time = utcnow() - timedelta(days=1)
@@ -202,7 +202,7 @@ def test_a_host_that_was_there_before_the_cluster_keeps_nothing(lab: Lab, ec2: A
     "theirs",
     [instance, table, lambda s: Cluster(s.lab, s.ec2, "crm", vpc=s.vpc, private=s.private).build().node],
 )
-def test_others_behind_the_nat_instances_are_named(
+def test_foreign_hosts_behind_the_nat_instances_are_named(
     lab: Lab, ec2: Any, theirs: Callable[[Cluster], str]
 ) -> None:
     shop = Cluster(lab, ec2, "shop", "nat-instances").build()
@@ -230,7 +230,7 @@ def test_the_route_of_a_stopped_neighbour_with_the_same_virtual_ip_stays(lab: La
     assert shop.step("routes", virtual_ips=[VIP.removesuffix("/32")])["deleted"] == [(shop.table, VIP)]
 
 
-def test_a_dependency_that_only_ec2_knows_is_named(
+def test_a_dependency_that_only_ec2_reports_keeps_the_vpc(
     lab: Lab, ec2: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(removal, "RELEASED_WITHIN_S", 0)

@@ -185,7 +185,7 @@ def test_a_bucket_created_without_tags_gets_them_although_it_is_not_visible_at_o
 
 
 @pytest.mark.parametrize("outage", [EndpointConnectionError(endpoint_url="s3"), (503, "503")])
-def test_a_run_does_without_the_copys_region_only_once_the_copy_is_set_up(shop, outage, monkeypatch):
+def test_an_outage_of_the_copys_region_is_tolerated_only_once_the_copy_is_set_up(shop, outage, monkeypatch):
     monkeypatch.setattr(backup_copy.aws, "clients", lambda _session: shop)
     request = {"bucket": True, "copy_region": COPIES}
     answering(shop("s3", COPIES), "HeadBucket", outage)
@@ -237,7 +237,7 @@ def test_a_foreign_table_and_stack_are_refused_and_kept_even_if_empty(shop):
 
 
 @pytest.mark.parametrize("is_released", [False, True])
-def test_the_table_stays_for_a_cluster_that_has_no_lease_yet_and_goes_with_the_last(shop, is_released):
+def test_the_table_is_kept_for_a_cluster_without_a_lease_and_deleted_with_the_last_user(shop, is_released):
     if is_released:
         make_stack(shop, primacy="store")
     owners = (shop.owner, Owner("crm", HERE, {"team": "sales"}))

@@ -53,7 +53,7 @@ def start(region: Region) -> Iterator[Start]:
         yield both
 
 
-def test_another_controller_is_told_who_has_the_lock(region: Region) -> None:
+def test_another_controller_is_refused_with_the_holder_of_the_lock(region: Region) -> None:
     assert lock_of(region, ELSEWHERE).take() is None
 
     state, message = lock_keeper.take(lock_of(region, replace(ELSEWHERE, user="bob", scope="other")))
@@ -110,7 +110,9 @@ def test_a_reused_process_id_does_not_keep_the_lock(region: Region) -> None:
         assert lock_of(region, ELSEWHERE).take() is not None
 
 
-def test_without_proc_ps_tells_whether_a_process_runs(monkeypatch: pytest.MonkeyPatch, tmp_path: Any) -> None:
+def test_without_proc_a_running_process_is_detected_with_ps(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Any
+) -> None:
     monkeypatch.setattr(processes, "PROC", tmp_path)  # as on macOS
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
         name = processes.name(other.pid)
@@ -177,7 +179,7 @@ def test_teardown_deletes_lock_and_table_and_continues(region: Region, start: St
     assert run.poll() is None
 
 
-def test_agents_and_retire_lease_do_not_see_it(region: Region) -> None:
+def test_agents_and_retire_lease_ignore_the_lock_item(region: Region) -> None:
     client = region.lab.client("dynamodb")
     store = DynamoLeaseStore(client, table=TABLE, cluster="shop", request_timeout_s=30)
 

@@ -148,13 +148,15 @@ def test_nothing_is_replaced_and_little_but_tags_changes(cluster: Cluster, upgra
     assert added <= (set() if is_latest else CONNECT_ENDPOINT)
 
 
-def test_every_tag_and_every_rule_stays(cluster: Cluster, upgraded: Snapshot) -> None:
+def test_every_tag_and_every_rule_is_kept(cluster: Cluster, upgraded: Snapshot) -> None:
     for key, old in cluster.released.items():
         assert old.get("Tags", {}).items() <= upgraded[key].get("Tags", {}).items(), key
         assert all(rule in upgraded[key]["IpPermissions"] for rule in old.get("IpPermissions", ())), key
 
 
-def test_all_that_the_release_created_gets_the_new_tags(cluster: Cluster, upgraded: Snapshot) -> None:
+def test_every_resource_that_the_release_created_gets_the_new_tags(
+    cluster: Cluster, upgraded: Snapshot
+) -> None:
     made = {
         key: found["Tags"]
         for key, found in upgraded.items()
@@ -175,7 +177,7 @@ def test_a_second_run_changes_nothing(cluster: Cluster, upgraded: Snapshot) -> N
     assert cluster.account.snapshot() == upgraded
 
 
-def test_teardown_leaves_only_what_the_manual_says(cluster: Cluster, upgraded: Snapshot) -> None:
+def test_teardown_leaves_only_the_documented_resources(cluster: Cluster, upgraded: Snapshot) -> None:
     instances = [one for key, one in upgraded.items() if key.kind == "instance"]
     nodes = [one["InstanceId"] for one in instances if one["Tags"]["primacy:role"] == "db"]
     cluster.account.client("ec2").stop_instances(InstanceIds=nodes)  # stopped nodes are not asked over SSH

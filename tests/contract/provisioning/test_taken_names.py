@@ -48,7 +48,7 @@ def crowd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Crowd]:
         yield Crowd(account, vpc, subnets, names)
 
 
-def test_provisioning_is_refused_and_names_each_of_them(crowd: Crowd, tmp_path: Path) -> None:
+def test_provisioning_is_refused_and_lists_each_taken_name(crowd: Crowd, tmp_path: Path) -> None:
     before = crowd.account.snapshot()
 
     succeeded, said = crowd.operator(tmp_path).tries("provision.yml")
@@ -60,7 +60,7 @@ def test_provisioning_is_refused_and_names_each_of_them(crowd: Crowd, tmp_path: 
     assert [name for name in wanted if not any(re.search(name, one) for one in refusals)] == []
 
 
-def test_so_is_a_cluster_inside_their_vpc(crowd: Crowd, tmp_path: Path) -> None:
+def test_a_cluster_inside_the_foreign_vpc_is_refused_for_a_taken_name(crowd: Crowd, tmp_path: Path) -> None:
     before = crowd.account.snapshot()
     inside = {"primacy_vpc_id": crowd.vpc, "primacy_private_subnet_ids": crowd.subnets}
 
@@ -72,7 +72,9 @@ def test_so_is_a_cluster_inside_their_vpc(crowd: Crowd, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("is_inside", [False, True])
-def test_teardown_passes_them_over(crowd: Crowd, tmp_path: Path, is_inside: bool) -> None:
+def test_teardown_leaves_foreign_resources_of_the_same_name_unchanged(
+    crowd: Crowd, tmp_path: Path, is_inside: bool
+) -> None:
     before = crowd.account.snapshot()
     inside = {"primacy_vpc_id": crowd.vpc, "primacy_private_subnet_ids": crowd.subnets}
 

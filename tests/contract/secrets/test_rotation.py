@@ -248,7 +248,7 @@ def test_settings_and_limits_follow_the_role(app: Application) -> None:
     assert app.ask(login, query) == ['""', "4MB", "7"]
 
 
-def test_nothing_is_published_before_the_standby_has_it(app: Application) -> None:
+def test_a_password_is_not_published_before_the_standby_has_replayed_it(app: Application) -> None:
     before, began = app.rotated(), time.time()
     app.servers.sql("SELECT pg_wal_replay_pause()", server=1)
     try:
@@ -291,7 +291,7 @@ def test_a_standby_does_nothing(app: Application) -> None:
     assert (app.run(), app.run("--now"), app.login()["username"]) == (0, 1, app.name)
 
 
-def test_site_yml_keeps_the_passwords_and_ends_logins_as_declared(app: Application, module: Any) -> None:
+def test_site_yml_keeps_the_passwords_and_disables_logins_as_declared(app: Application, module: Any) -> None:
     original, rotated = app.login(), app.rotated()
     found = []
     for more in ({"rotate_days": 7}, {"rotate_days": 7, "attributes": "NOLOGIN"}, {}):
@@ -303,7 +303,7 @@ def test_site_yml_keeps_the_passwords_and_ends_logins_as_declared(app: Applicati
     assert found == [[True, True], [False, True], [True, False]]
 
 
-def test_the_logins_of_a_role_that_is_no_longer_declared_end(app: Application, module: Any) -> None:
+def test_the_logins_of_a_role_that_is_no_longer_declared_are_disabled(app: Application, module: Any) -> None:
     """pg_hba.conf's entries for the role no longer apply to them."""
     original, rotated = app.login(), app.rotated()
 
@@ -361,7 +361,7 @@ def test_a_standby_cluster_publishes_no_password_that_it_has_not_replayed(
     until(lambda: far.run() == 0 and far.login() == new | {"ca": "far"})
 
 
-def test_a_standby_cluster_copies_the_logins_and_continues_their_turns_once_it_writes(
+def test_a_standby_cluster_copies_the_logins_and_continues_the_rotation_once_promoted(
     app: Application, far: Application
 ) -> None:
     writer, (first, second) = app.servers.answer, (app.rotated(), app.rotated())

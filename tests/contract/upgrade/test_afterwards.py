@@ -107,7 +107,7 @@ def test_a_standby_needs_the_files_of_the_dictionaries(primary: Node) -> None:
     assert objects(report, "dictionaries", "warning") == [f"text search file {stem}.stop on db2"]
 
 
-def test_a_volume_without_room_for_a_second_pg_wal_is_named(primary: Node) -> None:
+def test_a_volume_without_space_for_a_second_pg_wal_is_named(primary: Node) -> None:
     free_mb = shutil.disk_usage(primary.place).free >> 20
     for size_mb, expected in ((32, 0), (2 * free_mb, 1)):
         primary.sql(f"ALTER SYSTEM SET max_wal_size = {size_mb}; SELECT pg_reload_conf()")

@@ -123,7 +123,7 @@ def test_either_side_is_restored_to_a_time(story):
     assert story.restored_rows(story.cluster.new, {"time": story.marks["5"]["time"]}) == "1 2 3 4 5"
 
 
-def test_a_named_backup_from_before_is_listed_with_its_version_and_restored(story):
+def test_a_named_backup_from_before_the_upgrade_is_listed_with_its_version_and_restored(story):
     (kept,) = Repository(story.cluster.settings).named.all()
 
     assert kept["major_version"] == story.cluster.versions[0]
@@ -224,7 +224,7 @@ def test_verification_finds_no_fault_in_two_versions(story):
     assert BackupRunner(backups, Permission(backups.agent)).verify() == ""
 
 
-def test_the_old_version_stays_for_the_retention_and_then_goes(story):
+def test_the_old_versions_backups_are_kept_for_the_retention_and_then_expire(story):
     server, before = story.cluster.new, story.cluster.catalog().earlier
 
     server.pgbackrest("--repo1-retention-full-type=time", "--repo1-retention-full=1", "expire")

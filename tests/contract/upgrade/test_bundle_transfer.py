@@ -56,7 +56,7 @@ def transfer(tmp_path: Path) -> Iterator[Transfer]:
     listeners.close()
 
 
-def test_it_arrives_whole_without_being_held_in_memory_and_is_removed_afterwards(transfer: Transfer) -> None:
+def test_the_bundle_is_streamed_intact_and_removed_afterwards(transfer: Transfer) -> None:
     bundles = transfer.to("db2")
     tracemalloc.start()
     with bundles.fetched("db1", lambda _: None) as copy:
@@ -69,7 +69,9 @@ def test_it_arrives_whole_without_being_held_in_memory_and_is_removed_afterwards
 
 
 @pytest.mark.parametrize("fault", ["no member", "no bundle", "cut short"])
-def test_nothing_but_a_complete_copy_for_a_member_counts(transfer: Transfer, fault: str) -> None:
+def test_a_missing_or_truncated_bundle_or_a_non_member_fails_and_leaves_no_copy(
+    transfer: Transfer, fault: str
+) -> None:
     def progress(_: str) -> None:
         if fault == "cut short":
             os.truncate(transfer.bundle, 0)

@@ -127,7 +127,7 @@ def test_one_report_names_every_obstacle(obstructed: Report, name: str, expected
     assert sorted(objects(obstructed, name)) == sorted(expected), obstructed
 
 
-def test_what_fails_only_in_the_restore_is_refused(obstructed: Report) -> None:
+def test_objects_that_fail_only_in_the_schema_restore_are_refused(obstructed: Report) -> None:
     """pg_upgrade --check accepts a view and a grant that name what the new catalogs lack."""
     found = objects(obstructed, "schema")
 
@@ -136,7 +136,7 @@ def test_what_fails_only_in_the_restore_is_refused(obstructed: Report) -> None:
     assert len(found) == 2, "errors that follow from these, or from the missing library, are left out"
 
 
-def test_what_the_upgrade_loses_is_named(obstructed: Report) -> None:
+def test_unlogged_tables_and_invalid_indexes_are_named(obstructed: Report) -> None:
     assert "public.sessions" in value(obstructed, "unlogged")
     assert "public.broken" in value(obstructed, "invalid_indexes")
 
@@ -177,7 +177,7 @@ def test_a_pgbackrest_that_is_older_than_the_new_version_is_refused(
     assert refusals(check(primary)) == ([] if knows_18 else [("backups", "pgBackRest on db2")])
 
 
-def test_a_complaint_of_pg_upgrade_includes_its_report(primary: Node) -> None:
+def test_an_error_of_pg_upgrade_includes_its_report(primary: Node) -> None:
     primary.sql("CREATE TABLE handlers (handler regproc)")
 
     report = check(primary)
@@ -222,7 +222,7 @@ def test_a_standby_is_checked_for_its_own_extensions_and_replay(primary: Node) -
 @pytest.mark.parametrize(
     ("is_replica", "free_bytes", "refused"), [(True, 1, 1), (True, 1 << 40, 0), (False, 1, 0)]
 )
-def test_a_replica_needs_room_for_its_clone(primary, monkeypatch, is_replica, free_bytes, refused):
+def test_a_replica_needs_space_for_its_clone(primary, monkeypatch, is_replica, free_bytes, refused):
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=free_bytes))
     plan = replace(primary.plan, replicas=(primary.plan.node,) if is_replica else ())
 
@@ -259,7 +259,7 @@ def test_another_icu_needs_the_operators_consent() -> None:
     assert objects(accepted, "collations", "warning")
 
 
-def test_a_rejected_setting_needs_no_playbook_that_refuses_meanwhile(obstructed: Report) -> None:
+def test_the_hint_for_a_rejected_setting_is_to_run_the_upgrade_again(obstructed: Report) -> None:
     [hint] = [one["hint"] for one in obstructed["findings"] if one["object"] == "work_mem in postgresql.conf"]
 
     assert hint.endswith("run the upgrade again.")
@@ -280,7 +280,7 @@ def test_a_minor_release_that_predates_the_old_servers_is_refused(primary: Node)
     assert "reset" not in found["hint"]
 
 
-def test_rarer_states_of_the_catalogs_are_refused(primary: Node) -> None:
+def test_unusual_template_slot_and_subscription_states_are_refused(primary: Node) -> None:
     primary.sql(f"CREATE TABLE t (); {SUBSCRIBE}")
     primary.sql("""
         INSERT INTO pg_subscription_rel SELECT oid, 't'::regclass, 'd' FROM pg_subscription;

@@ -70,7 +70,7 @@ def test_the_full_cluster_passes_the_checks_and_is_finished(old: int, new: int) 
         assert "primacy.upgrade" not in upgraded.run("pg_dumpall", "--schema-only")
 
 
-def test_the_next_primary_does_only_what_is_left() -> None:
+def test_the_next_primary_runs_only_the_remaining_steps() -> None:
     """One table fails REINDEX and ANALYZE on the first primary. Its standby waits, and is promoted."""
     schema = """
     CREATE EXTENSION pg_trgm;

@@ -184,7 +184,9 @@ def go_back_with_crashes(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
             break
 
 
-def test_what_going_back_keeps_outlasts_another_upgrade_and_a_clone(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_data_kept_by_a_rollback_survives_another_upgrade_and_a_clone(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     with with_tablespace() as primary, node(17, 18) as held:
         upgrade_holding_back(primary, held)
         host = Host(primary)

@@ -20,7 +20,7 @@ CREATE INDEX ON t (plain(s), normalize(s), initcap(german)) WHERE s ~ 'a';
 DEFAULT, GERMAN = 'pg_catalog."default"', 'pg_catalog."de-x-icu"'
 
 
-def test_only_what_differs_between_15_and_18_counts_as_changed() -> None:
+def test_only_behaviour_that_differs_between_15_and_18_counts_as_changed() -> None:
     """Both use this machine's C library, but each has its own ICU, Unicode tables and unaccent rules."""
     with node(15, 18) as old, node(18, 18) as new:
         for server in (old, new):

@@ -56,7 +56,7 @@ def has_all_old_wal(cluster) -> bool:
     return old.gaps_in_wal() == [] and old.last_segments.get(2) == cluster.checkpoint // old.segment_bytes
 
 
-def test_killed_after_every_command_it_still_archives_all_old_wal(cluster, monkeypatch):
+def test_a_stanza_upgrade_killed_after_every_command_still_archives_all_old_wal(cluster, monkeypatch):
     killing = cluster.old.place / "killing/pgbackrest"
     killing.parent.mkdir()
     killing.write_text(KILLING.format(shutil.which("pgbackrest")))

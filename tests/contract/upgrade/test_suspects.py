@@ -146,7 +146,9 @@ def test_a_warning_of_pg_upgrade_includes_its_report(upgraded: Upgraded) -> None
     assert "public.builtin_lower" in value(upgraded.checked, "pg_upgrade")
 
 
-def test_a_node_without_the_old_versions_answers_suspects_all_that_could_change(upgraded: Upgraded) -> None:
+def test_a_node_without_the_old_versions_probe_results_suspects_every_index_that_could_change(
+    upgraded: Upgraded,
+) -> None:
     server = upgraded.server
     (target.directory(server.plan) / "answers.json").unlink()
     found = {"libc": suspects.dependents(server.plan, "libc")}
@@ -189,7 +191,7 @@ class Crash(Exception):
     pass
 
 
-def test_another_icu_rebuilds_hidden_uses_of_it_and_a_failover_loses_no_suspicion(
+def test_another_icu_rebuilds_indexes_that_use_it_indirectly_even_after_a_failover(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Debian's PostgreSQL 15 and conda-forge's 18 are built with different ICU releases."""

@@ -18,7 +18,7 @@ DAY_S = 86400
 
 
 @pytest.mark.parametrize("days", [825, 36500])  # from 2050 on, dates have another encoding
-def test_the_metric_is_the_certificates_end(tmp_path: Path, days: int) -> None:
+def test_the_metric_is_the_certificates_expiry_time(tmp_path: Path, days: int) -> None:
     Authority(tmp_path).store_key()
     certify(tmp_path, nodes={"db1": ["10.0.0.1"]}, days=days)
     path = tmp_path / "nodes/db1.crt"
@@ -33,7 +33,7 @@ def test_the_metric_is_the_certificates_end(tmp_path: Path, days: int) -> None:
     ]
 
 
-def test_the_poolers_metrics_tell_when_its_certificate_expires(tmp_path: Path) -> None:
+def test_the_poolers_metrics_include_its_certificates_expiry_time(tmp_path: Path) -> None:
     path, _key = Authority(tmp_path).certificate("pool1", "10.0.0.1")
     end = x509.load_pem_x509_certificate(path.read_bytes()).not_valid_after_utc.timestamp()
 
@@ -44,7 +44,7 @@ def test_the_poolers_metrics_tell_when_its_certificate_expires(tmp_path: Path) -
 
 
 @pytest.mark.parametrize(("days", "warned"), [(31, False), (29, True), (-1, True)])
-def test_status_warns_from_30_days_before(days: int, warned: bool) -> None:
+def test_status_warns_from_30_days_before_expiry(days: int, warned: bool) -> None:
     members = [
         {"name": "db1", "certificates_expire_at": {"agent": days * DAY_S, "authority": 900 * DAY_S}},
         {"name": "db2", "certificates_expire_at": {"agent": 800 * DAY_S}},

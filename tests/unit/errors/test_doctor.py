@@ -213,7 +213,7 @@ def probe(authority: Authority, port: int, name: str, behind_s: float = 0.0) -> 
 
 
 @pytest.mark.parametrize("behind_s", [0.0, 100.0, -100.0])
-def test_another_agents_clock_is_learnt_from_its_answer(
+def test_a_peers_clock_offset_is_measured_from_its_response(
     authority: Authority, port: int, behind_s: float
 ) -> None:
     result = probe(authority, port, "db2", behind_s)
@@ -233,7 +233,7 @@ def test_an_unreachable_or_misnamed_agent_is_reported(authority: Authority, port
     assert found[1].object == "agent of db2 at 127.0.0.1:1"
 
 
-def test_a_volume_is_measured_also_where_the_directory_is_not_there_yet(tmp_path: Path) -> None:
+def test_a_volume_is_measured_even_if_the_directory_does_not_exist_yet(tmp_path: Path) -> None:
     free, size = inspect_host.room(tmp_path / "not/yet")
 
     assert 0 < free <= size

@@ -176,14 +176,14 @@ EACH = [
 
 
 @pytest.mark.parametrize("method", ["stop-instance", "isolate", "none"])
-def test_with_all_of_them_the_doctor_misses_none(region: Region, method: str) -> None:
+def test_doctor_reports_no_missing_permission_with_the_full_policy(region: Region, method: str) -> None:
     region.node.may(*statements(CLUSTER, TABLE, method, region.key))
 
     assert region.missing(method) == set()
 
 
 @pytest.mark.parametrize(("sid", "action"), EACH)
-def test_a_right_that_is_taken_away_is_named_by_the_doctor(region: Region, sid: str, action: str) -> None:
+def test_doctor_names_each_permission_that_is_removed(region: Region, sid: str, action: str) -> None:
     method = method_of(next(right.when for right in STATEMENTS if right.sid == sid))
     if action == "ec2:DescribeNetworkAcls":
         method = "isolate"
@@ -204,7 +204,7 @@ def test_a_right_that_is_taken_away_is_named_by_the_doctor(region: Region, sid: 
         region.tag("primacy:role", "db", region.node.instance_id, region.other)
 
 
-def test_a_machine_started_without_the_right_to_its_key_stays_stopped_and_the_doctor_says_why(
+def test_an_instance_started_without_access_to_its_key_stays_stopped_and_doctor_names_the_permission(
     region: Region,
 ) -> None:
     ec2 = region.node.client("ec2")
@@ -235,7 +235,7 @@ def test_other_clusters_and_tables_are_out_of_reach(region: Region) -> None:
     }
 
 
-def test_the_agent_of_the_release_before_needs_nothing_that_the_policy_lacks() -> None:
+def test_the_previous_release_needs_no_permission_that_the_policy_lacks() -> None:
     assert RELEASED <= ACTIONS
 
 

@@ -169,11 +169,11 @@ def only(found: tuple[AgentError, ...], cls: type[AgentError]) -> AgentError:
     return error
 
 
-def test_a_whole_region_has_no_problem_and_the_roles_rights_are_enough(region: Region) -> None:
+def test_a_healthy_region_has_no_problem_and_the_roles_permissions_suffice(region: Region) -> None:
     assert region.look() == ()
 
 
-def test_a_source_destination_check_left_on(region: Region) -> None:
+def test_an_enabled_source_destination_check_is_reported(region: Region) -> None:
     region.check(True)
 
     error = only(region.look(), SourceDestCheckOn)
@@ -194,7 +194,7 @@ def test_a_source_destination_check_left_on(region: Region) -> None:
         "dynamodb:Query",
     ],
 )
-def test_a_missing_right_is_named_by_its_action(region: Region, action: str) -> None:
+def test_a_missing_permission_is_named_by_its_action(region: Region, action: str) -> None:
     region.node.may(deny(action), name="against")
 
     if action == "dynamodb:Query":
@@ -209,7 +209,7 @@ def test_a_missing_right_is_named_by_its_action(region: Region, action: str) -> 
     assert "not allowed" in error.value
 
 
-def test_the_agents_own_calls_name_a_missing_right_too(region: Region) -> None:
+def test_the_agents_own_calls_also_name_a_missing_permission(region: Region) -> None:
     region.node.may(deny("ec2:ReplaceRoute", "dynamodb:PutItem"), name="against")
     before = region.state()
     routes = Ec2RouteTables(lambda: region.client("ec2"), table_ids=[region.lab.table], request_timeout_s=20)
@@ -224,7 +224,7 @@ def test_the_agents_own_calls_name_a_missing_right_too(region: Region) -> None:
     assert region.state() == before
 
 
-def test_a_route_table_without_the_address(region: Region) -> None:
+def test_a_missing_route_to_the_virtual_ip_is_reported(region: Region) -> None:
     region.ec2.delete_route(RouteTableId=region.lab.table, DestinationCidrBlock=f"{VIP}/32")
 
     error = only(region.look(), VipRouteMissing)
@@ -233,7 +233,7 @@ def test_a_route_table_without_the_address(region: Region) -> None:
     assert error.value == "there is no such route"
 
 
-def test_a_route_into_a_machine_that_is_gone(region: Region) -> None:
+def test_a_route_to_a_terminated_instance_is_reported_as_a_blackhole(region: Region) -> None:
     other, interface = region.lab.run("db2")
     region.lab.until_state(other, "running")
     region.ec2.replace_route(
@@ -245,7 +245,7 @@ def test_a_route_into_a_machine_that_is_gone(region: Region) -> None:
     assert "blackhole" in only(region.look(), VipRouteMissing).value
 
 
-def test_a_route_table_that_is_gone(region: Region) -> None:
+def test_a_missing_route_table_is_reported(region: Region) -> None:
     tables = region.inspector().tables([region.lab.table, "rtb-0123456789abcdef0"])
 
     [error] = diagnostics.tables_exist([region.lab.table, "rtb-0123456789abcdef0"], tables)
@@ -254,7 +254,7 @@ def test_a_route_table_that_is_gone(region: Region) -> None:
     assert error.object == "route table rtb-0123456789abcdef0"
 
 
-def test_an_address_inside_the_vpc_is_seen_and_refused_and_no_route_is_made(region: Region) -> None:
+def test_a_virtual_ip_inside_the_vpc_is_reported_and_gets_no_route(region: Region) -> None:
     before = region.state()
     tables = region.inspector().tables([region.lab.table])
     routes = Ec2RouteTables(lambda: region.client("ec2"), table_ids=[region.lab.table], request_timeout_s=20)
@@ -272,7 +272,7 @@ def test_an_address_inside_the_vpc_is_seen_and_refused_and_no_route_is_made(regi
     assert region.state() == before
 
 
-def test_a_deleted_table_is_no_absent_lease(region: Region) -> None:
+def test_a_deleted_table_is_not_taken_for_an_absent_lease(region: Region) -> None:
     """L6: reading, renewing and claiming all meet the same alarm, and none of them is an answer."""
     assert region.store().read() is None
     region.dynamodb.delete_table(TableName=TABLE)
@@ -287,7 +287,7 @@ def test_a_deleted_table_is_no_absent_lease(region: Region) -> None:
     assert TABLE not in region.dynamodb.list_tables()["TableNames"]
 
 
-def test_a_table_of_another_program(region: Region) -> None:
+def test_a_table_with_another_key_schema_is_reported(region: Region) -> None:
     region.dynamodb.delete_table(TableName=TABLE)
     region.make_table("id")
     region.dynamodb.put_item(TableName=TABLE, Item={"cluster": {"S": CLUSTER}, "id": {"S": "theirs"}})
@@ -304,7 +304,7 @@ def test_a_table_of_another_program(region: Region) -> None:
     ("changed", "cls"),
     [({"schema_version": {"N": "99"}}, LeaseTooNew), ({"epoch": {"S": "seven"}}, LeaseUnreadable)],
 )
-def test_a_lease_that_cannot_be_judged_is_neither_a_lease_nor_none(
+def test_an_invalid_lease_item_is_reported_and_not_taken_for_absent(
     region: Region, changed: dict[str, Any], cls: type[AgentError]
 ) -> None:
     region.store().write(ITEM, only_if=Absent())
@@ -319,7 +319,7 @@ def test_a_lease_that_cannot_be_judged_is_neither_a_lease_nor_none(
     assert type(written.cause) is cls
 
 
-def test_a_store_out_of_reach() -> None:
+def test_an_unreachable_store_is_reported_for_reads_and_writes() -> None:
     with socket.socket() as unused, socket.create_server(("127.0.0.1", 0)) as taken:
         unused.bind(("127.0.0.1", 0))  # ours, and nobody listens
         nobody = f"http://127.0.0.1:{unused.getsockname()[1]}"
@@ -334,7 +334,7 @@ def test_a_store_out_of_reach() -> None:
                 assert outcome.cause.object == f"table {TABLE}"
 
 
-def test_throttling_and_unknown_keys_are_told_apart() -> None:
+def test_aws_error_codes_map_to_distinct_errors() -> None:
     def refused(code: str) -> AgentError:
         error = ClientError({"Error": {"Code": code, "Message": "m"}}, "GetItem")
         return aws.fault(error, about="table t", action="dynamodb:GetItem")

@@ -83,7 +83,9 @@ def seen(item: LeaseItem) -> LeaseSeen:
         (following.but(lease=seen(ITEM.but(holder=Holder("db9", "i-9", "n")))), "hold", ClusterNameTaken),
     ],
 )
-def test_what_stops_a_rule_is_named_by_class(snapshot: Snapshot, rule: str, cls: type[AgentError]) -> None:
+def test_a_condition_that_blocks_a_rule_is_reported_by_class(
+    snapshot: Snapshot, rule: str, cls: type[AgentError]
+) -> None:
     assert problems(following, "c") == ()
 
     [problem] = problems(snapshot, "c")
@@ -101,7 +103,7 @@ def test_a_new_cluster_has_no_lease_and_no_problem() -> None:
     assert [type(p) for p in problems(fresh.but(bootstrap_token=False), "c")] == [LeaseMissing]
 
 
-def test_a_trouble_is_told_by_class_until_it_is_over() -> None:
+def test_a_problem_is_reported_by_class_until_it_is_resolved_or_expires() -> None:
     now = [1000.0]
     journal = Journal(lambda: now[0], lambda _event, _values: None)
     refused = PasswordRefused.about("password of role r", value="refused", expected="taken", hint="h")
@@ -125,7 +127,7 @@ def test_a_trouble_is_told_by_class_until_it_is_over() -> None:
     assert {type(e) for e in journal.problems()} == {StoreTableMissing}, "what was met once is history"
 
 
-def test_a_deleted_table_ends_the_reign_at_the_lease_and_nothing_is_written_again() -> None:
+def test_after_the_table_is_deleted_the_primary_stops_at_lease_expiry_and_no_lease_is_recreated() -> None:
     """L6: not a fresh cluster; the holder stops when its lease ends, and every node names the fault."""
     world = World("db1", "db2")
     world.bring_up()
@@ -172,7 +174,7 @@ def test_the_lease_of_another_cluster_of_this_name_is_left_alone() -> None:
         assert {ClusterNameTaken, ForeignDataDirectory} <= told
 
 
-def test_who_is_missing_is_a_problem_where_nobody_can_take_over_and_none_during_a_failover() -> None:
+def test_no_primary_names_the_missing_nodes_and_is_not_reported_during_a_failover() -> None:
     world = World("db1", "db2", "db3", mode="quorum")
     assert world.bring_up() == "db1"
     world.run(10)

@@ -25,13 +25,13 @@ def tree(cls: type[AgentError] = AgentError) -> Iterator[type[AgentError]]:
 OURS = [cls for cls in tree() if cls.__module__.startswith(errors.__name__)]
 
 
-def test_the_message_names_object_and_both_values_and_the_text_the_remedy() -> None:
+def test_the_message_has_object_value_and_expectation_and_the_text_adds_the_hint() -> None:
     assert CHECK_ON.args[0] == "check of eni-1: on; expected off"
     assert str(CHECK_ON).endswith("HINT: Switch it off.")
 
 
 @pytest.mark.parametrize("cls", OURS)
-def test_an_error_comes_back_from_its_fields_as_it_was(cls: type[AgentError]) -> None:
+def test_an_error_survives_serialization_copying_and_pickling(cls: type[AgentError]) -> None:
     error = cls.about("o", value="v", expected="e", hint="h")
 
     for again in (from_fields(error.fields()), copy.deepcopy(error), pickle.loads(pickle.dumps(error))):  # noqa: S301  # ours
@@ -56,11 +56,11 @@ def test_an_unknown_is_the_same_with_or_without_its_cause_and_can_be_copied() ->
 
 
 @pytest.mark.parametrize("cls", OURS)
-def test_every_class_says_what_it_stands_for(cls: type[AgentError]) -> None:
+def test_every_error_class_has_a_docstring(cls: type[AgentError]) -> None:
     assert cls.__doc__
 
 
-def test_a_caller_can_act_on_a_kind_as_well_as_on_a_single_fault() -> None:
+def test_specific_errors_are_subclasses_of_their_general_kind() -> None:
     assert issubclass(VipInsideVpc, errors.RouteDidNotMove)
     assert issubclass(errors.HalfClonedDirectory, errors.DataDirectoryRefused)
     assert issubclass(errors.PasswordRefused, errors.PostgresFailed)

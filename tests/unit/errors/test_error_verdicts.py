@@ -48,7 +48,7 @@ def only(errors: Errors, cls: type[AgentError]) -> AgentError:
     return error
 
 
-def test_a_source_destination_check_that_is_on() -> None:
+def test_an_enabled_source_destination_check_is_reported() -> None:
     assert diagnostics.source_dest_check("eni-1", on=False) == ()
 
     error = only(diagnostics.source_dest_check("eni-1", on=True), SourceDestCheckOn)
@@ -57,14 +57,14 @@ def test_a_source_destination_check_that_is_on() -> None:
     assert "eni-1" in error.hint
 
 
-def test_a_route_table_that_is_not_there() -> None:
+def test_a_missing_route_table_is_reported() -> None:
     assert diagnostics.tables_exist(["rtb-a"], [TABLE]) == ()
 
     assert "rtb-b" in only(diagnostics.tables_exist(["rtb-a", "rtb-b"], [TABLE]), RouteTableMissing).object
     only(diagnostics.tables_exist([], []), RouteTableMissing)
 
 
-def test_a_route_table_without_the_virtual_address() -> None:
+def test_a_missing_route_to_the_virtual_ip_is_reported() -> None:
     assert diagnostics.route("writer", VIP, TABLE, INTERFACES) == ()
 
     without = replace(TABLE, targets={"0.0.0.0/0": "eni-nat"})
@@ -75,7 +75,7 @@ def test_a_route_table_without_the_virtual_address() -> None:
     assert error.value == "there is no such route"
 
 
-def test_a_route_that_is_a_blackhole_or_leads_to_a_stranger() -> None:
+def test_a_route_to_a_blackhole_or_a_foreign_interface_is_reported() -> None:
     wal_gap = replace(TABLE, blackholes=frozenset({f"{VIP}/32"}))
     other_gap = replace(TABLE, blackholes=frozenset({"0.0.0.0/0"}))
     astray = replace(TABLE, targets={f"{VIP}/32": "eni-9"})
@@ -89,7 +89,7 @@ def test_a_route_that_is_a_blackhole_or_leads_to_a_stranger() -> None:
 
 
 @pytest.mark.parametrize("inside", ["10.0.0.5", "10.0.255.255", "10.1.0.1"])
-def test_a_virtual_address_inside_the_vpc(inside: str) -> None:
+def test_a_virtual_ip_inside_the_vpc_is_reported(inside: str) -> None:
     assert diagnostics.vip_outside("writer", VIP, [TABLE]) == ()
     assert diagnostics.vip_outside("writer", "10.2.0.1", [TABLE]) == ()
 
@@ -99,7 +99,7 @@ def test_a_virtual_address_inside_the_vpc(inside: str) -> None:
     assert inside.rpartition(".")[0].rpartition(".")[0] in error.value
 
 
-def test_an_absent_lease_is_an_alarm_unless_the_cluster_is_new() -> None:
+def test_an_absent_lease_is_reported_unless_the_cluster_is_new() -> None:
     assert diagnostics.lease_present("c", ITEM, fresh=False) == ()
     assert diagnostics.lease_present("c", None, fresh=True) == ()
 
@@ -114,7 +114,7 @@ def test_an_absent_lease_is_an_alarm_unless_the_cluster_is_new() -> None:
         ITEM.but(may_claim=("db1", "db9")),
     ],
 )
-def test_two_clusters_of_one_name(changed: LeaseItem) -> None:
+def test_a_lease_holder_from_another_cluster_of_the_same_name_is_reported(changed: LeaseItem) -> None:
     assert diagnostics.holder_is_ours(ITEM, MEMBERS) == ()
     assert diagnostics.holder_is_ours(ITEM.but(holder=None), MEMBERS) == ()
 
@@ -124,7 +124,7 @@ def test_two_clusters_of_one_name(changed: LeaseItem) -> None:
     assert error.expected == "one of db1 (i-1), db2 (i-2)"
 
 
-def test_a_foreign_data_directory() -> None:
+def test_a_data_directory_of_another_system_is_reported() -> None:
     assert diagnostics.data_is_ours("/srv", "s1", ITEM) == ()
     assert diagnostics.data_is_ours("/srv", "s2", None) == ()
     assert diagnostics.data_is_ours("/srv", "s2", ITEM.but(system_identifier="")) == ()
@@ -139,7 +139,7 @@ def test_a_foreign_data_directory() -> None:
 @pytest.mark.parametrize(
     ("ahead_s", "apart"), [(0, False), (5, False), (-5, False), (5.1, True), (-5.1, True)]
 )
-def test_clocks_far_apart(ahead_s: float, apart: bool) -> None:
+def test_a_large_clock_offset_is_reported_with_its_direction(ahead_s: float, apart: bool) -> None:
     errors = diagnostics.clocks("db1", "db2", ahead_s)
 
     assert bool(errors) is apart
@@ -159,7 +159,9 @@ def test_clocks_far_apart(ahead_s: float, apart: bool) -> None:
         (3, 90, "valid only in 3.0 days"),
     ],
 )
-def test_a_certificate_that_is_not_valid_for_long(begins_in: float, ends_in: float, value: str) -> None:
+def test_a_certificate_outside_or_near_the_end_of_its_validity_is_reported(
+    begins_in: float, ends_in: float, value: str
+) -> None:
     errors = diagnostics.certificate("/node.crt", NOW, NOW + begins_in * DAY_S, NOW + ends_in * DAY_S)
 
     assert [error.value for error in errors] == ([value] if value else [])
@@ -167,7 +169,7 @@ def test_a_certificate_that_is_not_valid_for_long(begins_in: float, ends_in: flo
         only(errors, CertificateUnfit)
 
 
-def test_a_disk_that_is_nearly_full() -> None:
+def test_a_nearly_full_disk_is_reported() -> None:
     gib = 1 << 30
     assert diagnostics.disk("/srv", 1 * gib, 10 * gib) == ()
 
@@ -177,7 +179,7 @@ def test_a_disk_that_is_nearly_full() -> None:
     )
 
 
-def test_a_gate_that_is_not_as_written_and_a_unit_that_rests() -> None:
+def test_a_modified_gate_and_an_inactive_unit_are_reported() -> None:
     assert diagnostics.gate(intact=True) == ()
     assert diagnostics.unit("u.service", "active") == ()
 
@@ -194,7 +196,9 @@ def test_a_gate_that_is_not_as_written_and_a_unit_that_rests() -> None:
         ({"suspect_after_s": 2.2}, "suspect_after_s", "2.25"),
     ],
 )
-def test_impossible_timings_are_refused_with_the_sum(change: dict[str, float], name: str, least: str) -> None:
+def test_impossible_timings_are_refused_with_the_required_minimum(
+    change: dict[str, float], name: str, least: str
+) -> None:
     balanced = PROFILES["balanced"]
     assert impossible(balanced, "here") is None
 
@@ -208,7 +212,7 @@ def test_impossible_timings_are_refused_with_the_sum(change: dict[str, float], n
     assert "request_timeout_s" in error.expected
 
 
-def test_commits_that_wait_for_nobody_are_told_where_they_are_promised_and_only_there() -> None:
+def test_unprotected_commits_are_reported_only_in_synchronous_modes() -> None:
     settings = ("off for role hasty",)
 
     [told] = diagnostics.unprotected_commits("quorum", settings)

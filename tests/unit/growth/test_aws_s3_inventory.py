@@ -32,7 +32,7 @@ def test_a_bucket_is_refused_by_variable_and_value(variable: str, bucket: str | 
     assert why in problem
 
 
-def test_a_key_must_be_an_arn_and_everything_must_fit_the_policy() -> None:
+def test_a_kms_key_must_be_given_as_an_arn() -> None:
     assert (
         variables.problems({"primacy_s3_import_buckets": ["a.b-c"], "primacy_s3_kms_keys": [KEY]}, {}) == []
     )

@@ -40,7 +40,9 @@ def found(lab: Lab, cluster: str = "blue") -> dict[str, tuple[int, int, bool]]:
     return {node: (v["Size"], v["Iops"], tag in v.get("Tags", ())) for node, v in volumes}
 
 
-def test_the_size_is_a_floor_for_running_and_stopped_nodes_and_a_second_run_changes_nothing(lab: Lab) -> None:
+def test_the_size_is_a_minimum_for_running_and_stopped_nodes_and_a_second_run_changes_nothing(
+    lab: Lab,
+) -> None:
     assert apply(lab.client("ec2"), REQUEST)["changed"]
 
     assert found(lab) == {"db1": (10, 4000, True), "db2": (20, 4000, True)}
@@ -68,7 +70,7 @@ def test_a_volume_that_ebs_refuses_is_named_and_the_others_grow(lab: Lab) -> Non
     ("name", "good", "bad"),
     [("max_gib", 11, 10), ("max_gib", 65536, 65537), ("iops", 5000, 5001), ("throughput", "750", "751")],
 )
-def test_what_gp3_cannot_do_is_refused(name: str, good: object, bad: object) -> None:
+def test_values_beyond_the_limits_of_gp3_are_refused(name: str, good: object, bad: object) -> None:
     storage.check({"primacy_data_volume_gib": 10, f"primacy_data_volume_{name}": good})
 
     with pytest.raises(Refused, match=f"primacy_data_volume_{name}: '{bad}'"):

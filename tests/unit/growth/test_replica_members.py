@@ -69,13 +69,13 @@ def test_the_agent_keeps_replicas_apart_from_the_members_that_count() -> None:
         ),
     ],
 )
-def test_what_a_replica_cannot_be_is_refused(plain: dict[str, Any], named: str) -> None:
+def test_an_invalid_replica_configuration_is_refused(plain: dict[str, Any], named: str) -> None:
     with pytest.raises(ConfigRefused, match=named):
         parse(plain, where="test")
 
 
 @pytest.mark.parametrize("is_off", [True, False])
-def test_a_replica_neither_creates_the_cluster_nor_delays_that(is_off: bool) -> None:
+def test_a_replica_neither_bootstraps_the_cluster_nor_delays_the_bootstrap(is_off: bool) -> None:
     world = WithReplicas("a-read", "db1", "db2")
     if is_off:
         world.power_off("a-read")
@@ -113,7 +113,7 @@ def test_no_command_promotes_a_replica(kind: str, node: str) -> None:
     assert world.primary() == "db1"
 
 
-def test_promises_carry_the_primary_while_the_replicas_are_off() -> None:
+def test_promises_keep_the_primary_writable_while_a_replica_is_off() -> None:
     world = running("async")
     world.power_off("read1")
     world.no_api |= set(world.nodes)
@@ -208,7 +208,7 @@ def test_a_replica_follows_without_pacemaker_when_that_decides() -> None:
     assert world.nodes["read1"].agent.loop.rule == "following"
 
 
-def test_a_silent_replica_is_neither_unhealthy_nor_logged() -> None:
+def test_an_unreachable_replica_is_neither_unhealthy_nor_logged() -> None:
     world = running()
     world.power_off("read1")
     world.events.clear()

@@ -33,7 +33,7 @@ def test_the_monitor_gets_numbers_and_a_target(declared, expected):
         ({"primacy_replicas": {"max": 1}, "primacy_fencing": {"method": "isolate"}}, "stop-instance"),
     ],
 )
-def test_what_cannot_work_is_refused_with_its_value_or_remedy(values, named):
+def test_invalid_settings_are_refused_with_their_value_or_remedy(values, named):
     with pytest.raises(Refused, match=named):
         replicas.check(values, has_backups=True)
 

@@ -43,7 +43,7 @@ def mutations(data: bytes) -> list[bytes]:
 @pytest.mark.parametrize(
     "changed", [{}, {"aud": ["primacy:shop:orders"]}, {"iat": NOW + 30}, {"iat": NOW - 899}]
 )
-def test_a_valid_token_proves_its_principal(changed: dict[str, Any]) -> None:
+def test_a_valid_token_identifies_its_principal(changed: dict[str, Any]) -> None:
     assert verify(token(**changed)) == tokens.Identity(PRINCIPAL, "id-1")
 
 

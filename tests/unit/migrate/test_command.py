@@ -138,7 +138,7 @@ def test_a_refused_start_shows_its_findings_and_leaves_no_service(nodes):
     assert ran.stdout.splitlines() == ["ERROR [keys] t\\x1b[2J has no key", "  HINT: Add one."]
 
 
-def test_a_refused_start_does_not_stop_the_migration_that_is_under_way(nodes):
+def test_a_refused_start_does_not_stop_the_running_migration(nodes):
     nodes.answers["start"] = [refusal("Busy")]
 
     assert as_json("start", *FROM)["code"] == "Busy"
@@ -192,14 +192,14 @@ def test_a_cluster_that_stays_without_a_primary_is_a_failure(nodes, monkeypatch)
     assert (answer["error"], answer["code"]) == ("Unreachable", "Failure")
 
 
-def test_ctrl_c_says_that_the_work_continues(nodes):
+def test_ctrl_c_reports_that_the_work_continues(nodes):
     nodes.answers["follow"] = [KeyboardInterrupt()]
 
     assert as_json("verify")["hint"] == remote.LATER
 
 
 @pytest.mark.parametrize(("phase", "restarts"), [("copying", ["db1"]), ("ending", [])])
-def test_abort_interrupts_a_long_step_once_but_not_its_own(nodes, phase, restarts):
+def test_abort_interrupts_a_long_step_once_but_not_a_running_abort(nodes, phase, restarts):
     nodes.enabled = set(BLUE)
     nodes.answers |= {"status": [REPLICATING | {"phase": phase}], "follow": [WORKING, WORKING, done()]}
 
@@ -207,7 +207,7 @@ def test_abort_interrupts_a_long_step_once_but_not_its_own(nodes, phase, restart
     assert (nodes.callers_of("restart"), nodes.enabled) == (restarts, set())
 
 
-def test_an_ending_that_fails_keeps_the_service_and_both_generations(nodes):
+def test_a_failed_abort_keeps_the_service_and_both_generations(nodes):
     nodes.names, nodes.enabled = BLUE + GREEN, set(GREEN)
     nodes.answers["follow"] = [done(**refusal("NotReady"))]
 
@@ -246,7 +246,7 @@ def test_no_generation_is_created_after_a_failed_check_or_during_a_migration(nod
     assert nodes.generations == []
 
 
-def test_waiting_outlasts_a_passing_problem_but_not_a_lost_slot(nodes):
+def test_wait_tolerates_a_transient_problem_but_not_a_lost_slot(nodes):
     passing, lost = (
         REPLICATING | {"problem": refusal(code)} for code in ("OperationalError", "MustCopyAgain")
     )
@@ -286,5 +286,5 @@ def test_status_lists_the_largest_unfinished_tables_and_counts_the_rest():
         ("switch", "--yes", "--timeout", "0"),
     ],
 )
-def test_options_that_cannot_work_reach_no_node(nodes, args):
+def test_invalid_options_are_refused_before_any_node_is_called(nodes, args):
     assert (migrate(*args).exit_code, nodes.calls) == (2, [])

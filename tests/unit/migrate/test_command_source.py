@@ -29,7 +29,7 @@ def write_passfile(home, *lines):
     (home / ".pgpass").chmod(0o600)
 
 
-def test_the_password_is_that_of_the_uri_then_the_environment_then_the_password_file(home, monkeypatch):
+def test_the_password_comes_from_the_uri_then_the_environment_then_the_password_file(home, monkeypatch):
     assert "password" not in fields(URI)
     write_passfile(home, "*:*:*:*:file")
     assert fields(URI)["password"] == "file"
@@ -61,7 +61,7 @@ def test_a_password_file_that_others_can_read_is_refused(home):
         source.resolve(URI)
 
 
-def test_a_terminal_is_asked_for_a_missing_password(monkeypatch):
+def test_a_missing_password_is_prompted_for_on_a_terminal(monkeypatch):
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("click.termui.hidden_prompt_func", lambda _: "typed")
 
@@ -69,7 +69,7 @@ def test_a_terminal_is_asked_for_a_missing_password(monkeypatch):
 
 
 @pytest.mark.parametrize("options", ["sslmode=verify-full", "sslrootcert=~/.postgresql/root.crt"])
-def test_the_authority_travels_as_text_and_without_a_key(home, options):
+def test_the_root_certificate_is_sent_as_text_without_a_private_key(home, options):
     (home / ".postgresql").mkdir()
     (home / ".postgresql/root.crt").write_text(f"{PEM}-----BEGIN PRIVATE KEY-----\nBBBB\n{PEM}")
 
@@ -79,7 +79,7 @@ def test_the_authority_travels_as_text_and_without_a_key(home, options):
     assert "sslrootcert" not in resolved["source"]
 
 
-def test_the_system_authorities_are_those_of_the_nodes():
+def test_sslrootcert_system_is_passed_to_the_nodes_unchanged():
     assert fields(f"{URI}?sslrootcert=system")["sslrootcert"] == "system"
 
 
@@ -100,7 +100,7 @@ def test_the_system_authorities_are_those_of_the_nodes():
         (f"{URI}?sslrootcert={os.devnull}", "no certificate"),
     ],
 )
-def test_a_source_that_cannot_work_is_refused_without_its_password(address, reason):
+def test_an_invalid_source_is_refused_without_showing_its_password(address, reason):
     with pytest.raises(Failure, match=reason) as refused:
         source.resolve(address)
 

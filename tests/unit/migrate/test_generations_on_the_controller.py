@@ -60,7 +60,9 @@ def test_an_ordinary_cluster_may_have_a_second_generation(change: dict[str, Any]
         ({"discovered": False}, "upgrade_postgresql.yml"),
     ],
 )
-def test_what_two_generations_cannot_share_is_refused_by_name(change: dict[str, Any], named: str) -> None:
+def test_a_setting_that_two_generations_cannot_share_is_refused_by_name(
+    change: dict[str, Any], named: str
+) -> None:
     (problem,) = problems(FINE | change)
     assert named in problem
 

@@ -22,7 +22,7 @@ def resource(tags, **fields):
         ({"primacy:cluster": "shop", "primacy:used-by:crm": "eu-central-1"}, Standing.SHARED),
     ],
 )
-def test_cluster_and_region_decide_the_standing(tags, standing):
+def test_the_cluster_and_region_tags_decide_ownership(tags, standing):
     assert SHOP.standing(tags) is standing
 
 

@@ -17,7 +17,7 @@ def test_a_cluster_whose_partner_has_no_nodes_is_an_ordinary_one(shop):
     assert (shop.partner(), shop.step("check")["is_behind"]) == (None, True)
 
 
-def test_a_new_cluster_inherits_the_secrets_and_the_identifier_that_withholds_its_token(shop, new):
+def test_a_new_cluster_inherits_the_shared_secrets_and_system_identifier_but_no_bootstrap_token(shop, new):
     shop.write("bootstrap-token", "token")
     shop.write("ssh/id_ed25519", "key")
     assert not new.step("check")["changed"]
@@ -40,7 +40,7 @@ def test_the_partners_secrets_may_be_in_secrets_manager(shop, new):
     assert new.files()["ca.key"] == "ca.key of shop"
 
 
-def test_a_settled_pair_changes_nothing(shop, standby):
+def test_a_second_run_in_a_pair_changes_nothing(shop, standby):
     for cluster in (standby, shop):
         found = cluster.step("record")
         assert not any(found[key] for key in ("changed", "silence", "is_behind", "small_volumes"))
@@ -88,7 +88,7 @@ def test_a_new_node_is_reported_until_the_partner_has_it_and_a_replica_never_is(
         ({"brings_data": True}, "would adopt or restore"),
     ],
 )
-def test_a_new_cluster_that_does_not_fit_is_refused(shop, new, change, named):
+def test_an_incompatible_new_cluster_is_refused(shop, new, change, named):
     new.own |= change
     assert named in new.refusal()
 
@@ -102,7 +102,7 @@ def test_a_new_cluster_never_creates_a_database_beside_a_partner_that_may_have_o
     assert named in new.refusal()
 
 
-def test_nor_while_the_partners_region_is_silent(shop, new):
+def test_a_new_cluster_is_refused_while_the_partners_region_is_unreachable(shop, new):
     shutil.rmtree(shop.root)
     assert "timed out" in new.refusal(silence="timed out")
 
@@ -144,7 +144,7 @@ def test_a_standby_cluster_gets_a_service_only_once_the_writer_has_created_its_r
 
 
 @pytest.mark.parametrize("loss", ["silent", "no secrets", "no instances"])
-def test_a_partner_that_is_lost_stays_as_it_was(shop, standby, loss):
+def test_the_record_of_a_lost_partner_is_kept_unchanged(shop, standby, loss):
     before = shop.partner()
     if loss == "no instances":
         standby.ec2.terminate_instances(InstanceIds=[before["members"][0]["instance_id"]])
@@ -182,7 +182,7 @@ def test_a_password_is_not_changed_in_the_standby_cluster(shop, standby):
     assert standby.files()["passwords/app"] == "passwords/app of shop"
 
 
-def test_a_password_that_both_changed_unseen_is_refused(shop, standby, tmp_path):
+def test_conflicting_password_changes_in_both_clusters_are_refused(shop, standby, tmp_path):
     standby.state = "writer"
     for cluster in (shop, standby):
         cluster.write("passwords/app", cluster.name)

@@ -79,7 +79,9 @@ def test_a_peering_of_the_users_is_used_and_kept(shop, standby):
 
 
 @pytest.mark.parametrize(("client_cidrs", "left"), [([], []), (["10.2.0.0/16"], [5432])])
-def test_the_partners_rules_go_unless_its_clients_are_admitted_anyway(connected, client_cidrs, left):
+def test_the_partners_ingress_rules_are_revoked_unless_its_network_is_a_client_network(
+    connected, client_cidrs, left
+):
     shop, _ = connected
     group = shop.ec2.create_security_group(GroupName="shop-db", Description="nodes", VpcId=shop.vpc)[
         "GroupId"
@@ -97,7 +99,7 @@ def test_the_partners_rules_go_unless_its_clients_are_admitted_anyway(connected,
     assert found == [("10.1.0.0/16", p) for p in (5432, 5433, 8009)] + [("10.2.0.0/16", p) for p in left]
 
 
-def test_both_clusters_use_one_zone_which_goes_with_the_last(lab, shop, standby):
+def test_both_clusters_share_one_hosted_zone_that_is_deleted_with_the_last(lab, shop, standby):
     route53 = lab.client("route53")
     assert [cluster.step("name", name=NAME)["changed"] for cluster in (shop, standby, shop)] == [
         True,

@@ -27,7 +27,7 @@ WANTED = {"primacy_pair": {"cluster": "shop-dr"}, "primacy_witness_region": "eu-
         {"primacy_writer_dns": {"name": "shop.db.internal"}},
     ],
 )
-def test_these_are_accepted(change):
+def test_valid_partner_settings_are_accepted(change):
     assert variables.problems(PAIR | change, {}) == []
 
 
@@ -55,13 +55,13 @@ def test_these_are_accepted(change):
         ),
     ],
 )
-def test_these_are_refused(change, named):
+def test_invalid_partner_settings_are_refused_by_name(change, named):
     assert any(named in problem for problem in variables.problems(PAIR | change, {}))
 
 
 @pytest.mark.parametrize("change", [{"primacy_pair": {}}, {"primacy_witness_region": "none"}])
 @pytest.mark.parametrize("state", ["writer", "standby", "taking over", "", "unattached", "detached"])
-def test_a_node_keeps_its_partner_and_witness_unless_it_is_known_to_be_separate(change, state):
+def test_a_nodes_partner_and_witness_may_change_only_when_unattached_or_detached(change, state):
     found = list(partner.node_problems(WANTED | change, "db1", CONFIGURED, state))
 
     assert len(found) == (state not in ("unattached", "detached"))

@@ -45,7 +45,7 @@ def made(told: Pooler) -> Pause:
     return Pause(told.pause, told.resume, lambda _: None, told.reconnect)
 
 
-def test_clients_go_on_as_soon_as_a_primary_answers(told: Pooler) -> None:
+def test_clients_resume_as_soon_as_a_primary_answers(told: Pooler) -> None:
     clients = made(told)
 
     clients.begins()
@@ -56,7 +56,7 @@ def test_clients_go_on_as_soon_as_a_primary_answers(told: Pooler) -> None:
     assert told.told == ["pause", "resume"]
 
 
-def test_who_was_not_paused_is_not_resumed(told: Pooler) -> None:
+def test_a_pooler_that_the_watch_did_not_pause_is_not_resumed(told: Pooler) -> None:
     """A person may have paused it."""
     clients = made(told)
 
@@ -66,7 +66,7 @@ def test_who_was_not_paused_is_not_resumed(told: Pooler) -> None:
     assert told.told == []
 
 
-def test_clients_go_on_where_the_primary_does_not_leave(
+def test_clients_resume_if_an_announced_switchover_does_not_happen(
     told: Pooler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its agent died after it had announced it."""
@@ -77,7 +77,7 @@ def test_clients_go_on_where_the_primary_does_not_leave(
     assert told.resumed.wait(SOON_S)
 
 
-def test_clients_go_on_where_no_other_primary_comes(told: Pooler, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_clients_resume_if_no_new_primary_appears(told: Pooler, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pause, "LONGEST_S", 0.01)
     clients = made(told)
 
@@ -109,7 +109,7 @@ def test_only_a_major_upgrade_resets_the_server_version_and_a_failure_still_resu
     assert told.told == ["pause", "reconnect", "resume", "pause", "resume"]
 
 
-def test_only_pgbouncer_is_told(tmp_path: Path) -> None:
+def test_only_pgbouncer_is_signaled(tmp_path: Path) -> None:
     """Method: two processes of our own, listed under the names of programs."""
     bouncer, other = (subprocess.Popen(("sleep", "60")) for _ in range(2))
     try:

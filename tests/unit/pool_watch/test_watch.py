@@ -69,14 +69,14 @@ def told(host: Host) -> list[Moved]:
     return said
 
 
-def test_what_leads_to_the_old_server_is_ended_when_the_new_one_answers() -> None:
+def test_connections_to_the_old_server_are_terminated_when_the_new_one_answers() -> None:
     host = Host((DB1, RESET), REFUSED, (DB2, IN_ORDER))
 
     assert [moved.server for moved in told(host)] == [DB2]
     assert host.ended == {0}
 
 
-def test_what_was_opened_after_the_last_failed_attempt_lives_on() -> None:
+def test_connections_opened_after_the_last_failed_attempt_are_kept() -> None:
     """It can only lead to the new server, which the watch had not met yet."""
     host = Host((DB1, RESET), REFUSED, REFUSED, (DB2, IN_ORDER))
 
@@ -85,40 +85,40 @@ def test_what_was_opened_after_the_last_failed_attempt_lives_on() -> None:
     assert host.ended == {0, 1}
 
 
-def test_a_server_that_only_ends_logins_that_take_too_long_is_left_alone() -> None:
+def test_authentication_timeout_is_not_taken_for_a_server_change() -> None:
     host = Host((DB1, IN_ORDER), (DB1, IN_ORDER), (DB1, IN_ORDER))
 
     assert told(host) == []
 
 
-def test_a_lost_packet_ends_nothing() -> None:
+def test_a_lost_packet_terminates_no_connection() -> None:
     host = Host((DB1, RESET), REFUSED, (DB1, IN_ORDER))
 
     assert told(host) == []
 
 
-def test_a_server_that_was_away_for_long_has_restarted() -> None:
+def test_a_long_outage_of_the_same_server_counts_as_a_restart() -> None:
     attempts = int(BLIP_S / RETRY_S) + 2
     host = Host((DB1, RESET), *[REFUSED] * attempts, (DB1, IN_ORDER))
 
     assert [moved.server for moved in told(host)] == [DB1]
 
 
-def test_an_address_that_moved_without_a_gap_is_noticed_too() -> None:
+def test_an_address_that_moves_without_an_outage_is_detected() -> None:
     host = Host((DB1, RESET), (DB2, IN_ORDER))
 
     assert [moved.server for moved in told(host)] == [DB2]
     assert host.ended == {0}
 
 
-def test_a_reader_that_lives_on_elsewhere_costs_no_session() -> None:
+def test_a_planned_move_of_the_reader_endpoint_terminates_no_session() -> None:
     """A planned change: the sessions stay on the old server (R3)."""
     host = Host((DB1, RESET), (DB2, IN_ORDER), is_reader=True)
 
     assert told(host) == []
 
 
-def test_a_reader_that_is_gone_leaves_nobody_waiting() -> None:
+def test_connections_to_an_unreachable_reader_are_terminated() -> None:
     host = Host((DB1, SILENT), REFUSED, (DB2, IN_ORDER), is_reader=True)
 
     assert [moved.server for moved in told(host)] == [DB2]

@@ -51,7 +51,7 @@ def accepts(trusted: Path, served: Path, *options: str) -> bool:
     return subprocess.run(argv, capture_output=True).returncode == 0
 
 
-def test_hosts_one_step_apart_accept_each_other_and_at_the_end_only_the_new_authority(folder):
+def test_hosts_one_rotation_step_apart_trust_each_other_and_finally_only_the_new_ca(folder):
     first = shutil.copy(folder / "nodes/db1.crt", folder / "first.pem")
     for step in STEPS:
         trusted = shutil.copy(folder / "ca.crt", folder / "trusted.pem")
@@ -79,7 +79,7 @@ def test_a_rotation_that_starts_over_keeps_the_same_new_authority(folder, done):
 
 
 @pytest.mark.parametrize("name", ["next-ca.key", "ca-chain.crt", "ca.crt"])
-def test_a_crash_before_any_write_of_the_first_step_costs_no_client(folder, monkeypatch, name):
+def test_a_crash_at_any_write_of_the_first_step_locks_out_no_client(folder, monkeypatch, name):
     write = authority.write
     monkeypatch.setattr(
         authority, "write", lambda path, text: sys.exit() if path.name == name else write(path, text)
@@ -104,7 +104,7 @@ def test_a_lost_key_is_replaced_but_clients_need_the_new_authority(folder):
     assert not accepts(folder / "client.pem", folder / "servers/db1.crt")
 
 
-def test_a_key_that_a_host_made_is_certified_once_and_never_copied(folder):
+def test_a_key_generated_on_a_host_is_certified_once_and_never_copied(folder):
     script = (ROLES / "cluster_secrets/files/make_keys.sh").read_text().replace("/etc/", f"{folder}/etc/")
     made = subprocess.run(("bash", "-c", script, "-", "servers"), check=True, capture_output=True).stdout
     (kept,) = (folder / "etc/primacy/keys").iterdir()
@@ -138,6 +138,6 @@ def test_a_copy_is_outdated_if_it_names_a_key_that_the_node_has_deleted(folder, 
     [("replicators", "sslserver"), ("servers", "sslclient")],
     ids=["replication", "server"],
 )
-def test_the_certificates_of_postgresql_do_not_stand_in_for_each_other(folder, kind, purpose):
+def test_postgresqls_certificates_are_valid_only_for_their_own_purpose(folder, kind, purpose):
     assert accepts(folder / "ca.crt", folder / kind / "db1.crt")
     assert not accepts(folder / "ca.crt", folder / kind / "db1.crt", "-purpose", purpose)

@@ -65,7 +65,7 @@ def test_a_standby_that_replays_from_the_archive_is_awaited():
     ],
     ids=["nothing happens", "no agent", "a clone fails at once", "a clone fails late", "a clone hangs"],
 )
-def test_a_node_that_does_not_advance_is_given_up(state_at, limit_s):
+def test_the_wait_ends_for_a_node_that_makes_no_progress(state_at, limit_s):
     assert waited_s(state_at) <= limit_s
 
 

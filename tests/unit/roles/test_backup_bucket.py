@@ -34,7 +34,7 @@ def region(s3: S3Lab) -> Region:
     return made
 
 
-def test_a_made_bucket_is_private_encrypted_versioned_for_tls_only_and_ends_what_was_deleted(
+def test_a_new_bucket_is_private_encrypted_versioned_tls_only_and_expires_old_versions(
     s3: S3Lab, region: Region
 ) -> None:
     client = s3.controller()
@@ -51,7 +51,7 @@ def test_a_made_bucket_is_private_encrypted_versioned_for_tls_only_and_ends_what
     assert rule["AbortIncompleteMultipartUpload"] == {"DaysAfterInitiation": 7}
 
 
-def test_a_second_run_changes_nothing_and_a_policy_of_a_person_stays(s3: S3Lab, region: Region) -> None:
+def test_a_second_run_changes_nothing_and_keeps_an_edited_policy(s3: S3Lab, region: Region) -> None:
     client = s3.controller()
     before = client.get_bucket_policy(Bucket=BUCKET)["Policy"]
     own = json.loads(before)
@@ -67,7 +67,7 @@ def test_a_second_run_changes_nothing_and_a_policy_of_a_person_stays(s3: S3Lab, 
     client.put_bucket_policy(Bucket=BUCKET, Policy=before)
 
 
-def test_a_node_writes_reads_and_deletes_and_can_end_no_version(s3: S3Lab, region: Region) -> None:
+def test_a_node_can_write_read_and_delete_objects_but_not_delete_versions(s3: S3Lab, region: Region) -> None:
     node = Node(s3.region, role="primacy-db")
     host = s3.client(node.keys.access_key)
     version = host.put_object(Bucket=BUCKET, Key="primacy/info", Body=b"x")["VersionId"]
@@ -88,7 +88,7 @@ def test_a_node_writes_reads_and_deletes_and_can_end_no_version(s3: S3Lab, regio
             getattr(host, call)(Bucket=BUCKET, **parameters)
 
 
-def test_preflight_refuses_a_named_bucket_that_is_not_there_or_keeps_no_versions(s3: S3Lab) -> None:
+def test_preflight_refuses_a_named_bucket_that_is_missing_or_unversioned(s3: S3Lab) -> None:
     controller = Controller(s3.region, s3.here)
     assert controller.finds(backup={"bucket": "ours"})["error"] == "BackupBucketMissing"
 
@@ -96,7 +96,7 @@ def test_preflight_refuses_a_named_bucket_that_is_not_there_or_keeps_no_versions
     assert controller.finds(backup={"bucket": "ours"})["error"] == "BackupBucketWithoutVersions"
 
 
-def test_preflight_asks_for_the_rights_to_make_a_bucket_only_where_one_is_to_be_made(s3: S3Lab) -> None:
+def test_preflight_requires_create_bucket_only_if_a_bucket_is_to_be_created(s3: S3Lab) -> None:
     client, controller, node = s3.controller(), Controller(s3.region, s3.here), Node(s3.region)
     s3.make_bucket("theirs")
     client.put_bucket_versioning(Bucket="theirs", VersioningConfiguration={"Status": "Enabled"})

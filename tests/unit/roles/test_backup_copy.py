@@ -44,7 +44,7 @@ def keys(client, bucket):
     return {found["Key"] for found in client.list_objects_v2(Bucket=bucket).get("Contents", ())}
 
 
-def test_old_and_new_objects_arrive_expired_ones_go_and_the_copy_outlives_its_replication(s3, replicate):
+def test_objects_and_deletions_are_replicated_and_the_copy_outlives_replication(s3, replicate):
     copy, client = source(s3, ONE, 1), s3.controller()
     client.put_object(Bucket=ONE, Key="primacy/expired", Body=b"")
 

@@ -64,7 +64,7 @@ def test_a_run_interrupted_between_key_and_certificate_is_completed(folder: Path
     assert issued(folder) == ["nodes/db1.crt"]
 
 
-def test_of_a_released_directory_only_the_agents_and_monitors_certificates_are_new(tmp_path: Path) -> None:
+def test_secrets_of_an_earlier_release_get_only_new_agent_and_monitor_certificates(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     authority.store_key()
     for kind in ("nodes", "poolers"):

@@ -46,7 +46,7 @@ def shown(region: Region, instance: str) -> tuple[str, str]:
     return found["InstanceType"], found["State"]["Name"]
 
 
-def test_a_type_that_ec2_has_not_leaves_the_machine_running_as_it_was(
+def test_a_type_without_capacity_leaves_the_instance_running_with_its_old_type(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def none_left(call: Call, backend: Any) -> None:

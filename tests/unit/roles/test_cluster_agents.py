@@ -58,7 +58,7 @@ def node(tmp_path: Path) -> Node:
 
 
 @pytest.mark.parametrize("program", ["postgresql", "vpc_route", "fence_primacy"])
-def test_each_describes_itself(node: Node, program: str) -> None:
+def test_each_agent_prints_its_metadata(node: Node, program: str) -> None:
     words = ("-o", "metadata") if program.startswith("fence") else ("meta-data",)
     told = ET.fromstring(node.run(program, *words).stdout)  # noqa: S314  # written in this repository
 
@@ -66,7 +66,7 @@ def test_each_describes_itself(node: Node, program: str) -> None:
 
 
 @pytest.mark.parametrize("order", ["start", "stop", "promote", "demote", "monitor"])
-def test_an_order_ends_as_the_agent_says_and_the_reason_goes_on(node: Node, order: str) -> None:
+def test_an_action_returns_the_failover_agents_status_and_exit_reason(node: Node, order: str) -> None:
     node.answers(order, "8 it is the primary")
     done = node.run("postgresql", order)
 
@@ -74,7 +74,7 @@ def test_an_order_ends_as_the_agent_says_and_the_reason_goes_on(node: Node, orde
     assert (node.place / "runs").exists()
 
 
-def test_without_a_reason_there_is_none(node: Node) -> None:
+def test_an_empty_exit_reason_is_not_printed(node: Node) -> None:
     node.answers("monitor", "0 ")
     done = node.run("postgresql", "monitor")
 
@@ -82,19 +82,21 @@ def test_without_a_reason_there_is_none(node: Node) -> None:
 
 
 @pytest.mark.parametrize(("order", "code"), [("stop", 0), ("demote", 1)])
-def test_postgresql_is_killed_where_nobody_answers_a_stop(node: Node, order: str, code: int) -> None:
+def test_postgresql_is_killed_if_the_agent_does_not_answer_stop_or_demote(
+    node: Node, order: str, code: int
+) -> None:
     assert node.run("postgresql", order).returncode == code
     assert not (node.place / "runs").exists()
 
 
-def test_silence_is_a_failure_unless_a_first_look_finds_nothing(node: Node) -> None:
+def test_monitor_fails_without_an_answer_unless_a_probe_finds_postgresql_stopped(node: Node) -> None:
     assert node.run("postgresql", "monitor").returncode == 1
     (node.place / "runs").unlink()
     assert node.run("postgresql", "monitor").returncode == 7
     assert node.run("postgresql", "monitor", OCF_RESKEY_CRM_meta_interval="3000").returncode == 1
 
 
-def test_the_way_is_where_ec2_says_and_not_known_is_not_elsewhere(node: Node) -> None:
+def test_the_route_monitor_follows_ec2_and_tolerates_an_api_outage(node: Node) -> None:
     later = {"OCF_RESKEY_CRM_meta_interval": "30000"}
     assert node.run("vpc_route", "monitor").returncode == 7
     assert not (node.place / "asked").exists()
@@ -119,7 +121,9 @@ def test_the_way_is_where_ec2_says_and_not_known_is_not_elsewhere(node: Node) ->
         ("monitor", "fence-monitor", "0", 0),
     ],
 )
-def test_a_fence_speaks_as_its_kind_does(node: Node, action: str, path: str, answer: str, code: int) -> None:
+def test_the_fence_agent_returns_the_standard_exit_codes(
+    node: Node, action: str, path: str, answer: str, code: int
+) -> None:
     node.answers(path, answer)
     done = node.run("fence_primacy", given=f"action={action}\nnodename=db2\nport=db2\n")
 
@@ -129,5 +133,5 @@ def test_a_fence_speaks_as_its_kind_does(node: Node, action: str, path: str, ans
     assert node.asked() == [f"http://agent/pacemaker/{path}"]
 
 
-def test_a_fence_that_nobody_answers_has_failed(node: Node) -> None:
+def test_fencing_fails_if_the_agent_does_not_answer(node: Node) -> None:
     assert node.run("fence_primacy", given="action=off\nport=db2\n").returncode == 1

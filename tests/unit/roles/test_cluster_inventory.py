@@ -90,7 +90,7 @@ def listed(region: Region, *words: object, **changed: Any) -> dict[str, Any]:
     return dict(json.loads(done.stdout), stderr=done.stderr)
 
 
-def test_it_gives_the_hosts_groups_and_variables_of_a_released_inventory(
+def test_the_plugin_gives_the_hosts_groups_and_variables_of_a_released_inventory(
     region: Region, tmp_path: Path
 ) -> None:
     inventory = copy(tmp_path)
@@ -192,7 +192,7 @@ def test_a_released_inventory_with_the_name_changed_in_one_file_reaches_no_host(
     assert "ChangeRefused: primacy_cluster is 'staging'" in commanded.stderr
 
 
-def test_secrets_ignore_themselves_in_git_and_a_copy_is_refused(region: Region, tmp_path: Path) -> None:
+def test_secrets_are_ignored_by_git_and_refused_for_another_region(region: Region, tmp_path: Path) -> None:
     inventory = copy(tmp_path, "shop")
     subprocess.run(["git", "init", "-q", tmp_path], check=True)
     end = {"debug": {"msg": "{{ hostvars | primacy.primacy.unknown_settings(groups.all) }}"}}
@@ -216,7 +216,7 @@ def test_secrets_ignore_themselves_in_git_and_a_copy_is_refused(region: Region, 
     assert "ChangeRefused: primacy_region is 'eu-west-1'" in elsewhere.stdout
 
 
-def test_the_command_asks_for_the_vault_password_and_then_says_that_there_is_no_cluster(
+def test_the_command_requires_the_vault_password_and_then_reports_no_database_nodes(
     region: Region, tmp_path: Path
 ) -> None:
     inventory = copy(tmp_path, "unbuilt")

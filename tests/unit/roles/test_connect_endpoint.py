@@ -64,7 +64,7 @@ def refusals(region: Region, *, new: bool = True) -> list[str]:
     return [one.error for one in ConnectEndpoint(region.ec2, wish).check(new=new) if isinstance(one, Problem)]
 
 
-def test_our_endpoint_is_made_once_and_lets_out_nothing_but_ssh(region: Region) -> None:
+def test_our_endpoint_is_created_once_and_allows_only_outbound_ssh(region: Region) -> None:
     assert create(region)["changed"]
     assert create(region) == {"changed": False, "awaited": []}
 

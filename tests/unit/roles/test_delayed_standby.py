@@ -44,7 +44,7 @@ def judged(place: Path, nodes: dict[str, dict[str, Any]]) -> tuple[bool, str]:
 LATE = {"postgresql_replay_delay_min": 30}
 
 
-def test_one_of_three_nodes_may(tmp_path: Path) -> None:
+def test_one_of_three_nodes_may_be_a_delayed_standby(tmp_path: Path) -> None:
     passes, said = judged(tmp_path, {"db1": {}, "db2": {}, "db3": LATE})
 
     assert passes, said
@@ -58,7 +58,7 @@ def test_one_of_three_nodes_may(tmp_path: Path) -> None:
         {"db1": LATE, "db2": LATE, "db3": LATE},
     ],
 )
-def test_it_is_refused_where_fewer_than_two_others_can_take_over(
+def test_a_delayed_standby_is_refused_unless_two_other_nodes_can_be_primary(
     tmp_path: Path, nodes: dict[str, dict[str, Any]]
 ) -> None:
     passes, said = judged(tmp_path, nodes)

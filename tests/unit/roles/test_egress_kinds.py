@@ -45,7 +45,7 @@ def left(region: Region) -> list[object]:
     ]
 
 
-def test_a_nat_gateway_and_an_interface_endpoint_lead_out_and_leave_nothing_behind(tmp_path: Path) -> None:
+def test_a_nat_gateway_and_an_interface_endpoint_are_routed_and_removed_completely(tmp_path: Path) -> None:
     with empty_region(tmp_path) as region:
         region.play(
             "provision", "network", "nat_gateways", "interface_endpoint", "routes", "endpoints", **WISH

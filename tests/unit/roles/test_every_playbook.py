@@ -64,7 +64,7 @@ def first_play(playbook: Path) -> Play:
 
 
 @every
-def test_it_checks_the_cluster_before_anything_else(playbook: Path) -> None:
+def test_a_playbook_checks_the_cluster_before_anything_else(playbook: Path) -> None:
     first = first_play(playbook)
 
     assert first.file == "check_values.yml"
@@ -72,7 +72,7 @@ def test_it_checks_the_cluster_before_anything_else(playbook: Path) -> None:
 
 
 @every
-def test_it_takes_the_lock_at_once_unless_a_reason_is_listed(playbook: Path) -> None:
+def test_a_playbook_takes_the_lock_at_once_unless_it_is_exempt(playbook: Path) -> None:
     if playbook.name in WITHOUT_LOCK:
         assert not any(play.given.get("check_takes_lock") for play in plays(playbook, {}))
     else:
@@ -84,7 +84,7 @@ def test_it_takes_the_lock_at_once_unless_a_reason_is_listed(playbook: Path) -> 
     [path for path in PUBLIC + OF_MIGRATE if path.name != "generation_check.yml"],
     ids=lambda path: path.name,
 )
-def test_only_its_last_play_releases_the_lock_and_repeats_the_warnings(playbook: Path) -> None:
+def test_only_the_last_play_releases_the_lock_and_repeats_the_warnings(playbook: Path) -> None:
     found = list(plays(playbook, {}))
 
     ends = [p for p in found if p.file == "finish.yml" and not p.given.get("playbook_is_imported")]
@@ -92,7 +92,7 @@ def test_only_its_last_play_releases_the_lock_and_repeats_the_warnings(playbook:
     assert [(end is found[-1], end.conditions) for end in ends] == [(True, ())]
 
 
-def test_the_listed_reasons_name_playbooks() -> None:
+def test_every_exemption_from_the_lock_names_an_existing_playbook() -> None:
     assert set(WITHOUT_LOCK) <= {path.name for path in PUBLIC + OF_MIGRATE}
 
 
@@ -105,7 +105,7 @@ def test_the_listed_reasons_name_playbooks() -> None:
     ],
     ids=lambda path: path.name,
 )
-def test_one_that_provisions_checks_ownership_before_it_changes_anything(playbook: Path) -> None:
+def test_a_provisioning_playbook_checks_ownership_before_it_changes_anything(playbook: Path) -> None:
     reading = ("check_values.yml", "check_inventory.yml", "fetch_secrets.yml")
     first = next(
         play

@@ -55,7 +55,7 @@ def test_a_second_run_changes_nothing(file_set: Any, tmp_path: Path) -> None:
     assert (mode_of(tmp_path / "d"), mode_of(tmp_path / "d/f")) == (0o750, 0o600)
 
 
-def test_a_check_run_reports_and_leaves_everything_alone(file_set: Any, tmp_path: Path) -> None:
+def test_check_mode_reports_changes_without_applying_them(file_set: Any, tmp_path: Path) -> None:
     (tmp_path / "old").write_text("old\n")
     wanted = (
         entry(tmp_path / "d", state="directory"),
@@ -70,7 +70,7 @@ def test_a_check_run_reports_and_leaves_everything_alone(file_set: Any, tmp_path
     assert (tmp_path / "old").read_text() == "old\n"
 
 
-def test_only_the_mode_differs(file_set: Any, tmp_path: Path) -> None:
+def test_a_wrong_mode_alone_is_corrected_and_reported(file_set: Any, tmp_path: Path) -> None:
     (tmp_path / "f").write_text("x\n")
     (tmp_path / "f").chmod(0o644)
 
@@ -78,7 +78,9 @@ def test_only_the_mode_differs(file_set: Any, tmp_path: Path) -> None:
     assert mode_of(tmp_path / "f") == 0o600
 
 
-def test_a_file_that_would_be_wrong_does_not_replace_a_good_one(file_set: Any, tmp_path: Path) -> None:
+def test_a_file_that_fails_validation_does_not_replace_the_existing_one(
+    file_set: Any, tmp_path: Path
+) -> None:
     (tmp_path / "f").write_text("good\n")
 
     with pytest.raises(file_set.Refused):
@@ -90,7 +92,7 @@ def test_a_file_that_would_be_wrong_does_not_replace_a_good_one(file_set: Any, t
     assert settle(file_set, good) == ["f"]
 
 
-def test_what_is_kept_is_only_made_once(file_set: Any, tmp_path: Path) -> None:
+def test_a_file_with_keep_is_created_once_and_never_changed(file_set: Any, tmp_path: Path) -> None:
     first = entry(tmp_path / "f", content="ours\n", keep=True)
 
     assert settle(file_set, first) == ["f"]
@@ -102,7 +104,9 @@ def test_what_is_kept_is_only_made_once(file_set: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("wanted", [{"state": "absent"}, {"link": "/dev/null"}, {"content": "x"}])
-def test_a_folder_is_never_replaced_or_removed(file_set: Any, tmp_path: Path, wanted: dict[str, Any]) -> None:
+def test_a_directory_is_never_replaced_or_removed(
+    file_set: Any, tmp_path: Path, wanted: dict[str, Any]
+) -> None:
     (tmp_path / "d").mkdir()
     (tmp_path / "d/inside").touch()
 
@@ -120,7 +124,7 @@ def test_a_link_moves_to_its_new_target(file_set: Any, tmp_path: Path) -> None:
     assert [p.name for p in tmp_path.iterdir()] == ["l"]
 
 
-def test_a_tree_for_an_image_is_the_callers_own_whoever_shall_own_it_there(
+def test_an_image_tree_is_written_with_its_modes_and_without_changing_owners(
     file_set: Any, tmp_path: Path
 ) -> None:
     wanted = {

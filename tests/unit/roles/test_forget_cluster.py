@@ -54,25 +54,25 @@ def clusters_in(client: Any) -> set[str]:
     return {item["cluster"]["S"] for item in client.scan(TableName=TABLE)["Items"]}
 
 
-def test_another_clusters_lease_and_the_table_stay(client: Any) -> None:
+def test_another_clusters_lease_and_the_table_are_kept(client: Any) -> None:
     put(client, "ours", "theirs")
     assert forget(client, "ours") == {"changed": True, "items": 2, "table": "kept"}
     assert clusters_in(client) == {"theirs"}
 
 
-def test_every_generation_of_the_cluster_goes(client: Any) -> None:
+def test_every_generation_of_the_cluster_is_deleted(client: Any) -> None:
     put(client, "ours", "ours#2", "ours#3", "ours-too", "ours-too#2")
     forget(client, "ours")
     assert clusters_in(client) == {"ours-too", "ours-too#2"}
 
 
-def test_a_second_time_changes_nothing(client: Any) -> None:
+def test_a_second_run_changes_nothing(client: Any) -> None:
     put(client, "theirs")
     assert forget(client, "ours")["changed"] is False
     assert clusters_in(client) == {"theirs"}
 
 
-def test_the_table_goes_with_its_last_cluster(client: Any) -> None:
+def test_the_table_is_deleted_with_its_last_cluster(client: Any) -> None:
     put(client, "ours")
     assert forget(client, "ours")["table"] == "gone"
     assert client.list_tables()["TableNames"] == []

@@ -52,7 +52,7 @@ def test_a_copy_runs_with_the_standard_library_alone(
     assert output in done.stdout + done.stderr
 
 
-def test_a_copy_has_late_imports_and_no_other_program(tmp_path: Path) -> None:
+def test_a_copy_includes_lazily_imported_modules_and_no_other_program(tmp_path: Path) -> None:
     copy_program("pool_watch.__main__", tmp_path / "watch.py")
 
     names = {path.name for path in tmp_path.rglob("*.py")}
@@ -97,7 +97,7 @@ def test_an_agent_that_clones_is_not_restarted(monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.playbook
-def test_the_module_gives_up_on_a_file_that_never_answers(tmp_path: Path) -> None:
+def test_the_module_times_out_on_a_read_that_blocks(tmp_path: Path) -> None:
     (tmp_path / "etc/failover-agent").mkdir(parents=True)
     os.mkfifo(tmp_path / "etc/failover-agent/agent.yml")
     task = {"name": "read_node", "timeout_s": 0.5, "arguments": {"root": str(tmp_path), "encodings": []}}

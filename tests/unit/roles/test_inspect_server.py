@@ -45,7 +45,7 @@ def against(
     return [each["what"] for each in found]
 
 
-def test_nothing_speaks_against_a_sound_server_that_may_be_stopped() -> None:
+def test_a_suitable_server_has_no_findings() -> None:
     assert against() == []
 
 
@@ -67,19 +67,19 @@ def test_nothing_speaks_against_a_sound_server_that_may_be_stopped() -> None:
         ({"run": None}, "does not run"),
     ],
 )
-def test_each_thing_that_is_wrong_is_named_alone(changed: dict[str, Any], named: str) -> None:
+def test_each_obstacle_is_reported_as_one_finding(changed: dict[str, Any], named: str) -> None:
     (what,) = against(**changed)
 
     assert named in what
 
 
-def test_hint_bits_in_the_wal_stand_in_for_checksums_and_packages_for_what_is_preloaded() -> None:
+def test_wal_log_hints_replaces_checksums_and_declared_packages_allow_preloaded_libraries() -> None:
     assert against(data={"checksums": False, "wal_log_hints": True}) == []
     preloads = {"settings": {"shared_preload_libraries": "pg_cron"}}
     assert against(wish={"extension_packages": ["postgresql-17-cron"]}, told=preloads) == []
 
 
-def test_tablespaces_come_along_where_postgresql_may_write_to_them() -> None:
+def test_tablespaces_are_accepted_only_below_writable_paths() -> None:
     spaces = {"tablespaces": ["/srv/postgresql/fast", "/slow/archive"]}
 
     assert against(wish={"writable_paths": ["/srv/postgresql", "/slow"]}, data=spaces) == []
@@ -88,12 +88,12 @@ def test_tablespaces_come_along_where_postgresql_may_write_to_them() -> None:
     assert "/srv/postgresql/fast" not in what
 
 
-def test_a_run_that_was_cut_short_after_the_server_was_stopped_may_go_on() -> None:
+def test_an_interrupted_adoption_may_continue_with_the_server_stopped() -> None:
     assert against(wish={"begun": True}, run=None) == []
     assert against(wish={"begun": True}, data={"version": "15"}, run=None) != []
 
 
-def test_settings_are_carried_over_less_what_is_the_clusters_to_decide() -> None:
+def test_settings_are_carried_over_except_those_that_the_cluster_manages() -> None:
     theirs = {
         "work_mem": "7168",
         "shared_buffers": "131072",

@@ -80,7 +80,7 @@ def play(place: Path, *nodes: str) -> tuple[bool, str]:
     return done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_primary_keeps_one_and_its_name_is_told(tmp_path: Path) -> None:
+def test_the_primary_takes_a_final_backup_and_its_name_is_printed(tmp_path: Path) -> None:
     states = {"db1": "streaming", "db2": "running"}
     node(tmp_path, "db1", states)
     node(tmp_path, "db2", states)
@@ -105,7 +105,7 @@ def test_the_primary_keeps_one_and_its_name_is_told(tmp_path: Path) -> None:
     ("state", "refusal", "why"),
     [("not serving", None, "no node says that it serves"), ("running", REFUSAL, "S3 does not answer")],
 )
-def test_where_it_cannot_be_made_the_play_stops_and_says_what_to_type(
+def test_a_failed_final_backup_stops_the_play_with_a_remedy(
     tmp_path: Path, state: str, refusal: dict[str, str] | None, why: str
 ) -> None:
     node(tmp_path, "db1", {"db1": state}, refusal)
@@ -119,7 +119,7 @@ def test_where_it_cannot_be_made_the_play_stops_and_says_what_to_type(
     assert (tmp_path / "db1/pg_hba.conf").read_text() == HBA
 
 
-def test_an_unreachable_standby_does_not_stop_it_and_is_named(tmp_path: Path) -> None:
+def test_an_unreachable_standby_is_named_and_does_not_prevent_the_backup(tmp_path: Path) -> None:
     node(tmp_path, "db2", {"db1": "unreachable", "db2": "running"})
 
     done, said = play(tmp_path, "db1", "db2")

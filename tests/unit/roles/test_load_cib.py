@@ -42,7 +42,7 @@ def parsed(text: str) -> ET.Element:
     return ET.fromstring(text)  # noqa: S314  # written above
 
 
-def test_what_is_ours_is_replaced_as_a_whole_and_what_is_theirs_stays() -> None:
+def test_our_resources_are_replaced_completely_and_the_users_are_kept() -> None:
     now = parsed(THEIRS)
 
     changed = cib.merge(now, parsed(WANTED))
@@ -56,14 +56,14 @@ def test_what_is_ours_is_replaced_as_a_whole_and_what_is_theirs_stays() -> None:
     assert properties == {"no-quorum-policy": "stop", "cluster-recheck-interval": "7min"}
 
 
-def test_a_second_time_changes_nothing() -> None:
+def test_a_second_merge_changes_nothing() -> None:
     now = parsed(THEIRS)
     cib.merge(now, parsed(WANTED))
 
     assert cib.merge(now, parsed(WANTED)) == []
 
 
-def test_the_fence_device_of_a_node_that_has_left_goes() -> None:
+def test_the_fence_device_of_a_removed_node_is_deleted() -> None:
     now = parsed(THEIRS)
     resources = now.find("resources")
     assert resources is not None

@@ -63,7 +63,7 @@ def test_every_role_has_a_scenario_that_runs_it(role: str) -> None:
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS)
-def test_every_scenario_checks_a_fresh_host_repeats_itself_checks_again_and_looks(scenario: str) -> None:
+def test_every_scenario_runs_check_converge_idempotence_check_and_verify(scenario: str) -> None:
     sequence = settings(scenario)["scenario"]["test_sequence"]
     wanted = ["check", "converge", "idempotence", "check", "verify"]
 
@@ -73,14 +73,14 @@ def test_every_scenario_checks_a_fresh_host_repeats_itself_checks_again_and_look
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS)
-def test_every_scenario_refuses_a_check_run_that_would_change_what_converged(scenario: str) -> None:
+def test_every_scenario_fails_if_check_mode_reports_changes_after_converge(scenario: str) -> None:
     """Molecule's check succeeds whatever it would change; the shared tasks look at what it said."""
     (first, *_) = yaml.safe_load((ROOT / "molecule" / scenario / "verify.yml").read_text())
 
     assert first["tasks"][0].get("ansible.builtin.include_tasks") == CHECKED
 
 
-def test_all_scenarios_run_in_one_lab_each_after_those_it_presumes() -> None:
+def test_all_scenarios_share_one_lab_and_run_after_their_prerequisites() -> None:
     assert sorted(features.SCENARIOS) == SCENARIOS
     for scenario in SCENARIOS:
         assert settings(scenario)["shared_state"] is True

@@ -58,7 +58,7 @@ def _name(machine: dict[str, Any]) -> str:
     return next(str(tag["Value"]) for tag in machine["Tags"] if tag["Key"] == "Name")
 
 
-def test_a_vpc_is_the_same_field_for_field_after_a_cluster_lived_in_it(region: Region) -> None:
+def test_an_existing_vpc_is_unchanged_after_provisioning_and_teardown(region: Region) -> None:
     there = Before(region.lab)
     was = there.standing()
     main = there.main_table()
@@ -91,7 +91,7 @@ def test_a_vpc_is_the_same_field_for_field_after_a_cluster_lived_in_it(region: R
     assert json.dumps(there.standing(), default=str, indent=1) == json.dumps(was, default=str, indent=1)
 
 
-def test_a_subnet_that_is_still_cut_off_is_not_left_so(region: Region) -> None:
+def test_teardown_is_refused_while_a_subnet_is_still_isolated(region: Region) -> None:
     there = Before(region.lab)
     tags = [{"Key": "primacy:cluster", "Value": "primacy"}]
     spec = [{"ResourceType": "network-acl", "Tags": tags}]

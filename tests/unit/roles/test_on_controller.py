@@ -56,7 +56,9 @@ def told(region: Region, answer: Path) -> list[object]:
     return found
 
 
-def test_results_and_refusals_are_the_same(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_results_and_errors_are_the_same_with_and_without_the_speedups(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with empty_region(tmp_path) as region:
         monkeypatch.setenv("PYTHONPATH", str(TOOLS))
         for kind in KINDS:

@@ -90,7 +90,7 @@ def played(place: Path, plugins: Path, forward: str = LINK) -> tuple[list[object
     return answers, log.read_text().split()
 
 
-def test_answers_are_the_same_and_one_python_gives_them(place: Path) -> None:
+def test_a_resident_interpreter_runs_all_modules_with_the_same_results(place: Path) -> None:
     resident, asked = played(place, ROOT / "tools/ansible_speedups/connection")
     alone, asked_alone = played(place, place)
 
@@ -99,7 +99,7 @@ def test_answers_are_the_same_and_one_python_gives_them(place: Path) -> None:
     assert asked_alone == ["run"] * MODULES
 
 
-def test_a_host_that_forwards_no_socket_is_served_the_usual_way(place: Path) -> None:
+def test_a_host_without_socket_forwarding_falls_back_to_plain_ssh(place: Path) -> None:
     answers, asked = played(place, ROOT / "tools/ansible_speedups/connection", forward="false")
 
     assert len(answers) == MODULES

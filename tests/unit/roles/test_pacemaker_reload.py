@@ -45,7 +45,7 @@ def test_a_configuration_is_written_as_it_was_read(keys: dict[str, str]) -> None
     [config(*THREE, new="db3"), config(*THREE, "db4"), config(*THREE) | {"quorum.expected_votes": "3"}],
     ids=["old address", "removed node", "interrupted run"],
 )
-def test_what_corosync_has_loaded_decides_whether_a_reload_is_due(loaded: dict[str, str]) -> None:
+def test_a_reload_is_due_if_corosync_has_loaded_another_configuration(loaded: dict[str, str]) -> None:
     assert not program.is_loaded(running(loaded, "db1", "db2"), config(*THREE))
 
 

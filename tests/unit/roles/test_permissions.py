@@ -71,7 +71,7 @@ def endpoints(region: Region) -> list[dict[str, Any]]:
 
 @pytest.mark.playbook
 @pytest.mark.parametrize("kind", KINDS)
-def test_they_suffice_for_a_first_run_a_second_run_and_teardown(tmp_path: Path, kind: str) -> None:
+def test_the_documented_permissions_suffice_for_two_runs_and_teardown(tmp_path: Path, kind: str) -> None:
     settings: dict[str, Any] = {"primacy_instance_types": GRAVITON, **KINDS[kind]}
     with fresh_s3(tmp_path) as s3:
         region = with_the_example(Region(s3.region, s3.here))

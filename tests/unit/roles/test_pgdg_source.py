@@ -51,7 +51,7 @@ def test_a_second_key_is_never_trusted(binary: bytes) -> None:
         module.checked_key(armored(binary + other), PINNED)
 
 
-def test_what_is_no_whole_key_is_refused(binary: bytes) -> None:
+def test_a_truncated_or_malformed_key_is_refused(binary: bytes) -> None:
     for text in ("key.asc", armored(binary[:-5]), armored(b"text")):
         with pytest.raises(module.Failure, match=r"^RepositoryKeyUnreadable"):
             module.checked_key(text, PINNED)

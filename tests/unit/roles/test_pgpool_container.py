@@ -35,7 +35,7 @@ def write(inventory: Path) -> str:
     return done.stdout
 
 
-def test_the_pages_inventory_makes_a_folder_that_holds_no_secret(inventory: Path) -> None:
+def test_the_manuals_inventory_produces_a_build_directory_without_secrets(inventory: Path) -> None:
     image = inventory / "pgpool-image"
     files = {str(path.relative_to(image)): path.read_text() for path in image.rglob("*") if path.is_file()}
     assert "orders-2.abc123" in files["root/etc/primacy/pgpool/pgpool.conf"]

@@ -18,7 +18,7 @@ OUR_BACKUP = (ROLES / "backup/templates/failover-backup.service.j2").read_text()
 DAY_S = 86400
 
 
-def test_it_needs_neither_gate_nor_agent_and_starts_at_boot() -> None:
+def test_the_unit_needs_neither_gate_nor_agent_and_starts_at_boot() -> None:
     text = plain.plain_unit(OURS)
 
     assert "failover" not in text
@@ -27,7 +27,7 @@ def test_it_needs_neither_gate_nor_agent_and_starts_at_boot() -> None:
     assert "Restart=on-failure" in text
 
 
-def test_it_keeps_the_server_its_data_and_its_bounds() -> None:
+def test_the_unit_keeps_its_command_mounts_user_and_restrictions() -> None:
     text = plain.plain_unit(OURS)
 
     kept = ("ExecStart=", "RequiresMountsFor=", "User=", "NoNewPrivileges=", "OOMScoreAdjust=", "KillSignal=")
@@ -36,7 +36,7 @@ def test_it_keeps_the_server_its_data_and_its_bounds() -> None:
             assert line in text.splitlines()
 
 
-def test_a_second_time_changes_nothing() -> None:
+def test_converting_a_unit_twice_changes_nothing() -> None:
     once = plain.plain_unit(OURS)
 
     assert plain.plain_unit(once) == once
@@ -49,7 +49,7 @@ def settings(tmp_path: Path, archive: dict[str, str]) -> list[str]:
     return text.splitlines()
 
 
-def test_wal_goes_on_into_the_archive_without_asking_an_agent(tmp_path: Path) -> None:
+def test_wal_archiving_continues_without_an_agent(tmp_path: Path) -> None:
     push = "pgbackrest --stanza=blue archive-push %p"
 
     told = settings(tmp_path, {"archive_command": push, "restore_command": "cp /archive/%f %p"})
@@ -59,7 +59,7 @@ def test_wal_goes_on_into_the_archive_without_asking_an_agent(tmp_path: Path) ->
     assert not [line for line in told if line.startswith("archive_mode")]
 
 
-def test_where_nothing_is_archived_no_wal_is_kept_for_it(tmp_path: Path) -> None:
+def test_without_an_archive_command_archiving_is_off_and_no_wal_accumulates(tmp_path: Path) -> None:
     """Goal: an empty archive_command would fill the disk for as long as archive_mode is on."""
     told = settings(tmp_path, {"archive_command": "", "restore_command": ""})
 
@@ -67,7 +67,7 @@ def test_where_nothing_is_archived_no_wal_is_kept_for_it(tmp_path: Path) -> None
     assert "archive_command = 'true'" in told
 
 
-def test_the_backups_unit_keeps_its_bounds_and_needs_no_agent() -> None:
+def test_the_backup_unit_keeps_its_restrictions_and_needs_no_agent() -> None:
     text = plain.backup_unit(OUR_BACKUP)
 
     assert "failover" not in text
@@ -99,7 +99,7 @@ def test_backups_begin_when_the_window_opens_or_every_six_hours(window: str, beg
     ],
     ids=["on a standby none", "the first", "the changes", "a week later", "where the changes fail"],
 )
-def test_the_primary_alone_is_backed_up(
+def test_only_the_primary_is_backed_up_and_fully_when_needed(
     tmp_path: Path, recovers: str, last_full_days: int | None, fails: str, made: list[str]
 ) -> None:
     label = ""

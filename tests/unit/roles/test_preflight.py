@@ -186,7 +186,7 @@ def asked(cases: list[dict[str, Any]], place: Path) -> list[str]:
     return [answer.read_text() for answer in answers]
 
 
-def test_each_mistake_is_refused_by_its_name_and_the_whole_passes(tmp_path: Path) -> None:
+def test_each_mistake_is_refused_by_name_and_a_valid_inventory_passes(tmp_path: Path) -> None:
     there = {
         **VPC,
         "primacy_private_subnet_ids": SUBNETS,
@@ -221,7 +221,7 @@ def test_each_mistake_is_refused_by_its_name_and_the_whole_passes(tmp_path: Path
         ({"ttl": 6}, "balanced", "there is no timing ttl"),
     ],
 )
-def test_timings_are_judged_as_the_agent_judges_them(
+def test_timings_are_validated_as_the_agent_validates_them(
     overrides: dict[str, object], profile: str, named: str
 ) -> None:
     complaints = timings.timings_complaints(overrides, profile)

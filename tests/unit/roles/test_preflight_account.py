@@ -86,7 +86,7 @@ def controller(tmp_path: Path) -> Iterator[Controller]:
         yield Controller(lab, tmp_path / "bin")
 
 
-def test_an_account_that_has_everything_is_fine_and_nothing_is_made_by_asking(controller: Controller) -> None:
+def test_a_complete_account_passes_and_preflight_creates_nothing(controller: Controller) -> None:
     ec2 = controller.lab.client("ec2")
     before = len(ec2.describe_vpcs()["Vpcs"]), len(ec2.describe_internet_gateways()["InternetGateways"])
 
@@ -98,7 +98,7 @@ def test_an_account_that_has_everything_is_fine_and_nothing_is_made_by_asking(co
     )
 
 
-def test_a_quota_that_the_machines_to_be_started_exceed(controller: Controller) -> None:
+def test_a_vcpu_quota_too_small_for_the_new_instances_is_refused(controller: Controller) -> None:
     quotas = controller.lab.client("service-quotas")
     quotas.request_service_quota_increase(ServiceCode="ec2", QuotaCode=QUOTA, DesiredValue=5)
 
@@ -110,7 +110,7 @@ def test_a_quota_that_the_machines_to_be_started_exceed(controller: Controller) 
     assert controller.asks(machines=WISH["machines"][:2]) == ({}, [])
 
 
-def test_ec2_refuses_what_preflight_refuses(controller: Controller) -> None:
+def test_ec2_enforces_the_vcpu_quota_at_launch_and_at_start(controller: Controller) -> None:
     quotas, ec2 = controller.lab.client("service-quotas"), controller.lab.client("ec2")
     quotas.request_service_quota_increase(ServiceCode="ec2", QuotaCode=QUOTA, DesiredValue=3)
     instance_id, _ = controller.lab.run("a", InstanceType="t3.micro")
@@ -138,7 +138,7 @@ def test_ec2_refuses_what_preflight_refuses(controller: Controller) -> None:
         ),
     ],
 )
-def test_an_image_or_a_type_that_is_not_there(
+def test_a_missing_image_or_instance_type_is_refused(
     controller: Controller, changes: dict[str, object], error: str, named: str
 ) -> None:
     problem = controller.finds(**changes)
@@ -156,7 +156,7 @@ def test_an_image_or_a_type_that_is_not_there(
         ("aws-cli/2.31.2 Python/3.13.7 Linux/6.1", True),
     ],
 )
-def test_the_aws_cli_is_looked_at_only_where_hosts_are_reached_by_it(
+def test_the_aws_cli_is_checked_only_if_ssh_tunnels_through_it(
     controller: Controller, says: str, fits: bool
 ) -> None:
     controller.has_cli(says)
@@ -167,7 +167,7 @@ def test_the_aws_cli_is_looked_at_only_where_hosts_are_reached_by_it(
     assert [one["error"] for one in problems.values()] == ([] if fits else ["AwsCliTooOld"])
 
 
-def test_a_right_that_the_caller_lacks_is_named_and_one_that_is_not_known_refuses_nothing(
+def test_a_missing_permission_is_named_and_an_undecidable_one_is_not_refused(
     controller: Controller,
 ) -> None:
     node = Node(controller.lab)
@@ -192,13 +192,13 @@ def test_a_right_that_the_caller_lacks_is_named_and_one_that_is_not_known_refuse
     assert {one["about"].split()[0] for one in unknown} == {"the", "whether"}
 
 
-def test_a_controller_without_credentials_hears_that_alone(controller: Controller) -> None:
+def test_missing_credentials_are_the_only_problem_reported(controller: Controller) -> None:
     controller.key = ""
 
     assert controller.finds()["error"] == "CredentialsMissing"
 
 
-def test_a_python_without_the_packages_is_told_how_to_get_them() -> None:
+def test_a_missing_python_package_is_reported_with_its_install_command() -> None:
     """As where ansible-playbook is not the one of the project's environment."""
     done = subprocess.run(
         [sys.executable, "-S", "-m", "primacy.controller.preflight"],

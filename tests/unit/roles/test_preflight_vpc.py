@@ -83,14 +83,14 @@ BROKEN: list[tuple[str, Callable[[Fitting], object]]] = [
 ]
 
 
-def test_what_does_not_fit_is_named_and_what_fits_is_not(there: Fitting) -> None:
+def test_a_suitable_vpc_passes_and_is_not_changed(there: Fitting) -> None:
     was = there.standing()
     assert there.controller.asks(network=there.network) == ({}, [])
     assert there.standing() == was
 
 
 @pytest.mark.parametrize(("error", "breaks"), BROKEN)
-def test_each_thing_that_does_not_fit_is_refused_by_its_name(
+def test_each_defect_of_the_vpc_is_refused_by_name(
     there: Fitting, error: str, breaks: Callable[[Fitting], object]
 ) -> None:
     breaks(there)
@@ -98,7 +98,7 @@ def test_each_thing_that_does_not_fit_is_refused_by_its_name(
     assert there.controller.finds(network=there.network)["error"] == error
 
 
-def test_an_egress_that_is_there_is_used_and_a_wider_route_over_the_address_refuses_nothing(
+def test_an_existing_egress_is_used_and_a_wider_route_over_the_virtual_ip_is_not_refused(
     there: Fitting,
 ) -> None:
     there.lead(there.table, EVERYWHERE)

@@ -11,7 +11,7 @@ from tests.unit.roles.region import empty_region
 pytestmark = pytest.mark.playbook
 
 
-def test_a_policy_that_was_changed_stays(tmp_path: Path) -> None:
+def test_an_edited_key_policy_is_kept(tmp_path: Path) -> None:
     with empty_region(tmp_path) as region:
         region.play("provision", "key")
         kms = region.lab.client("kms")

@@ -57,7 +57,7 @@ def boot_when_somebody_looked(region: Region) -> None:
     region.lab.machines.hold.set()
 
 
-def test_a_changed_type_stops_nobody_and_a_fenced_node_stays_down(region: Region) -> None:
+def test_a_changed_type_stops_no_instance_and_a_fenced_node_stays_stopped(region: Region) -> None:
     subnet = region.lab.subnet
     wish: dict[str, Any] = {
         "provision_vpc": {"vpc": {"id": region.lab.vpc}},

@@ -32,7 +32,7 @@ def acl_of(region: Region) -> tuple[str, str]:
     return acl["NetworkAclId"], acl["Associations"][0]["NetworkAclAssociationId"]
 
 
-def test_a_node_that_is_cut_off_stays_so(region: Region) -> None:
+def test_an_isolated_node_stays_isolated(region: Region) -> None:
     region.play("provision", "fence_acl", **vpc(region), primacy_fencing=ISOLATE)
     by_tag = [{"Name": "tag:primacy:acl", "Values": ["fence"]}]
     (fence,) = region.ec2.describe_network_acls(Filters=by_tag)["NetworkAcls"]
@@ -45,7 +45,7 @@ def test_a_node_that_is_cut_off_stays_so(region: Region) -> None:
     assert acl_of(region)[0] == fence["NetworkAclId"]
 
 
-def test_whom_postgresql_lets_in_the_security_group_lets_in_and_a_rule_by_hand_stays(region: Region) -> None:
+def test_the_security_group_admits_the_hba_networks_and_keeps_a_manual_rule(region: Region) -> None:
     entry = {"database": "billing", "user": "billing", "address": "10.99.0.0/16"}
     wish = {
         **vpc(region),
@@ -134,7 +134,7 @@ class Zones:
         return {e["ServiceName"].rpartition(".")[2]: sorted(e["RouteTableIds"]) for e in found}
 
 
-def test_a_zone_more_joins_the_endpoints_and_a_repaired_egress_stays(region: Region) -> None:
+def test_a_new_zone_joins_the_endpoints_and_a_repaired_nat_route_is_kept(region: Region) -> None:
     zones = Zones(region)
     interfaces = {name: interface for name, (_, interface) in zones.nats.items()}
     zones.play(1)

@@ -27,7 +27,7 @@ def disk(device: str, encrypted: bool) -> dict[str, object]:
     return {"DeviceName": device, "Ebs": {"VolumeSize": 8, "VolumeType": "gp3", "Encrypted": encrypted}}
 
 
-def test_it_tells_of_each_volume_whether_it_is_encrypted_and_by_which_key(lab: Lab) -> None:
+def test_each_volume_is_reported_with_its_encryption_and_key(lab: Lab) -> None:
     ours, _ = lab.run("db1", BlockDeviceMappings=[disk("/dev/xvda", True), disk("/dev/sdf", False)])
     lab.run("others", BlockDeviceMappings=[disk("/dev/xvda", True)])
 

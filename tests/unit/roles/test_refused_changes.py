@@ -87,7 +87,7 @@ def test_a_pooler_host_that_the_user_launched_with_the_clusters_key_is_no_change
     play(region, "check_inventory.yml", primacy_kms_key="")
 
 
-def test_change_stack_makes_its_change_beside_one_that_the_user_allows(region: Region) -> None:
+def test_change_stack_accepts_its_own_change_and_one_that_the_user_allows(region: Region) -> None:
     allowed = {"provision_root_volume_gib": 4, "check_may_differ": "provision_root_volume_gib"}
 
     with pytest.raises(PlayFailed, match="NoMachines"):  # this inventory lists no nodes

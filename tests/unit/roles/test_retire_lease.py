@@ -40,7 +40,7 @@ def keys(client: Any) -> set[str]:
     return {item["item"]["S"] for item in client.scan(TableName=TABLE)["Items"]}
 
 
-def test_the_lease_goes_and_a_note_of_the_last_primary_comes_once(client: Any) -> None:
+def test_the_lease_is_replaced_once_by_a_record_of_the_last_primary(client: Any) -> None:
     assert program.read(client, TABLE, "ours") == {
         "changed": False,
         "removed": "",
@@ -57,7 +57,7 @@ def test_the_lease_goes_and_a_note_of_the_last_primary_comes_once(client: Any) -
 
 
 @pytest.mark.parametrize("holder", [Holder("db2", "i-2", "n2"), None])
-def test_a_lease_that_moved_on_stays(client: Any, holder: Holder | None) -> None:
+def test_a_lease_whose_holder_has_changed_is_kept(client: Any, holder: Holder | None) -> None:
     client.put_item(TableName=TABLE, Item=to_attributes(ITEM.but(holder=holder, epoch=8)))
 
     with pytest.raises(Failure, match="LeaseMovedOn"):
@@ -66,14 +66,14 @@ def test_a_lease_that_moved_on_stays(client: Any, holder: Holder | None) -> None
     assert keys(client) == {"lease"}
 
 
-def test_another_node_cannot_take_the_place_of_the_one_that_was_noted(client: Any) -> None:
+def test_retiring_again_with_another_node_is_refused(client: Any) -> None:
     program.retire(client, TABLE, "ours", "db1")
 
     with pytest.raises(Failure, match="LeaseMovedOn"):
         program.retire(client, TABLE, "ours", "db2")
 
 
-def test_a_renewal_between_the_look_and_the_write_keeps_the_lease(
+def test_a_renewal_between_the_read_and_the_write_keeps_the_lease(
     client: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     read = program.read

@@ -54,7 +54,7 @@ def test_the_primary_comes_last_and_after_a_switchover(tmp_path):
     assert roll(tmp_path) == (True, order.split())
 
 
-def test_a_release_without_the_drain_command_is_restarted_all_the_same(tmp_path):
+def test_a_release_without_the_drain_command_is_still_restarted(tmp_path):
     assert roll(tmp_path, "released") == (True, ["db2", "db3", "switchover", "db1"])
 
 

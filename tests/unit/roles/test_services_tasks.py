@@ -22,7 +22,7 @@ WISH = {
 }
 
 
-def test_all_is_tagged_and_only_the_key_and_the_copy_stay(tmp_path: Path) -> None:
+def test_everything_is_tagged_and_teardown_keeps_only_the_key_and_the_backup_copy(tmp_path: Path) -> None:
     with fresh_s3(tmp_path) as s3:
         region, client = Region(s3.region, tmp_path), s3.region.client
         client("iam").create_role(RoleName="west-db", AssumeRolePolicyDocument="{}")

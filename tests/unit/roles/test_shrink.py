@@ -47,7 +47,9 @@ def shrunk(place: Path, count: int, confirmed: object) -> tuple[bool, str]:
 
 
 @pytest.mark.parametrize("named", ["db10,db3", "db3 db10", ["db3", "db10"]])
-def test_the_nodes_above_the_number_leave_when_a_person_names_them(tmp_path: Path, named: object) -> None:
+def test_surplus_nodes_are_removed_when_the_operator_confirms_their_names(
+    tmp_path: Path, named: object
+) -> None:
     goes_on, said = shrunk(tmp_path, 2, named)
 
     assert goes_on, said
@@ -55,7 +57,7 @@ def test_the_nodes_above_the_number_leave_when_a_person_names_them(tmp_path: Pat
 
 
 @pytest.mark.parametrize("named", [None, "", "yes", "db3", "db3,db10,db1"])
-def test_any_other_answer_ends_nobody(tmp_path: Path, named: object) -> None:
+def test_a_wrong_confirmation_removes_no_node(tmp_path: Path, named: object) -> None:
     goes_on, said = shrunk(tmp_path, 2, named)
 
     assert not goes_on

@@ -154,7 +154,7 @@ def test_the_directories_in_a_tablespaces_location_have_the_agents_names() -> No
     assert all(name.startswith("primacy-") for name in (tablespaces._CLONE, tablespaces._REWIND))
 
 
-def test_going_back_keeps_the_upgraded_data_and_never_moves_the_new_clone(host: Host) -> None:
+def test_a_rollback_keeps_the_upgraded_data_and_never_moves_the_new_clone(host: Host) -> None:
     host.upgrade()
     host.stage(17)
     host.node.go_back()

@@ -10,7 +10,7 @@ from tests.unit.roles.region import empty_region
 pytestmark = pytest.mark.playbook
 
 
-def test_a_vpc_goes_although_a_node_was_cut_off_in_it(tmp_path: Path) -> None:
+def test_a_vpc_is_deleted_although_a_subnet_is_isolated(tmp_path: Path) -> None:
     with empty_region(tmp_path) as region:
         ec2, tags = region.ec2, [{"Key": "primacy:cluster", "Value": "primacy"}]
         ec2.create_tags(Resources=[region.lab.vpc, region.lab.subnet, region.lab.table], Tags=tags)

@@ -123,12 +123,14 @@ def told(tmp_path_factory: pytest.TempPathFactory) -> tuple[dict[str, list[str]]
 
 
 @pytest.mark.parametrize("name", WORKS)
-def test_it_works_as_typed(told: tuple[dict[str, list[str]], str], name: str) -> None:
+def test_a_valid_inventory_is_accepted_as_typed(told: tuple[dict[str, list[str]], str], name: str) -> None:
     assert told[0][name] == []
 
 
 @pytest.mark.parametrize("name", REFUSED)
-def test_it_is_refused_in_one_sentence(told: tuple[dict[str, list[str]], str], name: str) -> None:
+def test_an_invalid_value_is_refused_in_one_sentence_with_a_remedy(
+    told: tuple[dict[str, list[str]], str], name: str
+) -> None:
     _, value, remedy = REFUSED[name]
 
     (sentence,) = told[0][name]
@@ -138,7 +140,7 @@ def test_it_is_refused_in_one_sentence(told: tuple[dict[str, list[str]], str], n
     assert remedy in hint
 
 
-def test_a_misspelt_variable_is_told_with_the_nearest_and_the_users_own_are_not(
+def test_a_misspelt_variable_is_reported_with_a_suggestion_and_the_users_own_are_not(
     told: tuple[dict[str, list[str]], str],
 ) -> None:
     sentences, shown = told

@@ -45,7 +45,7 @@ def test_the_file_and_the_line_are_named(
     assert remedy in hint
 
 
-def test_nothing_is_said_of_files_that_ansible_reads(plugin: Any, tmp_path: Path) -> None:
+def test_files_that_ansible_can_read_are_not_reported(plugin: Any, tmp_path: Path) -> None:
     (tmp_path / "host_vars").mkdir()
     (tmp_path / "host_vars/db1.yml").write_bytes(
         b"\xef\xbb\xbfa: !vault |\r\n  $ANSIBLE_VAULT;1.1;AES256\r\n"

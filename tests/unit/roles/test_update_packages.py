@@ -33,12 +33,12 @@ def test_the_plan_has_upgrades_and_the_new_packages_that_they_need():
         ("Inst python3 [3.11.2-1] (3.13.5-1 Debian:13/stable [amd64])\n", "ReleaseUpgrade"),
     ],
 )
-def test_more_than_an_update_is_refused(simulated, error):
+def test_a_plan_that_goes_beyond_an_update_is_refused(simulated, error):
     with pytest.raises(Failure, match=error):
         parse(simulated)
 
 
-def test_a_policy_left_by_a_crash_denies_only_our_packages_and_the_next_run_restores_the_own(tmp_path):
+def test_a_policy_left_by_a_crash_denies_only_our_packages_and_the_next_run_restores_the_original(tmp_path):
     policy = tmp_path / "policy-rc.d"
     policy.write_text(OWN)
     policy.chmod(0o755)

@@ -53,14 +53,14 @@ def left(region: Region) -> int:
     )
 
 
-def test_without_a_yes_nothing_is_made(region: Region) -> None:
+def test_nothing_is_created_without_confirmation(region: Region) -> None:
     with pytest.raises(PlayFailed, match="NotConfirmed:"):
         region.run(PLAYBOOK, **WHERE, verify_account_confirm="")
 
     assert region.asked("CreateVpc", "RunInstances")[1:] == []  # the first is the test's own VPC
 
 
-def test_a_behaviour_that_differs_is_named_with_what_it_means(
+def test_aws_behaviour_that_differs_is_named_and_explained(
     region: Region, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert region.run(PLAYBOOK, **YES).count("as assumed: ") == 10
@@ -82,7 +82,7 @@ def test_a_behaviour_that_differs_is_named_with_what_it_means(
     assert left(region) == 0
 
 
-def test_it_has_the_tags_and_the_boundary_that_a_governed_account_demands(region: Region) -> None:
+def test_resources_have_the_tags_and_the_boundary_that_a_governed_account_demands(region: Region) -> None:
     iam = region.lab.client("iam")
     iam.enable_outbound_web_identity_federation()
     boundary = iam.create_policy(PolicyName="boundary", PolicyDocument=policy(allow("*")))["Policy"]["Arn"]
@@ -108,7 +108,7 @@ def test_a_foreign_role_of_the_test_roles_name_is_kept(region: Region) -> None:
     assert iam.get_role(**named)["Role"]["RoleId"] == theirs["RoleId"]
 
 
-def test_what_a_failed_or_killed_run_made_is_removed(region: Region) -> None:
+def test_resources_of_a_failed_or_killed_run_are_removed(region: Region) -> None:
     def run(image: str) -> subprocess.Popen[str]:
         request = {"region": "eu-central-1", "zone": "eu-central-1a", "node_type": "t3.nano"}
         file = region.place / "request.json"

@@ -107,7 +107,9 @@ def test_a_rotation_is_never_overwritten_or_left_behind(first: Controller) -> No
         ({}, {"primacy_secrets_parameters": ["app"], "primacy_secrets": "directory"}, "ParameterRefused"),
     ],
 )
-def test_what_cannot_be_published_is_refused(role: dict[str, Any], more: dict[str, Any], error: str) -> None:
+def test_a_role_that_cannot_be_published_is_refused(
+    role: dict[str, Any], more: dict[str, Any], error: str
+) -> None:
     roles = [{"name": "app", "password_file": "app"} | role]
 
     with pytest.raises(Refused, match=error):

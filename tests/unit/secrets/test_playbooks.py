@@ -18,7 +18,9 @@ PROVISION, MOVE, TEARDOWN = (
 )
 
 
-def test_a_new_cluster_from_two_controllers_to_teardown_and_back(lab: Lab, tmp_path: Path) -> None:
+def test_two_controllers_share_the_secrets_and_a_rebuild_after_teardown_gets_new_ones(
+    lab: Lab, tmp_path: Path
+) -> None:
     region = with_the_example(Region(lab, tmp_path))
     stored: dict[str, Any] = {"primacy_secrets": "secrets-manager", "primacy_secrets_parameters": ["app"]}
     first, second = ({"primacy_secrets_dir": str(tmp_path / name)} for name in ("first", "second"))

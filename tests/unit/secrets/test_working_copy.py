@@ -108,13 +108,15 @@ def test_a_crash_while_storing_loses_nothing(first: Controller, second: Controll
     assert first.files() == second.files() == FIRST | {"system-identifier": "7"}
 
 
-def test_only_a_missing_secret_without_machines_is_a_new_cluster(lab: Lab, second: Controller) -> None:
+def test_only_a_missing_secret_without_instances_means_a_new_cluster(lab: Lab, second: Controller) -> None:
     assert not second.step("fetch")
     launch(lab)
     assert second.refusal("fetch") == "SecretMissing"
 
 
-def test_a_failed_read_is_no_new_cluster(lab: Lab, first: Controller, second: Controller) -> None:
+def test_a_failed_read_is_not_taken_for_a_new_cluster(
+    lab: Lab, first: Controller, second: Controller
+) -> None:
     key = first.manager.describe_secret(SecretId=SECRET)["KmsKeyId"]
     lab.client("kms").disable_key(KeyId=key.rpartition("/")[2])
 
@@ -141,7 +143,7 @@ def test_an_archive_cannot_write_outside_the_directory(first: Controller, second
     assert (second.refusal("fetch"), (second.root / "../outside").exists()) == ("SecretUnreadable", False)
 
 
-def test_a_directory_that_does_not_fit_is_refused(first: Controller) -> None:
+def test_a_directory_too_large_for_a_secret_is_refused(first: Controller) -> None:
     (first.root / "dump").write_bytes(os.urandom(70_000))
 
     assert first.refusal("store") == "SecretsTooLarge"

@@ -40,7 +40,7 @@ def replace_primary(world: World, *serving: str) -> str:
 
 @pytest.mark.parametrize("marked", ["db2", "db3"])
 @pytest.mark.parametrize("mode", ["async", "quorum"])
-def test_the_other_standby_takes_over(mode: Mode, marked: str) -> None:
+def test_an_unmarked_standby_is_preferred_in_a_failover(mode: Mode, marked: str) -> None:
     world = three(mode)
     mark(world, marked)
 
@@ -49,7 +49,7 @@ def test_the_other_standby_takes_over(mode: Mode, marked: str) -> None:
 
 
 @pytest.mark.parametrize("mode", ["async", "quorum"])
-def test_it_takes_over_if_no_other_standby_is_left(mode: Mode) -> None:
+def test_a_marked_standby_takes_over_if_no_other_is_left(mode: Mode) -> None:
     world = three(mode)
     mark(world, "db2")
     world.power_off("db3")
@@ -60,7 +60,7 @@ def test_it_takes_over_if_no_other_standby_is_left(mode: Mode) -> None:
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_a_switchover_chooses_it_only_if_there_is_no_other(mode: Mode) -> None:
+def test_a_switchover_chooses_a_marked_standby_only_if_there_is_no_other(mode: Mode) -> None:
     world = three(mode)
     targets = []
     for name in ("db2", "db3"):
@@ -71,7 +71,7 @@ def test_a_switchover_chooses_it_only_if_there_is_no_other(mode: Mode) -> None:
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_a_crashed_primary_restarts_rather_than_hand_over_to_it(mode: Mode) -> None:
+def test_a_crashed_primary_restarts_rather_than_hand_over_to_a_marked_standby(mode: Mode) -> None:
     world = three(mode)
     for name in ("db2", "db3"):
         mark(world, name)
@@ -129,7 +129,7 @@ def standby(name: str, received_lsn: int, differs: bool | None) -> Candidate:
     return Candidate(name, "az", Server(ServerState.STANDBY, "s1", 1, received_lsn), differs=differs)
 
 
-def test_more_wal_wins_an_election_but_not_a_handover_which_loses_none() -> None:
+def test_a_marked_standby_with_more_wal_wins_an_election_but_not_a_handover() -> None:
     candidates = [standby("a", 500, True), standby("b", 499, False)]
 
     assert (elect(candidates, ITEM, 100).winner, elect_successor(candidates, ITEM, 100)) == ("a", "b")
@@ -145,7 +145,7 @@ def test_beside_an_older_agent_an_election_ends_as_that_agent_expects() -> None:
     assert (elect(candidates, ITEM, 100).winner, elect_successor(candidates, ITEM, 100)) == ("a", "b")
 
 
-def test_under_pacemaker_it_scores_below_an_equal_standby_and_above_one_that_is_behind() -> None:
+def test_under_pacemaker_a_marked_standby_scores_below_an_equal_one_and_above_one_in_cooldown() -> None:
     world = three("async")
     first, second = (world.nodes[name].agent.loop.seen for name in ("db2", "db3"))
     assert first is not None
@@ -168,7 +168,7 @@ INTACT, MARKED = Standby("db2", "b", fit=True), Standby("db3", "c", fit=True, di
         (replace(INTACT, differs=True), {"db2", "db3"}),
     ],
 )
-def test_it_acknowledges_commits_only_if_the_others_would_protect_them_less(
+def test_a_marked_standby_is_synchronous_only_if_the_others_would_protect_commits_less(
     mode: Mode, other: Standby, members: set[str]
 ) -> None:
     assert set(choose(mode, "a", [other, MARKED], NOBODY, 10).wanted.members) == members

@@ -12,7 +12,7 @@ from failover_agent.adapters.linux.state_files import JsonStateFiles, TokenFile
 from primacy.common.files import write_durably, write_if_other
 
 
-def test_a_replaced_file_has_its_mode_before_its_text(tmp_path: Path) -> None:
+def test_a_replaced_file_has_the_given_mode_and_leaves_no_temporary_file(tmp_path: Path) -> None:
     path = tmp_path / "secret"
     path.write_text("old")
     path.chmod(0o644)
@@ -24,7 +24,7 @@ def test_a_replaced_file_has_its_mode_before_its_text(tmp_path: Path) -> None:
     assert os.listdir(tmp_path) == ["secret"]  # noqa: PTH208  # nothing temporary is left
 
 
-def test_what_is_there_already_is_not_written_again(tmp_path: Path) -> None:
+def test_an_unchanged_file_is_not_rewritten(tmp_path: Path) -> None:
     path = tmp_path / "file"
 
     assert write_if_other(path, "text")
@@ -44,7 +44,7 @@ def test_a_failed_write_leaves_the_old_file_and_nothing_else(tmp_path: Path) -> 
     assert [p.name for p in tmp_path.iterdir()] == ["file"]
 
 
-def test_a_notebook_gives_back_what_it_was_given_and_nothing_for_half_a_note(tmp_path: Path) -> None:
+def test_a_truncated_state_file_loads_as_none(tmp_path: Path) -> None:
     notes = JsonStateFiles(tmp_path / "notes")
     assert notes.load("lease") is None
 
@@ -60,12 +60,12 @@ def test_a_notebook_gives_back_what_it_was_given_and_nothing_for_half_a_note(tmp
 
 
 @pytest.mark.parametrize("name", ["", "../lease", "a/b", ".hidden"])
-def test_a_note_cannot_leave_its_directory(tmp_path: Path, name: str) -> None:
+def test_a_state_file_name_cannot_leave_its_directory(tmp_path: Path, name: str) -> None:
     with pytest.raises(ValueError, match="not a valid name"):
         JsonStateFiles(tmp_path).save(name, {})
 
 
-def test_a_token_that_names_data_is_leave_to_adopt_it_and_never_to_run_initdb(tmp_path: Path) -> None:
+def test_an_adoption_token_permits_adopting_its_data_and_never_initdb(tmp_path: Path) -> None:
     token = TokenFile(tmp_path / "token")
     assert token.adopts() == ""
 
@@ -81,7 +81,7 @@ def test_a_token_that_names_data_is_leave_to_adopt_it_and_never_to_run_initdb(tm
     assert (token.present(), token.adopts()) == (False, "")
 
 
-def test_a_token_is_spent_once_and_an_empty_one_is_none(tmp_path: Path) -> None:
+def test_a_missing_or_empty_token_is_not_present(tmp_path: Path) -> None:
     token = TokenFile(tmp_path / "token")
     assert not token.present()
 
@@ -95,7 +95,7 @@ def test_a_token_is_spent_once_and_an_empty_one_is_none(tmp_path: Path) -> None:
     assert not token.present()
 
 
-def test_what_a_writer_left_that_died_over_it_is_in_nobodys_way(tmp_path: Path) -> None:
+def test_a_temporary_file_left_by_a_crashed_writer_does_not_block_the_next_write(tmp_path: Path) -> None:
     note = tmp_path / "note"
     (tmp_path / f".note.{threading.get_native_id()}.half").write_text("half")
 
