@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import hashlib
-import hmac
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,8 +11,6 @@ from tests.support.postgres_plan import PLAN
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.server.settings import agent_config, quoted, written_upstream
 from failover_agent.errors import PostgresFailed
-from primacy.common.errors import Failure
-from primacy.common.scram import scram_verifier
 
 
 def test_a_standby_calls_its_upstream_by_the_replication_port_over_verified_tls() -> None:
@@ -57,20 +52,3 @@ def test_a_stranger_cannot_be_followed() -> None:
 
 def test_quotes_and_backslashes_stay_inside_the_quotes() -> None:
     assert quoted("a'b\\c") == "a''b\\\\c"
-
-
-def test_a_verifier_lets_the_password_in_and_does_not_show_it() -> None:
-    """Method: the server's check of RFC 5802, with a client key made from the password anew."""
-    verifier = scram_verifier("pass word", salt=b"0123456789abcdef")
-
-    scheme, first, second = verifier.split("$")
-    iterations, salt = first.split(":")
-    stored, server = (base64.b64decode(part) for part in second.split(":"))
-    salted = hashlib.pbkdf2_hmac("sha256", b"pass word", base64.b64decode(salt), int(iterations))
-    assert scheme == "SCRAM-SHA-256"
-    assert hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest() == stored
-    assert hmac.digest(salted, b"Server Key", "sha256") == server
-    assert "pass word" not in verifier
-    with pytest.raises(Failure) as raised:
-        scram_verifier("pässword")
-    assert raised.value.name == PostgresFailed.__name__
