@@ -102,11 +102,14 @@ def _refuse(request: Request, plan: PostgresPlan, members: Mapping[str, Status],
                 hint="Name a standby, or leave out --node.",
             )
     if request.indexes and primary != plan.node:
+        hint = f"Run the command on {primary}. `primacy ctl` chooses the primary by default."
+        if primary not in members:
+            hint = "This is a standby cluster. Leave out --indexes here, and use it on the partner's primary."
         raise VerifyRefused.about(
             f"--indexes on {plan.node}",
             value="a standby, whose replay amcheck would hold back",
             expected="the primary",
-            hint=f"Run the command on {primary}. `primacy ctl` chooses the primary by default.",
+            hint=hint,
         )
 
 
