@@ -231,6 +231,7 @@ def test_a_standby_cluster_is_compared_with_the_partners_primary(three: Servers)
     report = verify(plan, pair, Request(bytes_per_s=0), lambda *_: None)
 
     assert states(report) == {"east.db1": "equal", "db2": "differs", "db3": "equal"}
+    assert pair.checkpoints >= 2  # a restartpoint on each of its own nodes
     with pytest.raises(VerifyRefused, match="This is a standby cluster"):
         verify(plan, pair, Request(indexes=True), lambda *_: None)
 

@@ -69,7 +69,7 @@ def start(cluster: Cluster, options: Json, version: int | None) -> Json:
 def _require_no_partner(cluster: Cluster) -> None:
     """A migration's replication slots do not exist in a standby cluster."""
     if (cluster.secrets_dir / "pair.json").is_file():
-        hint = "Migrate first, and add the standby cluster afterwards (docs/how-to/second-region.md)."
+        hint = "Detach the standby cluster first; `primacy explain NotInAPair` has the steps."
         raise Failure("NotInAPair", "`primacy migrate` does not work in a cluster with a partner", hint)
 
 

@@ -96,7 +96,7 @@ class Nodes:
         self.catch_up(self.standbys())
         for standby in self.standbys():
             standby.is_flushed = False
-            if not standby.is_current:
+            if not (standby.is_current and is_flushed):
                 with contextlib.suppress(AgentError):  # as far as it has replayed
                     self._checkpoint(standby.name)
             try:
