@@ -8,9 +8,6 @@
     unit_set_is_on: "{{ rotation__is_on }}"
     unit_set_files: "{{ rotation__files if rotation__is_on else [{'path': '/etc/primacy/rotation.json', 'state': 'absent'}] }}"
     unit_set_leftovers: [/var/lib/primacy-rotation]
-    rotation__files:
-      - {path: /etc/primacy/rotation.json, content: "{{ rotation__settings | to_nice_json }}\n"}
-      - {path: /var/lib/primacy-rotation, state: directory, owner: postgres, group: postgres}
 
 - name: Start rotating passwords
   ansible.builtin.include_tasks: start.yml

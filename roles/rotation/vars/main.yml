@@ -11,3 +11,6 @@ rotation__own:
   replay_delays: >-
     {{ dict(primacy_node_hosts
     | zip(primacy_node_hosts | map('extract', hostvars) | map(attribute='postgresql_replay_delay_min', default=0) | map('int'))) }}
+rotation__files:
+  - {path: /etc/primacy/rotation.json, content: "{{ rotation__settings | to_nice_json }}\n"}
+  - {path: /var/lib/primacy-rotation, state: directory, owner: postgres, group: postgres}

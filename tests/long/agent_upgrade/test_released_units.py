@@ -36,7 +36,7 @@ SPECS = {
     "345bc99b": ClusterSpec(nodes=2, stack="agents", variables=FEATURES),
     "24e36fc": ClusterSpec(nodes=2, stack="agents"),
 }
-OF_FEATURES = {"failover-rotation.service", "failover-storage.service", "failover-prewarm.service"}
+OF_FEATURES = {"failover-rotation.service", "failover-storage.service"}
 NOT_UP = ("--state=failed,auto-restart", "failover-*", "primacy-*")
 
 
