@@ -12,7 +12,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 from ec2_lab.errors import MachineMissing
-from ec2_lab.image import conda_forge, mirror, recipe
+from ec2_lab.image import conda_forge, extensions, mirror, recipe
 from ec2_lab.image import pgdg as pgdg_repository
 from ec2_lab.image.programs import run
 from ec2_lab.image.recipe import Release
@@ -151,6 +151,8 @@ def _pack(major: int, work: Path, pgdg: bool, progress: Progress) -> None:
     conda_forge.pack(recipe.FIRST_MINOR[major], work, work / ("pgdg" if pgdg else "debs"), needs)
     conda_forge.pack(str(major), work, work / recipe.NEWER_FOLDER, needs)
     mirror.write_index(work / recipe.NEWER_FOLDER)
+    if pgdg:
+        extensions.pack(major, recipe.release_of(major, pgdg), work / "pgdg")
 
 
 def _bootstrap(work: Path, release: Release, older: list[int], progress: Progress) -> None:

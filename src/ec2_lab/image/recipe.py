@@ -38,6 +38,7 @@ POSTGRES = 17  # unless told
 FIRST_MINOR = {18: "18.1"}
 # What hosts of DEBIAN can install from the stand-in for PostgreSQL's own repository (pgdg.py).
 PGDG = (15, 17, 18)
+EXTENSIONS = ("pgaudit", "cron", "pgvector")  # as Debian names their packages
 APT_FOLDER = "srv/mirror/apt"
 PGDG_FOLDER = "srv/mirror/pgdg"
 NEWER_FOLDER = "newer"  # next to the image's root, where no host sees it
@@ -74,11 +75,16 @@ def servers(versions: Iterable[int]) -> list[str]:
     return [f"postgresql-{part}{version}" for version in versions for part in ("", "client-")]
 
 
+def extensions(version: int) -> list[str]:
+    return [f"postgresql-{version}-{name}" for name in EXTENSIONS]
+
+
 def mirrored(release: Release) -> list[str]:
     """What the hosts' stand-in for a Debian mirror holds, beside what these packages depend on."""
     pacemaker = packages("pacemaker") if release.debian >= 13 else []
-    audit = f"postgresql-{max(release.postgres)}-pgaudit"
-    return [*packages("mirror"), *pacemaker, *servers(release.postgres), audit]
+    newest = max(release.postgres)
+    added = extensions(newest) if release.debian >= 13 else [f"postgresql-{newest}-pgaudit"]
+    return [*packages("mirror"), *pacemaker, *servers(release.postgres), *added]
 
 
 def indexes(image_root: Path) -> list[tuple[Path, Path]]:
