@@ -115,6 +115,7 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> None:
     help="PostgreSQL major version, which also selects the Debian release. Default: that of the playbooks.",
 )
 @click.option("--upgradable", is_flag=True, help=f"Let the hosts install each of PostgreSQL {PGDG}.")
+@click.option("--everything", is_flag=True, help="Three nodes with every feature on. Takes only --fresh.")
 @click.option("--fresh", is_flag=True, help="Build from scratch; do not use or save a frozen copy.")
 @with_every_task
 def cluster(
@@ -124,15 +125,20 @@ def cluster(
     profile: str,
     postgres: str | None,
     upgradable: bool,
+    everything: bool,
     fresh: bool,
     verbose: bool,
 ) -> None:
     """Start a cluster with an application host, from a frozen copy if possible, and leave it running."""
     from rehearsal.cluster import Cluster, ClusterSpec
     from rehearsal.demos.demo import provide
+    from rehearsal.everything import SPEC, write_inventory
 
     newest = max(PGDG) if upgradable else 0
     spec = ClusterSpec(nodes, stack, mode or "", profile, postgres=int(postgres or 0), upgradable_to=newest)
+    if everything:
+        _refuse_other_options("--everything chooses its own cluster", "everything", "fresh", "verbose")
+        spec = SPEC
     provide(Cluster(Lab(CLUSTER_LAB)), spec, fresh, verbose)
     click.echo(
         "./run ctl status                          show the cluster's state\n"
@@ -142,6 +148,8 @@ def cluster(
         "./run clean                               remove everything\n"
         "./run primacy page                        watch the cluster in your browser"
     )
+    if everything:
+        click.echo(f"./run play and ./run primacy use {write_inventory(Lab(CLUSTER_LAB), spec)}")
     if upgradable:
         given = shlex.join([*spec.extra_vars(), "-e", f"postgresql_version={newest}"])
         unprotected = "" if spec.backup else " -e upgrade_without_backup=true"
@@ -318,12 +326,16 @@ def measure(
 def _compare(runs: int, lab: str, json_file: Path | None, page: Path | None) -> bool:
     from rehearsal.benchmarks.comparison import compare
 
+    _refuse_other_options("--peer chooses its own clusters and faults", "peer", "runs", "json_file", "page")
+    return compare(runs, lab, json_file, page)
+
+
+def _refuse_other_options(reason: str, *allowed: str) -> None:
     context = click.get_current_context()
     for option in context.command.params:
         is_given = context.get_parameter_source(str(option.name)) is click.core.ParameterSource.COMMANDLINE
-        if is_given and option.name not in ("peer", "runs", "json_file", "page"):
-            raise click.UsageError(f"--peer chooses its own clusters and faults: omit {option.opts[0]}")
-    return compare(runs, lab, json_file, page)
+        if is_given and option.name not in allowed:
+            raise click.UsageError(f"{reason}: omit {option.opts[0]}")
 
 
 if __name__ == "__main__":

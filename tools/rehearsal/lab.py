@@ -27,7 +27,14 @@ class Lab:
     region: str = REGIONS[0]
 
     @property
+    def own_inventory(self) -> Path:
+        """Where a lab may keep an inventory, which is frozen and removed with it."""
+        return LabPaths(self.name).disks / f"inventory-{self.region}"
+
+    @property
     def inventory(self) -> str:
+        if self.own_inventory.is_dir():
+            return str(self.own_inventory)
         return "inventory/lab" if self.region == REGIONS[0] else "inventory/lab-partner"
 
     @property

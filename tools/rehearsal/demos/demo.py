@@ -18,7 +18,7 @@ from rich.console import Console
 
 from ec2_lab.image import recipe
 from ec2_lab.model import LabPaths
-from rehearsal import frozen
+from rehearsal import everything, frozen
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.demos import estimate, stages
 from rehearsal.demos.progress import ProgressReport
@@ -75,6 +75,8 @@ def _provide(cluster: Cluster, spec: ClusterSpec, name: str, fresh: bool, verbos
             with story:
                 if building:
                     start(cluster.lab, spec, story)
+                    if "primacy_sns_topic" in spec.variables:
+                        everything.prepare_account(cluster.lab)
                     build(cluster, spec, story)
                 if saving:
                     story.begin("freeze", "saving a frozen copy, so that the next start is fast")
