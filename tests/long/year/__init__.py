@@ -1,0 +1,1 @@
+"""A year of one cluster with every feature on: `./run test year`."""
