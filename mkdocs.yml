@@ -64,6 +64,7 @@ nav:
       - reference/commands.md
       - reference/playbooks.md
       - reference/settings.md
+      - reference/compatibility.md
       - reference/errors.md
       - reference/agent-states.md
       - reference/alerts.md

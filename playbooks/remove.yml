@@ -8,7 +8,7 @@
   vars:
     check_only: remove_
     check_takes_lock: true
-    check_not_in_a_pair: "{{ '' if remove_hosts | default([]) else 'removing Primacy' }}"
+    check_operation: "{{ 'remove-standby' if remove_hosts | default([]) else 'remove' }}"
 
 - name: Check that there is a cluster to remove Primacy from
   hosts: localhost
@@ -22,22 +22,6 @@
         fail_msg: >-
           NoMachines: the inventory has no running database node, so nothing was removed. HINT: check `ansible-inventory --graph`, the
           region, AWS_ENDPOINT_URL and your IAM permissions.
-
-    - name: Check that the cluster has no read replicas
-      ansible.builtin.assert:
-        that: primacy_replica_hosts | length == 0
-        quiet: true
-        fail_msg: >-
-          ReplicasRemain: {{ primacy_replica_hosts | join(', ') }} would be left without an autoscaler and a WAL archive. Nothing was
-          removed. HINT: delete primacy_replicas from the inventory and run playbooks/shrink.yml first.
-
-    - name: Check that Pacemaker does not control failover
-      ansible.builtin.assert:
-        that: (primacy_secrets_dir ~ '/stack') is not file
-        quiet: true
-        fail_msg: >-
-          PacemakerDecides: Pacemaker would treat the removal as a failure and fence the node. Nothing was removed. HINT: set ha_stack to
-          agents and run playbooks/change_stack.yml first.
 
 - name: Ask for confirmation, and refuse a removal that would leave two writers
   hosts: db:&up

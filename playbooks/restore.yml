@@ -4,7 +4,7 @@
 #   ansible-playbook playbooks/restore.yml -i inventory/NAME -e restore_cluster=NAME [-e restore_to=2026-12-24T16:05:00Z]
 - name: Check the values
   ansible.builtin.import_playbook: internal/check_values.yml
-  vars: {check_takes_lock: true}
+  vars: {check_takes_lock: true, check_operation: restore}
 
 - name: Plan the restore
   hosts: localhost
@@ -22,7 +22,7 @@
 
 - name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
-  vars: {check_not_in_a_pair: restore.yml, playbook_is_imported: true}
+  vars: {playbook_is_imported: true}
 
 - name: Grant the nodes read access to the backups
   hosts: localhost

@@ -5,7 +5,7 @@
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
   vars:
-    check_not_in_a_pair: "{{ 'replacing the certificate authority' if rotate_authority | default(false) | bool else '' }}"
+    check_operation: "{{ 'rotate-authority' if rotate_authority | default(false) | bool else 'rotate-certificates' }}"
 
 - name: Refuse a rotation that cannot be completed
   hosts: localhost

@@ -13,7 +13,7 @@
 
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
-  vars: {check_not_in_a_pair: a major upgrade}
+  vars: {check_operation: major-upgrade}
 
 - name: Choose the step
   hosts: db:&up

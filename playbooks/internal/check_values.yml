@@ -31,16 +31,6 @@
       when: check_unknown_settings is not defined
       tags: always
 
-    # The importing playbook names itself in check_not_in_a_pair.
-    - name: Refuse what a pair cannot do
-      ansible.builtin.assert:
-        that: not primacy_is_paired
-        quiet: true
-        fail_msg: >-
-          NotInAPair: {{ check_not_in_a_pair }} does not work in a cluster with a partner. Nothing was changed. HINT: run `failoverctl
-          region detach`, remove primacy_partner and run site.yml. Afterwards, build a new standby cluster.
-      when: check_not_in_a_pair | default('') != ''
-
     # Two generations are in `db` if `primacy migrate finish` was interrupted.
     - name: Refuse to change a cluster with two generations
       ansible.builtin.assert:
@@ -62,3 +52,22 @@
 
 - name: Fetch the secrets
   ansible.builtin.import_playbook: fetch_secrets.yml
+
+# The importing playbook names itself in check_operation (src/primacy/inventory/cells.py). The secrets record a partner and the stack.
+- name: Check the operation
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Refuse an operation that the cluster's features rule out
+      ansible.builtin.assert:
+        that: check_problems | length == 0
+        quiet: true
+        fail_msg: |-
+          {% for problem in check_problems %}
+          {{ problem }}
+          {% endfor %}
+          Nothing was changed.
+      when: check_operation is defined
+      vars:
+        check_problems: "{{ hostvars | primacy.primacy.operation_problems(check_operation, primacy_secrets_dir) }}"

@@ -2,7 +2,7 @@
 # Refuses what a second generation cannot be built for. Changes nothing. `primacy migrate` runs it with generation_version.
 - name: Check the inventory
   ansible.builtin.import_playbook: check_inventory.yml
-  vars: {check_not_in_a_pair: a blue/green upgrade}
+  vars: {check_operation: blue-green}
 
 - name: Check that the cluster can have a second generation
   hosts: db:&up
@@ -30,13 +30,6 @@
           image: "{{ provision_image_name | default('debian-13-{arch}-*') }}"
           pgdg: "{{ primacy_pgdg | bool }}"
           wal_level: "{{ postgresql_wal_level | default('replica') }}"
-          pacemaker: "{{ primacy_has_pacemaker }}"
-          replicas: "{{ primacy_replica_names | union(primacy_replica_hosts) }}"
-          balancer: "{{ primacy_has_reader_balancer }}"
-          fencing: "{{ primacy_fencing.method | default('none') }}"
-          rotated_roles: "{{ primacy_rotated_roles | map(attribute='name') }}"
-          archive_command: "{{ postgresql_archive_command | default('', true) }}"
-          endpoints: "{{ primacy_endpoints }}"
           nodes: "{{ primacy_node_hosts }}"
           surplus: "{{ primacy_surplus }}"
           stopped: "{{ primacy_node_hosts | difference(groups['up']) }}"

@@ -15,8 +15,10 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     changes,
     definitions,
     differences,
+    features,
     generations,
     identity,
+    matrix,
     outdated_secrets,
     partner,
     replicas,
@@ -51,6 +53,15 @@ def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = ""
         values = _values(variables, sorted(name for name in validated if re.match(only, name)))
         found |= dict.fromkeys(inventory.problems(values, validated, tuple(own)))
     return list(found) or _of_another_cluster({"localhost": hostvars["localhost"], **by_host})
+
+
+def operation_problems(hostvars: Variables, operation: str, secrets_dir: str) -> list[str]:
+    """Return one message for each feature of the cluster that rules the operation out."""
+    nodes = hostvars["localhost"]["groups"].get("db", [])
+    found = features.built(Path(secrets_dir).expanduser(), nodes)
+    for host in ("localhost", *sorted(nodes)[:1]):  # a node also has the variables of its groups
+        found |= features.declared(_values(hostvars[host], features.VARIABLES))
+    return [str(refused) for refused in matrix.refusals(operation, found)]
 
 
 def unknown_settings(hostvars: Variables, hosts: Iterable[str]) -> list[str]:
@@ -162,7 +173,7 @@ def _scopes(by_host: Mapping[str, Variables], hostvars: Variables) -> Iterator[V
         yield variables
         if host == "localhost" and (directory := variables.get("inventory_dir")):
             groups = variables["groups"]
-            planned = _values(variables, ("postgresql_version", "postgresql_roles"))
+            planned = _values(variables, features.VARIABLES)
             for kind, existing in (("host_vars", hostvars), ("group_vars", groups)):
                 for path in sorted(Path(directory, kind).glob("*")):
                     if (
@@ -260,6 +271,7 @@ class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
             "inventory_problems": inventory_problems,
+            "operation_problems": operation_problems,
             "unknown_settings": unknown_settings,
             "aws_changes": aws_changes,
             "node_changes": node_changes,

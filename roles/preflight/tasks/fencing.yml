@@ -23,23 +23,6 @@
       ({{ preflight_azs | join(', ') }}). A network ACL isolates an entire subnet, so this needs one zone per node and another for other
       hosts. HINT: use stop-instance, or add zones and their subnets.
 
-- name: Check that isolation is not combined with interface endpoints
-  ansible.builtin.assert:
-    that: preflight_fencing.method | default('none') != 'isolate' or preflight_way_out != 'endpoints'
-    quiet: true
-    fail_msg: >-
-      IsolateNeedsNoEndpoint: the primacy_fencing method isolate does not work with primacy_way_out endpoints. The interface endpoint has
-      a network interface in each node's subnet, and a subnet that contains anything but the node is never isolated. HINT: use method
-      stop-instance, or change primacy_way_out.
-
-- name: Check that isolation is undone by an operator
-  ansible.builtin.assert:
-    that: preflight_fencing.method | default('none') != 'isolate' or preflight_fencing.undo | default('person') == 'person'
-    quiet: true
-    fail_msg: >-
-      IsolateNeedsAPerson: primacy_fencing combines method isolate with undo automatic, but an isolated node cannot report that it is
-      healthy. HINT: use undo person, or method stop-instance.
-
 - name: Check that Pacemaker has the fencing it needs
   ansible.builtin.assert:
     that:

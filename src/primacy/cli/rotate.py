@@ -10,6 +10,7 @@ from typing import Any
 
 import click
 
+from primacy.cli import operations
 from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import AS_POSTGRES
@@ -81,6 +82,7 @@ def _time(at: float) -> str:
 
 def _certificates(cluster: Cluster, what: str, yes: bool) -> None:
     name = cluster.name  # refuses an inventory without nodes, for which a playbook would succeed
+    operations.require(cluster, f"rotate-{what}")
     options = ("-e", "rotate_authority=true") if what == "authority" else ()
     if yes:
         play(PLAYBOOK, cluster.inventory, *options, as_typed=True)

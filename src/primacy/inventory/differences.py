@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from .changes import Difference
-from .variables import is_true
+from .features import is_true
 
 Values = Mapping[str, Any]
 ADDRESSES = ("primacy_vip_writer", "primacy_vip_reader", "primacy_vip_pool")

@@ -1,4 +1,4 @@
-"""The settings and states that rule out a second generation of nodes."""
+"""The versions and states that rule out a second generation of nodes. Its features are in `cells`."""
 
 from __future__ import annotations
 
@@ -8,12 +8,11 @@ from pathlib import Path
 from typing import Any
 
 IN_DEBIAN = {"11": 13, "12": 15, "13": 17}  # the PostgreSQL of each release
-MEANWHILE = "until the upgrade has ended, and run playbooks/site.yml."
 
 
 def problems(request: Mapping[str, Any]) -> list[str]:
     """Return one message per refusal. playbooks/internal/generation_check.yml lists the keys of `request`."""
-    found = (*_versions(request), *_features(request), *_nodes(request))
+    found = (*_versions(request), *_nodes(request))
     return [f"{what}. HINT: {remedy}" for what, remedy in found]
 
 
@@ -32,42 +31,6 @@ def _versions(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
             f"postgresql_wal_level is {request['wal_level']}; expected logical",
             "set it, then run playbooks/site.yml and playbooks/update.yml to restart the nodes.",
         )
-
-
-def _features(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    if request["pacemaker"]:
-        yield (
-            "ha_stack is pacemaker",
-            "change to the agents with playbooks/change_stack.yml, and back afterwards.",
-        )
-    if request["replicas"]:
-        yield (
-            f"the cluster has the read replicas {', '.join(sorted(request['replicas']))}",
-            "remove primacy_replicas until the upgrade has ended, and run playbooks/shrink.yml.",
-        )
-    if request["balancer"]:
-        yield "primacy_reader_balancer is true", f"use primacy_vip_reader instead {MEANWHILE}"
-    if request["fencing"] == "isolate":
-        yield (
-            "primacy_fencing.method is isolate, but two generations share their subnets",
-            f"use stop-instance {MEANWHILE}",
-        )
-    for role in request["rotated_roles"]:
-        yield (
-            f"the role {role} has rotate_days, and each generation would rotate its password",
-            f"remove rotate_days {MEANWHILE}",
-        )
-    if request["archive_command"]:
-        yield (
-            "postgresql_archive_command is set, and both generations would write the same WAL file names",
-            f"use primacy_backup instead {MEANWHILE}",
-        )
-    for endpoint in request["endpoints"]:
-        if endpoint.get("nodes"):
-            yield (
-                f"the endpoint {endpoint['name']} names the nodes {', '.join(endpoint['nodes'])}",
-                f"remove `nodes` {MEANWHILE}",
-            )
 
 
 def _nodes(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

@@ -14,7 +14,6 @@ from .names import name
 
 KEYS = ("role", "principals", "databases", "networks")
 VERIFIER = 'ldapserver=127.0.0.1 ldapport=390 ldapprefix="" ldapsuffix=""'
-SINCE_VERSION = 14
 _ERROR = "IamLoginRefused"
 _PRINCIPAL = re.compile(r"arn:aws[a-z-]*:iam::\d{12}:(role|user)/[\w+=,.@/*?-]+", re.ASCII)
 _ISSUER = re.compile(r"https://[a-z0-9-]+\.tokens\.sts\.global\.[a-z0-9.-]+")
@@ -42,11 +41,7 @@ def declared(logins: Sequence[Entry] | None) -> list[Login]:
 def check(values: Mapping[str, Any]) -> None:
     """Refuse logins that cannot work with the inventory's other variables."""
     _check_issuers(values.get("postgresql_iam_issuers") or {})
-    version = int(values.get("postgresql_version") or SINCE_VERSION)
     for login in declared(values.get("postgresql_iam_logins")):
-        if version < SINCE_VERSION:
-            what = f"needs PostgreSQL {SINCE_VERSION}: postgresql_version {version} cuts passwords short"
-            raise _refused(login.role, what, "upgrade with upgrade_postgresql.yml first, or use a password.")
         by_name = {role["name"]: role for role in roles.declared(values.get("postgresql_roles"))}
         hint = f"declare it in postgresql_roles as {{name: {login.role}, attributes: LOGIN}}."
         if login.role not in by_name or not by_name[login.role]["flags"]["LOGIN"]:

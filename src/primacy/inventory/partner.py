@@ -33,12 +33,6 @@ def check(values: Values) -> None:
     if named["cluster"] == values.get("primacy_cluster"):
         what = f"both clusters are called '{named['cluster']}'"
         raise _refused(what, "give the new one another primacy_cluster")
-    if values.get("ha_stack") == "pacemaker":
-        what = "ha_stack is 'pacemaker', which knows nothing of a partner"
-        raise _refused(what, "change the stack first, with change_stack.yml")
-    if int(values.get("postgresql_version") or 17) < 14:
-        what = "postgresql_version is 13, whose pg_rewind cannot rewind to a standby leader"
-        raise _refused(what, "upgrade first, with upgrade_postgresql.yml")
     _check_room(values)
     witness = values.get("primacy_witness_region") or ""
     if witness == "none":
@@ -49,9 +43,6 @@ def check(values: Values) -> None:
             "name a region that neither cluster is in, or write none and accept that a region that is cut off"
             " can keep writing",
         )
-    if values.get("primacy_way_out") == "endpoints":
-        what = f"primacy_way_out is 'endpoints', so the nodes cannot reach the witness in {witness}"
-        raise _refused(what, "use nat-instances or nat-gateway")
 
 
 def _check_writer_dns(values: Values) -> None:
@@ -60,9 +51,6 @@ def _check_writer_dns(values: Values) -> None:
     if set(given) != {"name"} or not re.fullmatch(rf"({LABEL}\.)+{LABEL}", str(given["name"])):
         hint = "write {name: shop.db.internal}, in lowercase and without a final dot."
         raise Refused("WriterDnsRefused", f"primacy_writer_dns is {dict(given)}.", hint)
-    if values.get("primacy_way_out") == "endpoints":
-        what = "primacy_way_out is 'endpoints', so the nodes cannot reach Route 53."
-        raise Refused("WriterDnsRefused", what, "use nat-instances or nat-gateway.")
 
 
 def _check_room(values: Values) -> None:

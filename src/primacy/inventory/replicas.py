@@ -33,8 +33,8 @@ def policy(declared: Mapping[str, Any] | None) -> dict[str, int]:
     return found if "sessions" in found else {"cpu_percent": DEFAULT_CPU_PERCENT} | found
 
 
-def check(values: Mapping[str, Any], has_backups: bool) -> None:
-    """Refuse replicas that the rest of the inventory rules out. Raises Refused."""
+def check(values: Mapping[str, Any]) -> None:
+    """Refuse more replicas than a cluster has room for. Raises Refused."""
     if not (most := policy(values.get("primacy_replicas"))["max"]):
         return
     nodes = int(float(values.get("primacy_node_count", 1)))
@@ -42,16 +42,6 @@ def check(values: Mapping[str, Any], has_backups: bool) -> None:
         raise _refused(
             f"has max: {most}, and primacy_node_count is {nodes}; a cluster has at most {MOST_NODES} nodes",
             f"write max: {max(MOST_NODES - nodes, 0)}",
-        )
-    if not has_backups:
-        raise _refused(
-            "needs backups, because a replica that was stopped catches up from the WAL archive",
-            "set primacy_backup: true (on a running cluster, apply it with backup.yml)",
-        )
-    if (values.get("primacy_fencing") or {}).get("method") == "isolate":
-        raise _refused(
-            "cannot be combined with fencing by isolation, which needs each node alone in its subnet",
-            "set primacy_fencing.method to stop-instance",
         )
 
 

@@ -1,11 +1,11 @@
-"""Lists the roles whose passwords are rotated, and refuses a rotation that cannot work."""
+"""Lists the roles whose passwords are rotated."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from . import Refused, roles
+from . import roles
 
 
 def rotated(declared: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]]:
@@ -16,14 +16,3 @@ def rotated(declared: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]
         for role in roles.declared(declared)
         if role["rotate_days"]
     ]
-
-
-def check(values: Mapping[str, Any]) -> None:
-    """Refuse a rotation that has nowhere to publish its passwords. Raises Refused."""
-    for role in rotated(values.get("postgresql_roles")):
-        if values.get("primacy_secrets") != "secrets-manager":
-            raise Refused(
-                "RotationRefused",
-                f"the role '{role['name']}' has rotate_days, but no secret to publish its passwords in.",
-                "set primacy_secrets: secrets-manager, or remove rotate_days.",
-            )

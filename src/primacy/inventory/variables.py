@@ -15,19 +15,21 @@ from . import (
     databases,
     directory,
     events,
+    features,
     governance,
     hba,
     iam_logins,
+    matrix,
     monitoring,
     partner,
     pooling,
     replicas,
     roles,
-    rotation,
     secret_store,
     sizes,
     storage,
 )
+from .features import is_true
 
 Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.yml, by variable
 
@@ -83,8 +85,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: databases.declared(values.get("postgresql_databases"), version),
         lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
         lambda: iam_logins.check(values),
-        lambda: rotation.check(values),
-        lambda: replicas.check(values, backups),
+        lambda: replicas.check(values),
         lambda: aws_s3.check(values),
         lambda: directory.check(values),
         lambda: events.check(values),
@@ -112,12 +113,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         except Refused as refused:
             if str(refused) not in found:
                 found.append(str(refused))
-    return found
-
-
-def is_true(value: object) -> bool:
-    """Read a boolean as Ansible's `bool` filter does."""
-    return str(value).lower() in _YES_OR_NO[::2]
+    return found + [str(refused) for refused in matrix.conflicts(features.declared(values))]
 
 
 def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:

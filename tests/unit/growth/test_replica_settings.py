@@ -30,15 +30,8 @@ def test_the_monitor_gets_numbers_and_a_target(declared, expected):
         ({"primacy_replicas": {"max": 2, "scale_in_after_s": "15min"}}, "15min"),
         ({"primacy_replicas": {"max": True}}, "True"),
         ({"primacy_replicas": {"max": 14}, "primacy_node_count": "3"}, "max: 13"),
-        ({"primacy_replicas": {"max": 1}, "primacy_fencing": {"method": "isolate"}}, "stop-instance"),
     ],
 )
 def test_invalid_settings_are_refused_with_their_value_or_remedy(values, named):
     with pytest.raises(Refused, match=named):
-        replicas.check(values, has_backups=True)
-
-
-def test_replicas_need_backups():
-    replicas.check({"primacy_replicas": {"max": 0}}, has_backups=False)
-    with pytest.raises(Refused, match="primacy_backup"):
-        replicas.check({"primacy_replicas": {"max": 1}}, has_backups=False)
+        replicas.check(values)

@@ -31,7 +31,7 @@ VALUES = {"postgresql_roles": [{"name": "orders", "attributes": "LOGIN"}], "post
 @pytest.mark.parametrize(
     ("changed", "problem"),
     [
-        ({"postgresql_version": 13}, "needs PostgreSQL 14"),
+        ({"postgresql_version": 13}, "cuts passwords short"),
         ({"postgresql_roles": [{"name": "orders"}]}, "can log in"),
         ({"postgresql_roles": [{"name": "orders", "password_file": "x"}]}, "password_file"),
         ({"postgresql_hba_entries": [{"database": "all", "user": "orders", "address": "all"}]}, "also in"),

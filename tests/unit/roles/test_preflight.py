@@ -64,16 +64,6 @@ MISTAKES: list[tuple[str, str, dict[str, Any]]] = [
     ("fencing", "FencingMissing", {"primacy_fencing": {"method": "reboot"}}),
     ("fencing", "FencingMissing", {"primacy_fencing": {"method": "stop-instance", "timeout": 5}}),
     ("fencing", "IsolateNeedsSubnets", {"primacy_fencing": {"method": "isolate"}}),
-    (
-        "fencing",
-        "IsolateNeedsAPerson",
-        {"primacy_fencing": {"method": "isolate", "undo": "automatic"}, "primacy_node_count": 1},
-    ),
-    (
-        "fencing",
-        "IsolateNeedsNoEndpoint",
-        {"primacy_fencing": {"method": "isolate"}, "primacy_node_count": 1, "primacy_way_out": "endpoints"},
-    ),
     ("fencing", "PacemakerNeedsFencing", {"ha_stack": "pacemaker"}),
     (
         "fencing",
@@ -83,12 +73,6 @@ MISTAKES: list[tuple[str, str, dict[str, Any]]] = [
     ("fencing", "QuorumHostMissing", {"ha_stack": "pacemaker", "primacy_fencing": FENCED}),
     ("choices", "CheckPortTaken", {"primacy_check_port": 5432}),
     ("choices", "CheckPortTaken", {"primacy_check_port": "eighty"}),
-    ("balancer", "BalancerNeedsCheckPort", {}),
-    (
-        "balancer",
-        "IsolateNeedsNoBalancer",
-        {"primacy_check_port": 8010, "primacy_fencing": {"method": "isolate"}},
-    ),
     (
         "balancer",
         "EndpointTwice",

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from primacy.common import records
-from primacy.inventory import Refused, hba, pooler_hba, rotation
+from primacy.inventory import Refused, hba, pooler_hba, variables
 from primacy.node.monitor.alerts.rotations import Rotations
 from primacy.node.rotation.settings import Result, Results
 
@@ -58,10 +58,10 @@ def test_an_entry_that_may_miss_the_logins_is_refused_only_with_rotation(entry: 
 )
 def test_a_rotation_that_cannot_work_is_refused(values: dict[str, object]) -> None:
     good = {"primacy_secrets": "secrets-manager", "postgresql_roles": [APP]}
-    rotation.check(good)
 
-    with pytest.raises(Refused, match="RotationRefused"):
-        rotation.check(good | values)
+    assert variables.problems(good, {}) == []
+    (problem,) = variables.problems(good | values, {})
+    assert problem.startswith("RotationRefused")
 
 
 def test_the_monitor_expects_the_timer_from_when_the_node_serves(tmp_path: Path) -> None:

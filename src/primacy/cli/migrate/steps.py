@@ -7,6 +7,7 @@ import json
 import time
 from collections.abc import Iterator
 
+from primacy.cli import operations
 from primacy.cli.choose import STATUS
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
@@ -34,13 +35,13 @@ def target_of(cluster: Cluster) -> Iterator[Target]:
 
 def check(cluster: Cluster, options: Json) -> Json:
     """Check a foreign source, or else the cluster itself as the source of its next generation."""
-    _require_no_partner(cluster)
+    operations.require(cluster, "migrate" if options.get("source") else "blue-green")
     progress("Checking the source, and rehearsing the copy")
     return Target(cluster).call("check", options=options, timeout_s=CHECK_S)
 
 
 def start(cluster: Cluster, options: Json, version: int | None) -> Json:
-    _require_no_partner(cluster)
+    operations.require(cluster, "blue-green" if version else "migrate")
     if version:
         _require_no_migration(cluster)
         check(cluster, options)
@@ -64,13 +65,6 @@ def start(cluster: Cluster, options: Json, version: int | None) -> Json:
             if target.call_with_retry("status")["phase"] == "none":
                 target.disable()
             raise
-
-
-def _require_no_partner(cluster: Cluster) -> None:
-    """A migration's replication slots do not exist in a standby cluster."""
-    if (cluster.secrets_dir / "pair.json").is_file():
-        hint = "Detach the standby cluster first; `primacy explain NotInAPair` has the steps."
-        raise Failure("NotInAPair", "`primacy migrate` does not work in a cluster with a partner", hint)
 
 
 def _require_no_migration(cluster: Cluster) -> None:

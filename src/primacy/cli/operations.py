@@ -1,0 +1,16 @@
+"""Refuses a command that the cluster's features rule out, before it reaches a node."""
+
+from __future__ import annotations
+
+from primacy.cli.connection import Cluster
+from primacy.cli.errors import Failure
+from primacy.inventory import features, matrix
+
+
+def require(cluster: Cluster, operation: str) -> None:
+    """Raise Failure with all refusals by what is built. A playbook then adds those by what is declared."""
+    built = features.built(cluster.secrets_dir, (host.name for host in cluster.replicas))
+    if refusals := matrix.refusals(operation, built):
+        first, *others = refusals
+        hint = "\n".join((first.hint[:1].upper() + first.hint[1:], *map(str, others)))
+        raise Failure(first.name, first.message.removesuffix("."), hint)

@@ -1,0 +1,289 @@
+"""The table of what is refused: operations against features, and features against each other.
+
+`matrix` raises the refusals from it, and `python -m manual` writes docs/reference/compatibility.md. What has
+no cell works. A playbook names its operation in `check_operation`.
+
+tests/unit/inventory/test_matrix.py follows the steps. It understands set `name: value`, remove `name`, and
+run `playbooks/NAME.yml`.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum
+
+
+class Basis(Enum):
+    """The kind of reason for a refusal."""
+
+    POSTGRESQL = "PostgreSQL's design"
+    AWS = "AWS's design"
+    PRECONDITION = "a precondition"
+    UNSUPPORTED = "not supported"
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """Something that a user does to a cluster."""
+
+    title: str
+    command: str
+
+
+@dataclass(frozen=True, slots=True)
+class Cell:
+    """One refusal."""
+
+    subject: str  # an operation or a feature
+    feature: str
+    error: str
+    basis: Basis
+    reason: str
+    steps: tuple[str, ...]
+    # If other code refuses it, because that runs on a node or knows more: its file, and words from it.
+    raised_by: tuple[str, str] | None = None
+
+
+OPERATIONS = {
+    "update": Operation("an update", "playbooks/update.yml"),
+    "resize": Operation("a change of instance type", "playbooks/change_instance_type.yml"),
+    "shrink": Operation("removing nodes", "playbooks/shrink.yml"),
+    "major-upgrade": Operation("a major upgrade", "playbooks/upgrade_postgresql.yml"),
+    "blue-green": Operation("a blue/green upgrade", "primacy migrate start --to-version N"),
+    "migrate": Operation("a migration from another server", "primacy migrate start --from SOURCE"),
+    "restore-in-place": Operation("an in-place restore", "failoverctl restore"),
+    "restore": Operation("a restore into a new cluster", "playbooks/restore.yml"),
+    "rotate-certificates": Operation("replacing the certificates", "primacy rotate certificates"),
+    "rotate-authority": Operation("replacing the certificate authority", "primacy rotate authority"),
+    "remove-standby": Operation("removing Primacy from a standby", "playbooks/remove.yml -e remove_hosts=…"),
+    "remove": Operation("removing Primacy", "playbooks/remove.yml"),
+    "teardown": Operation("a teardown", "playbooks/teardown.yml"),
+}
+
+_SITE = "run `playbooks/site.yml`"
+_DETACH = (
+    "stop the standby cluster's clients, because it will accept writes of its own",
+    "run `failoverctl region detach` in the standby cluster",
+    "remove `primacy_partner` from both inventories, and `primacy_writer_dns` from the standby cluster's",
+    "run `playbooks/site.yml` for the standby cluster, then for the writer",
+)
+_DETACH_MEANWHILE = (*_DETACH, "afterwards, build a new standby cluster")
+_LEAVE_PACEMAKER = ("set `ha_stack: agents`", "run `playbooks/change_stack.yml`")
+_DROP_REPLICAS = ("remove `primacy_replicas`", "run `playbooks/shrink.yml`")
+_STOP_ROTATING = (
+    "remove `NOLOGIN` from the role's attributes, if it is there, and run `playbooks/site.yml`",
+    "move the clients to the role's own name and password",
+    "remove `rotate_days`, and run `playbooks/site.yml`",
+)
+_STOP_INSTANCE = "set `primacy_fencing.method: stop-instance`"
+_NAT = ("set `primacy_way_out: nat-instances`, or nat-gateway",)
+_BACKUPS = "set `primacy_backup: true`"
+_WHOLE_SUBNET = "a network ACL isolates a whole subnet"
+_COMMANDS = "src/failover_agent/runtime/commands"
+
+# fmt: off
+_OPERATIONS = (
+    Cell(
+        "major-upgrade", "partner", "NotInAPair", Basis.UNSUPPORTED,
+        "a standby cluster cannot follow pg_upgrade",
+        _DETACH_MEANWHILE,
+    ),
+    Cell(
+        "major-upgrade", "no-backups", "NoFallback", Basis.PRECONDITION,
+        "an upgrade cannot be undone once the new version has started",
+        ("with the old postgresql_version, set `primacy_backup: true` and run `playbooks/backup.yml`; or keep"
+         " a standby on the old version with `-e upgrade_hold_back=NODE`",),
+        ("src/primacy/inventory/upgrade.py", "the cluster has no backups"),
+    ),
+    Cell(
+        "blue-green", "partner", "NotInAPair", Basis.POSTGRESQL,
+        "a standby cluster is a physical copy of the old generation, and cannot follow the new one",
+        _DETACH_MEANWHILE,
+    ),
+    Cell(
+        "blue-green", "pacemaker", "GenerationRefused", Basis.UNSUPPORTED,
+        "only the agents pass the clients between generations",
+        (*_LEAVE_PACEMAKER, "change back after the upgrade"),
+    ),
+    Cell(
+        "blue-green", "replicas", "GenerationRefused", Basis.UNSUPPORTED,
+        "they would remain copies of the old generation",
+        (*_DROP_REPLICAS, "add them again after the upgrade"),
+    ),
+    Cell(
+        "blue-green", "balancer", "GenerationRefused", Basis.UNSUPPORTED,
+        "its targets would remain the old generation",
+        ("move its clients to primacy_vip_reader", "set `primacy_reader_balancer: false`", _SITE),
+    ),
+    Cell(
+        "blue-green", "rotation", "GenerationRefused", Basis.UNSUPPORTED,
+        "each generation would rotate the passwords",
+        _STOP_ROTATING,
+    ),
+    Cell(
+        "blue-green", "isolate", "GenerationRefused", Basis.AWS,
+        f"{_WHOLE_SUBNET}, and the two generations share theirs",
+        (f"{_STOP_INSTANCE} until the upgrade has ended", _SITE),
+    ),
+    Cell(
+        "blue-green", "archive-command", "GenerationRefused", Basis.POSTGRESQL,
+        "both generations would write WAL files of the same names",
+        ("remove `postgresql_archive_command` and `postgresql_restore_command`", _BACKUPS,
+         "run `playbooks/backup.yml`"),
+    ),
+    Cell(
+        "blue-green", "pinned-endpoints", "GenerationRefused", Basis.PRECONDITION,
+        "the new generation's nodes have other names",
+        ("remove `nodes` from the endpoints until the upgrade has ended", _SITE),
+    ),
+    Cell(
+        "migrate", "partner", "NotInAPair", Basis.POSTGRESQL,
+        "logical replication slots do not reach a standby cluster, so a change of region would lose rows",
+        _DETACH_MEANWHILE,
+    ),
+    Cell(
+        "restore-in-place", "partner", "RestoreRefused", Basis.UNSUPPORTED,
+        "the standby cluster would stay on the abandoned timeline",
+        _DETACH_MEANWHILE,
+        (f"{_COMMANDS}/restore.py", "def works_in_a_pair"),
+    ),
+    Cell(
+        "restore-in-place", "pacemaker", "RestoreRefused", Basis.UNSUPPORTED,
+        "Pacemaker would treat the restore as a failure",
+        _LEAVE_PACEMAKER,
+        (f"{_COMMANDS}/restore.py", "Pacemaker manages failover"),
+    ),
+    Cell(
+        "restore", "partner", "NotInAPair", Basis.PRECONDITION,
+        "a standby cluster is copied from a writer that already serves",
+        ("remove `primacy_partner` from the new cluster's inventory",
+         "give it a primacy_secrets_dir without a pair.json", "after the restore, build a standby cluster"),
+    ),
+    Cell(
+        "rotate-authority", "partner", "NotInAPair", Basis.UNSUPPORTED,
+        "the partner would distrust the new authority",
+        _DETACH_MEANWHILE,
+    ),
+    *(
+        Cell(
+            operation, "replicas", "ReplicasRemain", Basis.PRECONDITION,
+            "they would be left without an autoscaler and a WAL archive",
+            _DROP_REPLICAS,
+        )
+        for operation in ("remove-standby", "remove")
+    ),
+    *(
+        Cell(
+            operation, "pacemaker", "PacemakerDecides", Basis.PRECONDITION,
+            "Pacemaker would treat the removal as a failure, and fence the node",
+            _LEAVE_PACEMAKER,
+        )
+        for operation in ("remove-standby", "remove")
+    ),
+    Cell(
+        "remove", "partner", "NotInAPair", Basis.PRECONDITION,
+        "without agents, nothing would keep the two clusters from both accepting writes",
+        _DETACH,
+    ),
+    Cell(
+        "teardown", "partner", "StillAttached", Basis.PRECONDITION,
+        "the partner would go on waiting for this cluster",
+        ("if this is the writer and its partner is to remain, run `failoverctl region switchover` first",
+         "run `failoverctl region detach` in the cluster that remains"),
+        ("roles/partner/tasks/require_detached.yml", "StillAttached"),
+    ),
+)
+
+_FEATURES = (
+    Cell(
+        "rotation", "secrets-directory", "RotationRefused", Basis.PRECONDITION,
+        "there is no secret to publish the passwords in",
+        ("set `primacy_secrets: secrets-manager`",
+         "on a running cluster, run `playbooks/move_secrets.yml`"),
+    ),
+    Cell(
+        "rotation", "parameter", "ParameterRefused", Basis.PRECONDITION,
+        "the parameter would keep the old password",
+        ("have the role's clients read its secret", "take the role out of primacy_secrets_parameters"),
+        ("src/primacy/inventory/secret_store.py", "a parameter would keep its old password"),
+    ),
+    Cell(
+        "rotation", "old-pgbouncer", "RotationRefused", Basis.PRECONDITION,
+        "it has no auth_dbname, and would not learn the new passwords",
+        ("replace the pooler's hosts with Debian 13 instances, or use pgpool-II", "then add rotate_days"),
+        ("roles/pgbouncer/tasks/passwords.yml", "RotationRefused"),
+    ),
+    Cell(
+        "iam-logins", "postgresql-13", "IamLoginRefused", Basis.POSTGRESQL,
+        "it cuts passwords short, and so the tokens",
+        ("remove `postgresql_iam_logins`", "set `postgresql_version: 14` or later",
+         "run `playbooks/upgrade_postgresql.yml`", "add the logins again"),
+    ),
+    Cell(
+        "iam-logins", "pooled-login", "IamLoginRefused", Basis.POSTGRESQL,
+        "a pooler logs in with a password of its own, and cannot pass a token on",
+        ("connect these roles to PostgreSQL's port",),
+        ("src/primacy/inventory/iam_logins.py", "poolers cannot pass tokens"),
+    ),
+    Cell(
+        "replicas", "no-backups", "ReplicasRefused", Basis.PRECONDITION,
+        "a replica that was stopped catches up from the WAL archive",
+        (_BACKUPS, "on a running cluster, run `playbooks/backup.yml`"),
+    ),
+    Cell(
+        "replicas", "isolate", "ReplicasRefused", Basis.AWS,
+        f"{_WHOLE_SUBNET}, and the replicas share the nodes' subnets",
+        (_STOP_INSTANCE,),
+    ),
+    Cell(
+        "balancer", "isolate", "IsolateNeedsNoBalancer", Basis.AWS,
+        f"{_WHOLE_SUBNET}, and the load balancer has a network interface in each",
+        (f"{_STOP_INSTANCE}, or use HAProxy (docs/how-to/haproxy.md)",),
+    ),
+    Cell(
+        "balancer", "no-check-port", "BalancerNeedsCheckPort", Basis.PRECONDITION,
+        "the load balancer could not ask which nodes take readers",
+        ("set `primacy_check_port: 8010`",),
+    ),
+    Cell(
+        "isolate", "no-egress", "IsolateNeedsNoEndpoint", Basis.AWS,
+        f"{_WHOLE_SUBNET}, and an interface endpoint has a network interface in each",
+        (_STOP_INSTANCE,),
+    ),
+    Cell(
+        "isolate", "automatic-undo", "IsolateNeedsAPerson", Basis.AWS,
+        "a node behind a closed network ACL cannot report that it is healthy",
+        ("set `primacy_fencing.undo: person`, or use the method stop-instance",),
+    ),
+    Cell(
+        "partner", "pacemaker", "PartnerRefused", Basis.UNSUPPORTED,
+        "Pacemaker knows nothing of a partner",
+        ("if the pair exists already, revert ha_stack and stop here", "remove `primacy_partner`",
+         *_LEAVE_PACEMAKER, "add the partner again"),
+    ),
+    Cell(
+        "partner", "postgresql-13", "PartnerRefused", Basis.POSTGRESQL,
+        "its pg_rewind cannot rewind to a standby leader",
+        ("remove `primacy_partner`", "set `postgresql_version: 14` or later",
+         "run `playbooks/upgrade_postgresql.yml`", "add the partner again"),
+    ),
+    Cell(
+        "witness", "no-egress", "PartnerRefused", Basis.AWS,
+        "DynamoDB's gateway endpoint serves only its own region, so the nodes cannot reach the witness",
+        _NAT,
+    ),
+    Cell(
+        "writer-dns", "no-egress", "WriterDnsRefused", Basis.PRECONDITION,
+        "no endpoint is built for Route 53",
+        _NAT,
+    ),
+    Cell(
+        "pacemaker", "debian-12", "ReleaseTooOld", Basis.PRECONDITION,
+        "Pacemaker 3 is needed, which comes with Debian 13",
+        ("revert ha_stack", "replace the nodes one at a time with Debian 13 instances"),
+        ("roles/pacemaker/tasks/refuse.yml", "ReleaseTooOld"),
+    ),
+)
+# fmt: on
+
+CELLS = (*_OPERATIONS, *_FEATURES)

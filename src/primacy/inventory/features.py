@@ -1,0 +1,112 @@
+"""The features that `matrix` knows, and how to tell that a cluster has them.
+
+Values may be unvalidated, because remove.yml and teardown.yml must work with a broken inventory.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+Values = Mapping[str, Any]
+
+VARIABLES = (
+    *("ha_stack", "postgresql_archive_command", "postgresql_iam_logins", "postgresql_roles"),
+    *("postgresql_version", "primacy_backup", "primacy_check_port", "primacy_endpoints", "primacy_fencing"),
+    *("primacy_partner", "primacy_reader_balancer", "primacy_replicas", "primacy_secrets"),
+    *("primacy_way_out", "primacy_witness_region", "primacy_writer_dns"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Feature:
+    """Something that a cluster has or lacks."""
+
+    title: str
+    # The setting that turns it on, or "" if it is off. None: only a host or the agent can tell.
+    declared: Callable[[Values], str] | None = None
+
+
+def is_true(value: object) -> bool:
+    """Read a boolean as Ansible's `bool` filter does."""
+    return str(value).lower() in ("yes", "true", "on", "1")
+
+
+def _get(values: Values, path: str, default: object = None) -> Any:
+    name, _, key = path.partition(".")
+    value = values.get(name)
+    if key:
+        value = value.get(key) if isinstance(value, Mapping) else None
+    return default if value is None else value
+
+
+def _when(path: str, holds: Callable[[Any], object] = bool, default: object = "") -> Callable[[Values], str]:
+    return lambda values: f"{path}: {value}" if holds(value := _get(values, path, default)) else ""
+
+
+def _entries(variable: str, name: str, having: str) -> Callable[[Values], str]:
+    def declared(values: Values) -> str:
+        entries = (entry for entry in _list(values.get(variable)) if isinstance(entry, Mapping))
+        names = [str(entry.get(name)) for entry in entries if entry.get(having)]
+        return f"{variable}: {', '.join(names)}" if names else ""
+
+    return declared
+
+
+def _list(value: object) -> list[Any]:
+    return list(value) if isinstance(value, list | tuple) else []
+
+
+def _is_zero(value: object) -> bool:
+    return bool(re.fullmatch(r"\s*0*(\.0*)?\s*", str(value)))
+
+
+def _witness(values: Values) -> str:
+    region = _when("primacy_witness_region", lambda region: region not in ("", "none"))
+    return region(values) if values.get("primacy_partner") else ""
+
+
+FEATURES = {
+    "partner": Feature("a second region", _when("primacy_partner.cluster")),
+    "pacemaker": Feature("Pacemaker", _when("ha_stack", lambda stack: stack == "pacemaker")),
+    "replicas": Feature("read replicas", _when("primacy_replicas.max", lambda most: not _is_zero(most))),
+    "balancer": Feature("the readers' load balancer", _when("primacy_reader_balancer", is_true)),
+    "rotation": Feature("password rotation", _entries("postgresql_roles", "name", "rotate_days")),
+    "iam-logins": Feature("IAM logins", _entries("postgresql_iam_logins", "role", "role")),
+    "isolate": Feature("fencing by isolation", _when("primacy_fencing.method", lambda is_: is_ == "isolate")),
+    "archive-command": Feature("your own WAL archive", _when("postgresql_archive_command")),
+    "pinned-endpoints": Feature("endpoints that name nodes", _entries("primacy_endpoints", "name", "nodes")),
+    "no-backups": Feature("backups turned off", _when("primacy_backup", lambda on: not is_true(on), "false")),
+    "witness": Feature("a pair's witness", _witness),
+    "writer-dns": Feature("the writer's DNS name", _when("primacy_writer_dns.name")),
+    "no-egress": Feature("egress by VPC endpoints", _when("primacy_way_out", lambda is_: is_ == "endpoints")),
+    "automatic-undo": Feature(
+        "automatic unfencing", _when("primacy_fencing.undo", lambda undo: undo == "automatic")
+    ),
+    "no-check-port": Feature("the health check port turned off", _when("primacy_check_port", _is_zero, 0)),
+    "secrets-directory": Feature(
+        "secrets in a directory", _when("primacy_secrets", lambda is_: is_ != "secrets-manager", "directory")
+    ),
+    "postgresql-13": Feature("PostgreSQL 13", _when("postgresql_version", lambda is_: str(is_) == "13")),
+    "old-pgbouncer": Feature("PgBouncer before 1.20"),
+    "debian-12": Feature("Debian 12"),
+    "parameter": Feature("the role in Parameter Store"),
+    "pooled-login": Feature("a login through a pooler"),
+}
+
+
+def declared(values: Values) -> dict[str, str]:
+    """Return the features that the inventory turns on, each with its setting."""
+    found = {name: feature.declared(values) for name, feature in FEATURES.items() if feature.declared}
+    return {name: setting for name, setting in found.items() if setting}
+
+
+def built(secrets_dir: Path, db_hosts: Iterable[str]) -> dict[str, str]:
+    """Return the features that the cluster still has, whatever the inventory says, each with the evidence."""
+    records = {"partner": secrets_dir / "pair.json", "pacemaker": secrets_dir / "stack"}
+    found = {name: f"recorded in {file}" for name, file in records.items() if file.is_file()}
+    replicas = sorted(host for host in db_hosts if re.fullmatch(r"read\d+", host))
+    return found | ({"replicas": ", ".join(replicas)} if replicas else {})
