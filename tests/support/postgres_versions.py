@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import fcntl
-import functools
 import shutil
 import subprocess
 from pathlib import Path
@@ -31,9 +30,3 @@ def bin_dir(version: int) -> Path:
             subprocess.run((*create, "-c", "conda-forge", f"postgresql={version}"), check=True)
             (prefix / "complete").touch()
     return prefix / "bin"
-
-
-@functools.cache
-def has_column_versions(programs: Path) -> bool:
-    """Return whether this minor release gives each new column the internal option pg_attver."""
-    return b"pg_attver" in (programs / "pg_dump").read_bytes()

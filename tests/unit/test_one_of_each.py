@@ -34,6 +34,7 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{PRIMACY}/common/programs.py": "implements it",
         f"{AGENT}/adapters/archive.py": "starts for every WAL segment, and is stopped by the agent's verdict",
         f"{AGENT}/adapters/fetch_wal.py": "starts for every WAL segment, and imports nothing",
+        f"{AGENT}/adapters/postgres/upgrade/filtered_dump.py": "pg_upgrade runs a copy of this file alone",
         f"{AGENT}/adapters/probes/child.py": "keeps a child that may hang, and never waits for it",
         f"{PRIMACY}/cli/keys.py": "OpenSSH needs the user's directory and environment",
         f"{PRIMACY}/cli/run_ansible.py": "streams a playbook's output, for as long as it runs",

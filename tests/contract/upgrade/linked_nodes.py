@@ -16,9 +16,6 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
-import psycopg
-from psycopg.conninfo import make_conninfo
-
 from failover_agent import killpoints
 from failover_agent.adapters.postgres import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import LocalUpgrade
@@ -27,7 +24,7 @@ from failover_agent.ports import Prepared
 from primacy.common import programs, session_options
 from primacy.common.wait import poll
 from tests.support.postgres_plan import PLAN
-from tests.support.postgres_versions import bin_dir, has_column_versions
+from tests.support.postgres_versions import bin_dir
 
 # The tests' sessions stand for clients, so they keep a database's path and styles.
 _KEPT = ("search_path", "client_encoding", "DateStyle", "IntervalStyle", "TimeZone", "bytea_output")
@@ -50,11 +47,6 @@ synchronous_commit = local
 wal_retrieve_retry_interval = 100ms
 fsync = off
 include '{place}/agent.conf'
-"""
-_FORGET_COLUMN_VERSIONS = """
-UPDATE pg_attribute
-   SET attoptions = (SELECT array_agg(one) FROM unnest(attoptions) one WHERE one !~ '^pg_attver=')
- WHERE attrelid >= 16384 AND attoptions::text ~ 'pg_attver='
 """
 _CALL = "import pickle, sys; from failover_agent.adapters.postgres.upgrade import LocalUpgrade as U;" + (
     "plan, unit, name, args = pickle.load(sys.stdin.buffer); getattr(U(plan, unit), name)(*args)"
@@ -98,27 +90,7 @@ class Node:
         return done.out.strip()
 
     def sql(self, text: str, database: str = "postgres") -> str:
-        said = self.run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", database, stdin=text)
-        if "CREATE " in text.upper() and self._is_ahead_of_the_new_version:
-            self._forget_column_versions()
-        return said
-
-    @property
-    def _is_ahead_of_the_new_version(self) -> bool:
-        """Debian's minor release can be more recent than conda-forge's, a pair that the checks refuse."""
-        return has_column_versions(self.plan.bin_dir) and not has_column_versions(self.prepared.bin_dir)
-
-    def _forget_column_versions(self) -> None:
-        """Leave the columns as if they had been created before the last minor update."""
-        where = make_conninfo(
-            host=str(self.place), user="postgres", options=PGOPTIONS, client_encoding="UTF8"
-        )
-        with psycopg.connect(where, dbname="postgres") as session:
-            query = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit > -2"
-            databases = [name for (name,) in session.execute(query)]
-        for name in databases:
-            with psycopg.connect(where, dbname=name) as session:
-                session.execute(_FORGET_COLUMN_VERSIONS)
+        return self.run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", database, stdin=text)
 
     def ctl(self, *words: str) -> None:
         options = f"-c config_file={self.plan.config_file}"

@@ -198,9 +198,10 @@ def test_another_icu_rebuilds_indexes_that_use_it_indirectly_even_after_a_failov
     schema = """
     CREATE EXTENSION amcheck; CREATE TYPE pair AS (sign text, id int);
     CREATE TYPE signs AS RANGE (subtype = text);
-    CREATE TABLE t AS SELECT g id, s sign, to_jsonb(s) doc, (s, g)::pair pair, signs(s, NULL) span
+    CREATE TABLE t AS SELECT g id, s sign, to_jsonb(s) doc, signs(s, NULL) span
       FROM generate_series(1, 2000) g, concat(chr(('{98,120,128512,129770,129736,8385,19968}'::int[])[1 + g % 7]), g) s;
-    CREATE INDEX by_doc ON t (doc); CREATE INDEX by_pair ON t (pair); CREATE INDEX by_span ON t (span);
+    CREATE INDEX by_doc ON t (doc); CREATE INDEX by_span ON t (span);
+    CREATE INDEX by_pair ON t (id) WHERE (sign, id)::pair < '(a,0)'::pair;
     CREATE INDEX symbols ON t (id) WHERE sign < 'a'; CREATE INDEX by_id ON t (id);
     """  # noqa: E501
     hidden = {"by_doc", "by_pair", "by_span", "symbols"}

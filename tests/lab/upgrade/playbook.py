@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from rehearsal.benchmarks.major_upgrade import forget_column_versions
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.errors import BuildFailed
 from tests.lab import clusters
@@ -34,8 +33,6 @@ class Controller:
     def play(
         self, playbook: str, version: int, on_task: Callable[[str], None] = print, **given: object
     ) -> dict[str, int]:
-        if playbook == UPGRADE and version == NEW:
-            forget_column_versions(self.cluster)
         variables = json.dumps({"postgresql_version": version, **self.inventory, **given})
         return self.cluster.play(playbook, self.spec, on_task, self.log, "-e", variables)
 

@@ -21,7 +21,7 @@ from rehearsal.scenarios.steps import TestRun, give_power_back
 from rehearsal.waiting import wait_for
 from tests.lab import labs
 from tests.lab.judgement import assert_all_there, assert_one_writer
-from tests.lab.upgrade.playbook import NEW, OLD, SPEC, forget_column_versions
+from tests.lab.upgrade.playbook import NEW, OLD, SPEC
 from tests.runner.features import LOGS
 
 pytestmark = pytest.mark.lab
@@ -61,7 +61,6 @@ def shell(cluster: Cluster, node: str, script: str) -> str:
 def staged(spec: ClusterSpec, lab_name: str) -> Iterator[Cluster]:
     """A cluster on whose nodes the playbook has installed the new version and staged its files."""
     with labs.copy_of(spec, lab_name) as cluster:
-        forget_column_versions(cluster)
         words = ("-e", f"postgresql_version={NEW}", "-e", "upgrade_check_only=true")
         cluster.play("upgrade_postgresql.yml", spec, print, LOGS / f"{lab_name}-staging.log", *words)
         yield cluster
@@ -76,7 +75,6 @@ def cluster() -> Iterator[Cluster]:
 def prepare(cluster: Cluster) -> str:
     """Do what the playbook does before its order, without the backup. Returns the primary."""
     primary = str(cluster.wait_until_healthy(SPEC.nodes, WAIT_S)["holder"])
-    forget_column_versions(cluster)
     shell(cluster, primary, f"{PYTHON} -m failover_agent.upgrade prepare")
     for node in cluster.nodes():
         shell(cluster, node, f"cp {FOLDER}/plan.json {FOLDER}/prepared.json; sync -f {FOLDER}")

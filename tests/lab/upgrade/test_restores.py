@@ -21,7 +21,7 @@ from tests.lab.restore.test_in_place import (
     write,
 )
 
-from .playbook import NEW, OLD, SPEC, UPGRADE, Controller, forget_column_versions, versions
+from .playbook import NEW, OLD, SPEC, UPGRADE, Controller, versions
 from .restores import SOURCE, restore_into_new_cluster, tear_down, wait_for_backup_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
@@ -40,7 +40,6 @@ def upgrade(cluster: Cluster, log: Path) -> None:
     """The last row is written after the playbook's backup."""
     cluster.change("create table if not exists history (what text); truncate history")
     write(cluster, BEFORE[0])
-    forget_column_versions(cluster)
 
     def on_task(name: str) -> None:
         print(name)

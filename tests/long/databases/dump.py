@@ -10,6 +10,7 @@ from rehearsal.cluster import Cluster
 
 # The clients of the recorder write into `app` all the time. What is unlogged is rightly gone.
 WORDS = ("-h", "/run/postgresql", "--exclude-database=app", "--no-unlogged-table-data")
+COLUMN_VERSION = re.compile(r" SET \(pg_attver=\d+\);$")  # a pg_dumpall that predates it prints it
 SEQUENCE = re.compile(r"SELECT pg_catalog\.setval\('(?P<name>.+)', (?P<value>\d+), \w+\);")
 # Every dump has another key, and names the server's version.
 INCIDENTAL = ("\\restrict ", "\\unrestrict ", "-- Dumped from database version ")
@@ -34,7 +35,7 @@ def dump(cluster: Cluster, node: str, version: int = 0) -> Dump:
     for line in MARKERS.sub("", cluster.as_superuser(node, program, *WORDS, timeout_s=120)).splitlines():
         if found := SEQUENCE.fullmatch(line):
             sequences[found["name"]] = int(found["value"])
-        elif not line.startswith(INCIDENTAL):
+        elif not (line.startswith(INCIDENTAL) or COLUMN_VERSION.search(line)):
             lines.append(SPELLING.sub("", line) if version else line)
     return Dump(lines, sequences)
 

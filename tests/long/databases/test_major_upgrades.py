@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from rehearsal.benchmarks.major_upgrade import forget_column_versions
 from rehearsal.cluster import Cluster
 from rehearsal.scenarios.steps import power_loss
 from tests.lab import clusters
@@ -64,8 +63,6 @@ class TestEachUpgrade:
         # Both dumps are written by the new pg_dumpall.
         install = ("apt-get", "install", "-qy", "--no-install-recommends", f"postgresql-{new}")
         cluster.lab.execute(cluster.primary(), *install, timeout_s=600)
-        if new == 18:
-            forget_column_versions(cluster)
         before = dump(cluster, cluster.primary(), new)
         controller = Controller(cluster, SPEC, tmp_path_factory.mktemp("upgrade") / "playbook.log")
         with written_to(cluster, SPEC) as run:

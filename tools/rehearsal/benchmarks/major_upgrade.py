@@ -45,23 +45,11 @@ def measure(cluster: Cluster, spec: ClusterSpec, runs: int, say: Say) -> Iterato
         frozen.REGIONS.delete(copy)
 
 
-def forget_column_versions(cluster: Cluster) -> None:
-    """Remove the option pg_attver, which 17.12 gives each column and the lab's older 18 rejects."""
-    statement = (
-        "update pg_attribute set attoptions = null"
-        " where attrelid >= 16384 and attoptions::text ~ '^{pg_attver=[0-9]+}$'"
-    )
-    primary = cluster.primary()
-    for database in cluster.ask(primary, "select datname from pg_database where datallowconn").splitlines():
-        cluster.ask(primary, statement, database)
-
-
 def _upgrade(cluster: Cluster, spec: ClusterSpec, say: Say) -> float:
     log = KEPT / f"{cluster.lab.name}-upgrade.log"
     given = json.dumps({"postgresql_version": TO_VERSION, "upgrade_without_backup": True})
     with Recorder(cluster.lab, cluster.app, cluster.nodes()) as recorder:
         run = TestRun(cluster, recorder, spec.nodes, say, spec.profile, cluster.mode())
-        forget_column_versions(cluster)
         began = time.time()
         cluster.play("upgrade_postgresql.yml", spec, lambda _: None, log, "-e", given)
         step = result("upgrade", run, began, began, 0.0, may_lose_since=None)

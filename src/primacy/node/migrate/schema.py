@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from failover_agent.adapters.postgres.upgrade.filtered_dump import without_options
 from primacy.node.migrate import catalog, databases, omitted, owners_code
 from primacy.node.migrate.definitions import differences, reading
 from primacy.node.migrate.errors import MigrationFailed
@@ -28,15 +29,6 @@ _HARMLESS = re.compile(
     rb'|ERROR: .*\n.*STATEMENT:  (CREATE|ALTER) EVENT TRIGGER "?primacy_migration_(ddl|drop)\b'
 )
 _EMPTY_PATH = b"SELECT pg_catalog.set_config('search_path', '', false);"
-_NAME = rb'(?:"[^"]*")+'
-# Quoted text and comments match too, so that a statement inside them does not. pg_dump quotes every
-# identifier here, and doubles a quotation mark instead of escaping it.
-_COLUMN_OPTIONS = re.compile(
-    rb"^(?P<set>ALTER (?:FOREIGN )?TABLE ONLY %b\.%b ALTER COLUMN %b SET )" % (_NAME, _NAME, _NAME)
-    + rb"\((?P<options>[^\n]*)\);\n"
-    + rb"""|"[^"]*"|'[^']*'|--[^\n]*|(?P<tag>\$\w*\$).*?(?P=tag)""",
-    re.MULTILINE | re.DOTALL,
-)
 
 
 class SchemaFailed(MigrationFailed):
@@ -118,14 +110,7 @@ def without_internal_options(script: bytes) -> bytes:
     Since 15.20 and the minor releases of that date, every new column has pg_attver, a version that is valid
     only on its server. A pg_dump of that date omits it. An older one prints it, and its server rejects it.
     """
-
-    def cleaned(found: re.Match[bytes]) -> bytes:
-        if not found["set"]:
-            return found[0]
-        own = [option for option in found["options"].split(b", ") if not option.startswith(b"pg_")]
-        return b"%b(%b);\n" % (found["set"], b", ".join(own)) if own else b""
-
-    return _COLUMN_OPTIONS.sub(cleaned, script) if re.search(rb" SET \(.*pg_", script) else script
+    return without_options(script, b"pg_")
 
 
 def _run(

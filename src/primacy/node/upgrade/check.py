@@ -146,6 +146,10 @@ class Check:
         if missing := [name for name in PROGRAMS if not os.access(target.bin_dir / name, os.X_OK)]:
             hint = f"Install postgresql-{target.to_version} on {plan.node}."
             yield refusal("installation", str(target.bin_dir), f"lacks {', '.join(missing)}", hint)
+        elif tools.has_column_versions(plan.bin_dir) and not tools.has_column_versions(target.bin_dir):
+            value = "is an earlier minor release than the old server's, without the fix for CVE-2026-6460"
+            hint = f"Install the newest minor release of {target.to_version} as soon as you can."
+            yield warning("minor_release", str(target.bin_dir), value, hint)
 
     def _directories(self) -> Iterator[Finding]:
         plan, new, work = self._plan, self._target.data_dir, Workspace(self._plan)

@@ -16,6 +16,7 @@ from pathlib import Path
 from psycopg.conninfo import make_conninfo
 
 from failover_agent.adapters.postgres.plan import SUPERUSER, PostgresPlan
+from failover_agent.adapters.postgres.upgrade import filtered_dump, tools
 from failover_agent.adapters.postgres.upgrade.tools import JOBS, PGOPTIONS
 from primacy.common.programs import Finished
 from primacy.common.session_options import as_options
@@ -46,6 +47,7 @@ class Rehearsal:
     def __init__(self, old: PostgresPlan, scratch: Scratch, measured: dict[str, float]) -> None:
         self._old, self._scratch = old, scratch
         self._measured = measured
+        self._pg_dump = tools.upgrade_programs(old, scratch.plan.bin_dir, scratch.root) / "pg_dump"
 
     def pg_upgrade_check(self, settings: Mapping[str, object], refused: Collection[str]) -> Iterator[Finding]:
         """Run `pg_upgrade --check`. `refused` names the checks that have already refused something."""
@@ -89,7 +91,10 @@ class Rehearsal:
         dumps = dict(zip(names, _each(self._dump, list(enumerate(names))), strict=True))
         self._measured["dump_s"] = time.monotonic() - began
         for object, dump in {"roles": done, **{f"database {quoted(n)}": d for n, d in dumps.items()}}.items():
-            if not dump.ok:
+            if dump.status == filtered_dump.REFUSED:
+                value = f"{filtered_dump.WHY}: {listed(dump.out.splitlines())}"
+                yield refusal("composite_values", object, value, filtered_dump.REMEDY)
+            elif not dump.ok:
                 hint = "If a lock was in the way, check again. Otherwise correct the object named."
                 yield refusal("schema", object, f"cannot be dumped: {one_line(dump.err)}", hint)
         if not done.ok:
@@ -98,7 +103,7 @@ class Rehearsal:
         into = f"--dbname={_conninfo(self._scratch.plan, 'template1')}"
         roles = self._run("psql", "--no-psqlrc", "--quiet", f"--file={self._file(-1)}", into)
         # The first two are dropped and created again, while no other restore may be connected to them.
-        dumped = [(number, name) for number, name in enumerate(names) if dumps[name].ok]
+        dumped = [one for one in enumerate(names) if dumps[one[1]].status in (0, filtered_dump.REFUSED)]
         first = [one for one in dumped if one[1] in ("template1", "postgres")]
         others = [one for one in dumped if one not in first]
         restores = [*(self._restore(*one) for one in first), *_each(self._restore, others)]
@@ -115,7 +120,7 @@ class Rehearsal:
     def _dump(self, number: int, name: str) -> Finished:
         parts = WITH_STATISTICS if self._scratch.plan.version >= KEEPS_STATISTICS else ("--schema-only",)
         files = (*parts, "--format=custom", f"--file={self._file(number)}")
-        return self._run("pg_dump", *DUMP, *files, f"--dbname={_conninfo(self._old, name)}")
+        return self._run(str(self._pg_dump), *DUMP, *files, f"--dbname={_conninfo(self._old, name)}")
 
     def _restore(self, number: int, name: str) -> Finished:
         clean = ("--clean",) if name in ("template1", "postgres") else ()
@@ -143,7 +148,7 @@ class Rehearsal:
 
 
 def _remedy(message: str, version: int) -> str:
-    # A minor release can add an internal option, such as pg_attver, to every column. RESET leaves it there.
+    # A minor release can add another internal option like pg_attver. RESET leaves it there.
     if 'unrecognized parameter "pg_' in message:
         return f"Install the newest minor release of {version}: this one predates the old server's."
     if "unrecognized parameter" in message:

@@ -12,7 +12,8 @@ import psycopg
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.adapters.postgres.server.settings import quoted
+from failover_agent.adapters.postgres.server.settings import give_to_postgres, quoted
+from failover_agent.adapters.postgres.upgrade import filtered_dump
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace, locations, remove_tree
 from failover_agent.errors import UpgradeFailed
 from failover_agent.ports import Prepared
@@ -154,17 +155,39 @@ def _server_options(work: Workspace, version: int) -> str:
     return " ".join(f"-c {name}={value}" for name, value in (said | {"cluster_name": mark}).items())
 
 
+def has_column_versions(bin_dir: Path) -> bool:
+    """Return whether this minor release knows the column option pg_attver."""
+    return filtered_dump.OPTION in (bin_dir / "pg_dump").read_bytes()
+
+
+def upgrade_programs(plan: PostgresPlan, bin_dir: Path, below: Path) -> Path:
+    """Return a directory of the new version's programs, with `filtered_dump` as pg_dump if needed."""
+    if has_column_versions(bin_dir):
+        return bin_dir
+    directory = below / "bin"
+    remove_tree(directory)
+    directory.mkdir()
+    for program in bin_dir.iterdir():
+        if program.name != "pg_dump":
+            (directory / program.name).symlink_to(program)
+    script = f"#!/usr/bin/python3 -IS\n{Path(filtered_dump.__file__).read_text()}"
+    files.write_durably(directory / "pg_dump", script, mode=0o700, owner=plan.user)
+    give_to_postgres(plan, directory, 0o700)
+    return directory
+
+
 def pg_upgrade(work: Workspace, prepared: Prepared, superuser: str) -> None:
     """Run pg_upgrade --link, without a sync."""
     plan = work.plan
     old = _configure(work, "old", plan.config_file, plan.data_dir)
     new = _configure(work, "new", staged(plan, plan.config_file), prepared.data_dir)
+    bin_dir = upgrade_programs(plan, prepared.bin_dir, work.path)
     output = prepared.data_dir / "pg_upgrade_output.d"
     argv = (
         *EXPENDABLE,
         *("env", f"--chdir={work.path}", str(prepared.bin_dir / "pg_upgrade"), "--link", f"--jobs={JOBS}"),
         *(f"--old-bindir={plan.bin_dir}", f"--old-datadir={old}", f"--old-port={plan.port}"),
-        *(f"--new-bindir={prepared.bin_dir}", f"--new-datadir={new}", f"--new-port={PORT}"),
+        *(f"--new-bindir={bin_dir}", f"--new-datadir={new}", f"--new-port={PORT}"),
         f"--old-options={_server_options(work, plan.version)}",
         f"--new-options={_server_options(work, prepared.to_version)}",
         f"--socketdir={work.path}",
