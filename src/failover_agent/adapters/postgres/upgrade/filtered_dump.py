@@ -98,7 +98,7 @@ def main(real: Path, args: list[str]) -> int:
     _remove_versions(Path(archives[0]))
     pairs = itertools.pairwise(args)
     server = [word for pair in pairs if pair[0] in ("--host", "--port", "--username") for word in pair]
-    query = (real / "psql", "-XAtq", "--command", _STORING_VERSIONS, *server, args[-1])
+    query = (str(real / "psql"), "-XAtq", "--command", _STORING_VERSIONS, *server, args[-1])
     found = subprocess.run(query, stdout=subprocess.PIPE, check=False)
     if found.returncode:
         return 1
