@@ -85,7 +85,7 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: publish
-      when: primacy_secrets | default('') == 'secrets-manager'
+      when: primacy_secrets | default('') == 'secrets-manager' and not primacy_builds_next_generation # its roles have yet to be copied
 
     - name: Create the monitor's role
       ansible.builtin.include_role:

@@ -26,7 +26,9 @@
           RotationRefused: {{ rotate_stopped | join(', ') }} must be running, or would keep the old keys and distrust a new authority.
           Nothing was changed. HINT: start the instances in EC2, and run this again.
       vars:
-        rotate_stopped: "{{ groups['all'] | difference(groups['up'] + groups['mon'] | default([]) + ['localhost']) | sort }}"
+        rotate_stopped: >-
+          {{ groups['all'] | difference(groups['up'] + groups['mon'] | default([]) + groups['db_retired'] | default([]) + ['localhost'])
+          | sort }}
 
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml

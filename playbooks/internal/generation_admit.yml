@@ -19,5 +19,8 @@
 - name: Admit the next generation to the agents
   ansible.builtin.import_playbook: agents.yml
 
+- name: Hand the read replicas back to the autoscaler
+  ansible.builtin.import_playbook: release_replicas.yml
+
 - name: Finish the run
   ansible.builtin.import_playbook: finish.yml

@@ -10,7 +10,18 @@
   gather_facts: false
   roles:
     - role: primacy # for its settings
+  vars:
+    generation_wal_commands:
+      postgresql_archive_command: "{{ postgresql_archive_command | default('', true) }}"
+      postgresql_restore_command: "{{ postgresql_restore_command | default('', true) }}"
   tasks:
+    - name: Render the WAL commands as the next generation would
+      ansible.builtin.set_fact:
+        generation_next_wal_commands: "{{ generation_wal_commands }}"
+      run_once: true
+      vars:
+        primacy_generation: "{{ generation_number | int }}"
+
     - name: Refuse settings that two generations cannot share
       ansible.builtin.assert:
         that: generation_problems | length == 0
@@ -30,7 +41,9 @@
           image: "{{ provision_image_name | default('debian-13-{arch}-*') }}"
           pgdg: "{{ primacy_pgdg | bool }}"
           wal_level: "{{ postgresql_wal_level | default('replica') }}"
-          nodes: "{{ primacy_node_hosts }}"
+          wal_commands: "{{ generation_wal_commands }}"
+          next_wal_commands: "{{ generation_next_wal_commands }}"
+          nodes: "{{ groups['db'] }}"
           surplus: "{{ primacy_surplus }}"
           stopped: "{{ primacy_node_hosts | difference(groups['up']) }}"
           discovered: "{{ ec2_tags is defined }}"

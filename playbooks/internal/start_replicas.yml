@@ -15,7 +15,7 @@
       when: primacy_replica_hosts | length > 0 and not ansible_check_mode
 
 - name: Wait for the read replicas
-  hosts: "{{ 'read*:&up' if groups['up'] | default([]) | select('match', 'read[0-9]') | list else '!all' }}"
+  hosts: "{{ 'read*:&db:&up' if groups['up'] | default([]) | select('match', 'read[0-9]') | list else '!all' }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

@@ -26,6 +26,7 @@ class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
             "generation": _with_reader(derived.generation),
+            "generation_endpoints": derived.generation_endpoints,
             "bootstrap_token": _with_reader(derived.bootstrap_token),
             "backup_commands": derived.backup_commands,
             "rotation_settings": derived.rotation_settings,

@@ -60,9 +60,16 @@ BLUE_GREEN = ClusterSpec(
     mode="quorum",
     pooler="pgbouncer",
     pool_vip="172.16.52.3",
+    settings={"max_logical_replication_workers": "6"},  # one per database, and one that copies
     backup=True,
+    reader_balancer=True,
     upgradable_to=18,
-    variables={"pgbouncer_pool_mode": "transaction"},
+    variables={
+        "pgbouncer_pool_mode": "transaction",
+        "primacy_secrets": "secrets-manager",
+        "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
+        "primacy_replicas": {"max": 1},
+    },
 )
 
 # Only tests/long uses this one.

@@ -36,7 +36,7 @@ failover_agent_region: "{{ primacy_region }}"
 failover_agent_store_table: "{{ primacy_store_table }}"
 failover_agent_endpoint_urls: "{{ primacy_endpoint_urls | default({}) }}"
 failover_agent_route_table_ids: "{{ primacy_route_table_ids }}"
-failover_agent_endpoints: "{{ primacy_endpoints }}"
+failover_agent_endpoints: "{{ primacy_generation_endpoints }}"
 failover_agent_members: "{{ primacy_members }}"
 failover_agent_secrets_dir: "{{ primacy_secrets_dir }}"
 # Empty once the controller has recorded the cluster.

@@ -53,7 +53,7 @@ preflight_never_primary: >-
   {{- found.append(name) -}}
   {%- endfor -%}
   {{ found }}
-preflight_endpoints: "{{ primacy_endpoints }}"
+preflight_endpoints: "{{ primacy_generation_endpoints }}"
 preflight_instance_types: >-
   {{ {'app': 't3.small', 'nat': 't3.micro', 'quorum': 't3.nano', 'mon': 't3.micro'} | combine(primacy_instance_types | default({})) }}
 

@@ -142,6 +142,11 @@ class LeaseItem:
         return self.turn > 0 or not self.clients
 
     @property
+    def has_given(self) -> bool:
+        """True from when this generation gives the clients up until it takes them back."""
+        return self.turn > 0 and not self.clients
+
+    @property
     def follows(self) -> bool:
         """True in a standby cluster: the holder is its standby leader, and is not promoted."""
         return self.pairing is not None and self.pairing.state in ("standby", "taking over")

@@ -258,9 +258,7 @@ class Agent:
             priority=settings.priority,
             version=settings.version,
             serving=is_primary and self.keeper.holds(self.keeper.serving_epoch()),
-            withheld=is_primary
-            and self.keeper.serving_epoch() != 0
-            and not self.keeper.gate.admits_writers(),
+            withheld=self._is_withheld(is_primary),
             interface_id=settings.interface_id,
             drained=self.context.drain.is_on,
             rejoins=bool(self.context.jobs.permit_from),
@@ -292,6 +290,12 @@ class Agent:
         # Needs no lock: if two requests race, either verdict will do.
         self._reader = readers.judge(self._reader, report, self.loop.seen, now)
         return replace(report, no_reader=self._reader.why_not)
+
+    def _is_withheld(self, is_primary: bool) -> bool:
+        if is_primary:
+            return self.keeper.serving_epoch() != 0 and not self.keeper.gate.admits_writers()
+        item = self.keeper.latest()
+        return item is not None and not item.clients
 
     def _sync(self, is_primary: bool) -> SyncProgress | None:
         mine = self.keeper.mine()

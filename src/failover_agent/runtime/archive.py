@@ -53,7 +53,8 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
 
     `epoch`: 0 unless this node holds the lease; a backup that started in another epoch is aborted.
     `serves`: false during a handover, which stops PostgreSQL and the backup before the lease ends.
-    `clients`: false in a generation without the clients, which must not rotate the shared passwords.
+    `clients`: false in a generation that lacks the clients or has stopped them. It must not publish a
+    password, which the other generation would not have.
     `term`: of a cluster in a pair, else 0; the archive has a gap between two of its terms.
     `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
@@ -66,7 +67,7 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     return _answer(why) | {
         "epoch": epoch,
         "serves": serves,
-        "clients": has_clients(context),
+        "clients": has_clients(context) and context.keeper.clients.stopped is None,
         "term": item.pairing.term if item and item.pairing and item.is_paired else 0,
         "went_back_at": went_back_at,
     }

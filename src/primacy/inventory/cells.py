@@ -70,11 +70,6 @@ _DETACH = (
 _DETACH_MEANWHILE = (*_DETACH, "afterwards, build a new standby cluster")
 _LEAVE_PACEMAKER = ("set `ha_stack: agents`", "run `playbooks/change_stack.yml`")
 _DROP_REPLICAS = ("remove `primacy_replicas`", "run `playbooks/shrink.yml`")
-_STOP_ROTATING = (
-    "remove `NOLOGIN` from the role's attributes, if it is there, and run `playbooks/site.yml`",
-    "move the clients to the role's own name and password",
-    "remove `rotate_days`, and run `playbooks/site.yml`",
-)
 _STOP_INSTANCE = "set `primacy_fencing.method: stop-instance`"
 _NAT = ("set `primacy_way_out: nat-instances`, or nat-gateway",)
 _BACKUPS = "set `primacy_backup: true`"
@@ -106,35 +101,16 @@ _OPERATIONS = (
         (*_LEAVE_PACEMAKER, "change back after the upgrade"),
     ),
     Cell(
-        "blue-green", "replicas", "GenerationRefused", Basis.UNSUPPORTED,
-        "they would remain copies of the old generation",
-        (*_DROP_REPLICAS, "add them again after the upgrade"),
-    ),
-    Cell(
-        "blue-green", "balancer", "GenerationRefused", Basis.UNSUPPORTED,
-        "its targets would remain the old generation",
-        ("move its clients to primacy_vip_reader", "set `primacy_reader_balancer: false`", _SITE),
-    ),
-    Cell(
-        "blue-green", "rotation", "GenerationRefused", Basis.UNSUPPORTED,
-        "each generation would rotate the passwords",
-        _STOP_ROTATING,
-    ),
-    Cell(
         "blue-green", "isolate", "GenerationRefused", Basis.AWS,
         f"{_WHOLE_SUBNET}, and the two generations share theirs",
-        (f"{_STOP_INSTANCE} until the upgrade has ended", _SITE),
+        (_STOP_INSTANCE, _SITE, "change back only after `primacy migrate finish --remove-old`"),
     ),
     Cell(
         "blue-green", "archive-command", "GenerationRefused", Basis.POSTGRESQL,
-        "both generations would write WAL files of the same names",
-        ("remove `postgresql_archive_command` and `postgresql_restore_command`", _BACKUPS,
-         "run `playbooks/backup.yml`"),
-    ),
-    Cell(
-        "blue-green", "pinned-endpoints", "GenerationRefused", Basis.PRECONDITION,
-        "the new generation's nodes have other names",
-        ("remove `nodes` from the endpoints until the upgrade has ended", _SITE),
+        "the generations' WAL files have the same names, so they cannot share an archive",
+        ("let the archive's location in both commands depend on primacy_generation"
+         " (docs/how-to/blue-green.md)",),
+        ("src/primacy/inventory/generations.py", "WAL files have the same names"),
     ),
     Cell(
         "migrate", "partner", "NotInAPair", Basis.POSTGRESQL,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,22 @@ def generation(nodes: list[str], hostvars: Item, building: Any, secrets_dir: str
     current = f"{secrets_dir}/generations/current"
     is_recorded = Path(current).is_file() and Path(f"{secrets_dir}/system-identifier").is_file()
     return int(read(current)) if is_recorded else 1
+
+
+def successor(host: str, generation: int) -> str:
+    """Return the name that a node or replica has in a later generation: db302 for db2, and for db202."""
+    numbered = re.fullmatch(r"(db|read)(\d+)", host)
+    return f"{numbered[1]}{generation * 100 + int(numbered[2]) % 100}" if numbered else host
+
+
+def generation_endpoints(endpoints: list[Item], generation: int) -> list[Item]:
+    """Return the endpoints, with this generation's names for the `nodes` that they list."""
+    return [
+        one | {"nodes": [successor(str(node), generation) for node in one["nodes"]]}
+        if generation > 1 and one.get("nodes")
+        else one
+        for one in endpoints
+    ]
 
 
 def bootstrap_token(

@@ -14,8 +14,8 @@ from typing import Any
 Values = Mapping[str, Any]
 
 VARIABLES = (
-    *("ha_stack", "postgresql_archive_command", "postgresql_iam_logins", "postgresql_roles"),
-    *("postgresql_version", "primacy_backup", "primacy_check_port", "primacy_endpoints", "primacy_fencing"),
+    *("ha_stack", "postgresql_iam_logins", "postgresql_roles"),
+    *("postgresql_version", "primacy_backup", "primacy_check_port", "primacy_fencing"),
     *("primacy_partner", "primacy_reader_balancer", "primacy_replicas", "primacy_secrets"),
     *("primacy_way_out", "primacy_witness_region", "primacy_writer_dns"),
 )
@@ -77,8 +77,6 @@ FEATURES = {
     "rotation": Feature("password rotation", _entries("postgresql_roles", "name", "rotate_days")),
     "iam-logins": Feature("IAM logins", _entries("postgresql_iam_logins", "role", "role")),
     "isolate": Feature("fencing by isolation", _when("primacy_fencing.method", lambda is_: is_ == "isolate")),
-    "archive-command": Feature("your own WAL archive", _when("postgresql_archive_command")),
-    "pinned-endpoints": Feature("endpoints that name nodes", _entries("primacy_endpoints", "name", "nodes")),
     "no-backups": Feature("backups turned off", _when("primacy_backup", lambda on: not is_true(on), "false")),
     "witness": Feature("a pair's witness", _witness),
     "writer-dns": Feature("the writer's DNS name", _when("primacy_writer_dns.name")),
@@ -92,6 +90,7 @@ FEATURES = {
     ),
     "postgresql-13": Feature("PostgreSQL 13", _when("postgresql_version", lambda is_: str(is_) == "13")),
     "old-pgbouncer": Feature("PgBouncer before 1.20"),
+    "archive-command": Feature("one WAL archive of your own for all generations"),
     "debian-12": Feature("Debian 12"),
     "parameter": Feature("the role in Parameter Store"),
     "pooled-login": Feature("a login through a pooler"),

@@ -7,12 +7,14 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from .derived import successor
+
 IN_DEBIAN = {"11": 13, "12": 15, "13": 17}  # the PostgreSQL of each release
 
 
 def problems(request: Mapping[str, Any]) -> list[str]:
     """Return one message per refusal. playbooks/internal/generation_check.yml lists the keys of `request`."""
-    found = (*_versions(request), *_nodes(request))
+    found = (*_versions(request), *_archive(request), *_nodes(request))
     return [f"{what}. HINT: {remedy}" for what, remedy in found]
 
 
@@ -33,22 +35,29 @@ def _versions(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         )
 
 
+def _archive(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    for name, command in request["wal_commands"].items():
+        if command and command == request["next_wal_commands"][name]:
+            yield (
+                f"{name} is the same for both generations, whose WAL files have the same names",
+                "let the archive's location depend on primacy_generation (docs/how-to/blue-green.md).",
+            )
+
+
 def _nodes(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     if not request["discovered"]:
         yield "the inventory does not look up its nodes in EC2", "use playbooks/upgrade_postgresql.yml."
         return
     for node in request["surplus"]:
-        yield f"{node} is beyond primacy_node_count", "run playbooks/shrink.yml."
+        yield f"{node} is no longer in the inventory", "run playbooks/shrink.yml."
     for node in request["stopped"]:
         yield f"{node} is stopped", "start it in EC2."
     folders = {path if path.is_dir() else path.parent for path in map(Path, request["sources"])}
     own = {path.name.split(".")[0]: path for folder in folders for path in folder.glob("host_vars/*")}
     for node in request["nodes"]:
-        if node in own and (numbered := re.fullmatch(r"db(\d+)", node)):
-            successor = f"db{request['number'] * 100 + int(numbered[1]) % 100}"
-            if successor not in own:
-                copy = own[node].with_name(own[node].name.replace(node, successor, 1))
-                yield (
-                    f"{own[node]} would not apply to {successor}, which replaces {node}",
-                    f"copy it to {copy}, or create that empty.",
-                )
+        if node in own and (new := successor(node, request["number"])) not in own:
+            copy = own[node].with_name(own[node].name.replace(node, new, 1))
+            yield (
+                f"{own[node]} would not apply to {new}, which replaces {node}",
+                f"copy it to {copy}, or create that empty.",
+            )

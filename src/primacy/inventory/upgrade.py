@@ -165,7 +165,7 @@ def _fallbacks(request: Request, nodes: Nodes, primary: str, old: int) -> Iterat
             f"{request.hold_back} is the only standby, and in strict mode no commit completes without one.",
             "add a node, or run `failoverctl config --mode quorum`.",
         )
-    if not (request.backup or request.hold_back or request.without_backup or request.check_only):
+    if not (request.backup or request.hold_back or request.without_backup):
         yield Failure(
             "NoFallback",
             "the cluster has no backups, and an upgrade cannot be undone once the new version has started.",

@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from rehearsal import replicas
+from rehearsal.aws import client
 from rehearsal.blue_green import NEW, OLD, BlueGreen, Turn, answer_of, turn_since
 from rehearsal.clients.program import Program
 from rehearsal.clients.recorder import Recorder
@@ -24,6 +26,8 @@ from tests.lab import clusters
 from tests.lab.labs import CONNECT_S, WRITE_EVERY_S, copy_of
 from tests.lab.operator.command import primacy
 from tests.lab.pooling import patient_clients
+from tests.lab.secrets.test_password_rotation import secret
+from tests.support import findings
 from tests.support.unsafe import Unsafe
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
@@ -39,22 +43,73 @@ create unlogged table scratch as select 1 as id;
 """
 WAITERS = "select count(*) from pg_locks where not granted and relation = 'scratch'::regclass"
 VERSION = "select current_setting('server_version_num')::int / 10000"
+READERS = ("service=reader connect_timeout=5", "service=balancer connect_timeout=5")
 
 
 @pytest.fixture(scope="module")
 def both() -> Iterator[BlueGreen]:
     with copy_of(SPEC) as cluster:
-        as_application(cluster, "service=writer", TABLES)
+        fill(cluster)
         yield BlueGreen.of(cluster, SPEC)
+
+
+def fill(cluster: Cluster) -> None:
+    as_application(cluster, "service=writer", TABLES)
+    for statement in findings.DATABASES:
+        cluster.change(statement)
+    for database, script in findings.OBJECTS.items():
+        cluster.as_superuser(cluster.primary(), "psql", "-h", "/run/postgresql", database, "-Xqc", script)
 
 
 def as_application(cluster: Cluster, conninfo: str, statement: str) -> str:
     return cluster.lab.execute(cluster.app, "psql", conninfo, "-XAtqc", statement).strip()
 
 
-def states(both: BlueGreen) -> dict[str, str]:
-    nodes = (host for host in both.cluster.lab.hosts() if host["name"].startswith("db"))
+def states(both: BlueGreen, kind: str = "db") -> dict[str, str]:
+    nodes = (host for host in both.cluster.lab.hosts() if host["name"].startswith(kind))
     return {host["name"]: host["state"] for host in nodes if host["state"] != "terminated"}
+
+
+def registered(both: BlueGreen) -> set[str]:
+    """Return the targets of the readers' load balancer."""
+    lab, elb = both.cluster.lab, client(both.cluster.lab, "elbv2")
+    (group,) = elb.describe_target_groups()["TargetGroups"]
+    found = elb.describe_target_health(TargetGroupArn=group["TargetGroupArn"])["TargetHealthDescriptions"]
+    ids = {one["Target"]["Id"] for one in found if one["TargetHealth"]["State"] != "draining"}
+    return {name for name in states(both) | states(both, "read") if lab.instance_id(name) in ids}
+
+
+def with_secret(cluster: Cluster, conninfo: str) -> str:
+    """Return the major version that the published login reaches; empty if it is refused."""
+    login = "{} user={username} password={password}".format(conninfo, **secret(cluster))
+    return cluster.lab.execute(cluster.app, "psql", login, "-XAtqc", VERSION, check=False).strip()
+
+
+def assert_served_by(cluster: Cluster, version: int) -> None:
+    """The secret logs in at once. Readers may have to wait, but never reach the other generation."""
+    assert [with_secret(cluster, f"service={name}") for name in ("writer", "pool")] == [str(version)] * 2
+    for conninfo in READERS:
+        answers = [""]
+
+        def is_steady(conninfo: str = conninfo, answers: list[str] = answers) -> bool:
+            answers.append(with_secret(cluster, conninfo))
+            return all(answers[-5:])
+
+        wait_for(f"reads at {conninfo}", is_steady, 120)
+        assert set(answers) == {"", str(version)}
+
+
+@contextmanager
+def long_read(cluster: Cluster, conninfo: str) -> Iterator[subprocess.Popen[str]]:
+    psql = ("psql", conninfo, "-XAtq", "-c", "select 'reading'", "-c", "select pg_sleep(3600)")
+    command = cluster.lab.command("exec", cluster.app, "--", *psql)
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as session:
+        try:
+            assert session.stdout is not None
+            assert session.stdout.readline() == "reading\n"
+            yield session
+        finally:
+            session.terminate()
 
 
 def writing(both: BlueGreen) -> Recorder:
@@ -94,10 +149,21 @@ def scratch_locked(cluster: Cluster, node: str) -> Iterator[None]:
         yield
 
 
-def test_an_older_version_is_refused_before_any_instance_is_launched(both: BlueGreen) -> None:
-    answer = both.attempt("start", "--to-version", "15")
+@pytest.mark.parametrize("verb", ["check", "start"])
+def test_all_refusals_are_named_before_any_instance_is_launched(both: BlueGreen, verb: str) -> None:
+    answer = both.attempt(verb, "--to-version", "15")
 
     assert "GenerationRefused: PostgreSQL 15 is older" in answer["message"]
+    assert {one["check"] for one in answer["findings"] if one["severity"] == "error"} == {findings.REFUSED}
+    assert states(both) == {"db1": "running", "db2": "running"}
+
+
+def test_the_check_passes_once_its_hint_is_followed(both: BlueGreen) -> None:
+    both.cluster.ask(both.cluster.primary(), findings.REMEDY, "stock")
+
+    answer = both.migrate("check", "--to-version", str(NEW))
+
+    assert {one["check"] for one in answer["findings"]} >= findings.WARNED
     assert states(both) == {"db1": "running", "db2": "running"}
 
 
@@ -122,11 +188,43 @@ def test_the_new_generation_is_built_without_a_failover_and_can_be_read(both: Bl
         as_application(green, at(addresses[green.primary()]), tried)
     told = primacy(both.cluster, "--next-generation", "ctl", "status", "--json").stdout
     assert json.loads(told)["holder"] == green.primary()
+    assert replicas.wait_until_running(green, 1) == {"read201"}
+    assert registered(both) == {"db1", "db2", "read1"}
 
 
 @pytest.mark.parametrize("playbook", ["site.yml", "update.yml", "upgrade_postgresql.yml", "shrink.yml"])
 def test_playbooks_are_refused_meanwhile(both: BlueGreen, playbook: str, tmp_path: Path) -> None:
     assert "TwoGenerations: " in refusal(both, playbook, tmp_path / "log")
+
+
+@pytest.mark.parametrize(("verb", "to", "version"), [("switch", GREEN, NEW), ("back", BLUE, OLD)])
+def test_readers_and_a_password_rotated_since_the_comparison_follow_the_clients(
+    both: BlueGreen, verb: str, to: int, version: int
+) -> None:
+    cluster = both.cluster
+    both.migrate("verify")
+    before = secret(cluster)["password"]
+    primacy(cluster, *["--next-generation"] * (to == BLUE), "rotate", "--yes")
+    assert secret(cluster)["password"] != before
+
+    with long_read(cluster, READERS[0]) as at_reader, long_read(cluster, READERS[1]) as at_balancer:
+        both.migrate(verb, "--yes")
+        assert 0 not in (at_reader.wait(30), at_balancer.wait(30))
+
+    assert_served_by(cluster, version)
+    for database, (query, answer) in findings.OBSERVED.items():
+        assert as_application(cluster, f"service=writer dbname={database}", query) == answer
+
+
+def test_a_dropped_role_stops_the_switch_and_the_new_nodes_leave_the_balancer(both: BlueGreen) -> None:
+    both.migrate("verify")
+    both.generation(BLUE).change("DROP ROLE leaver")
+
+    assert both.attempt("switch", "--yes")["code"] == "Differs"
+    assert registered(both) == {"db1", "db2", "read1"}
+
+    both.migrate("start")
+    both.wait_until_replicating()
 
 
 def test_switches_lose_nothing_and_clients_of_pgbouncer_see_no_error(both: BlueGreen) -> None:
@@ -195,6 +293,9 @@ def test_finish_leaves_an_ordinary_cluster(both: BlueGreen, tmp_path: Path) -> N
         assert_safe(turn_since(recorder, began, GREEN))
 
     assert states(both) == {"db1": "off", "db2": "off", "db201": "running", "db202": "running"}
+    assert (states(both, "read")["read1"], registered(both)) == ("off", {"db201", "db202", "read201"})
+    primacy(green, "rotate", "--yes")
+    assert_served_by(green, NEW)
     assert "ChangeRefused: " in refusal(both, "site.yml", log)
     (Path(green.inventory) / "group_vars/all/version.yml").write_text(f"postgresql_version: {NEW}\n")
     assert green.play("site.yml", SPEC, str, log)["changed"] == 0
@@ -211,6 +312,7 @@ def test_the_old_generation_is_terminated_only_on_request(both: BlueGreen, tmp_p
     both.migrate("finish", "--remove-old", "--yes")
 
     assert states(both) == {"db201": "running", "db202": "running"}
+    assert states(both, "read").keys() == {"read201"}
 
 
 def test_a_third_generation_can_be_built_and_given_up(both: BlueGreen, tmp_path: Path) -> None:
@@ -223,6 +325,8 @@ def test_a_third_generation_can_be_built_and_given_up(both: BlueGreen, tmp_path:
         assert_safe(turn_since(recorder, began, GREEN))
 
     assert states(both) == {"db201": "running", "db202": "running", "db301": "off", "db302": "off"}
+    assert (states(both, "read")["read301"], registered(both)) == ("off", {"db201", "db202", "read201"})
+    assert_served_by(green, NEW)
     assert green.ask(green.primary(), "select to_regrole('primacy_migration') is null") == "t"
     assert green.play("site.yml", SPEC, str, tmp_path / "log")["changed"] == 0
 
@@ -231,4 +335,4 @@ def test_teardown_removes_every_generation(both: BlueGreen, tmp_path: Path) -> N
     both.cluster.play("teardown.yml", SPEC, str, tmp_path / "log", "-e", "teardown_confirm=primacy")
 
     assert "-e restore_generation=2" in " ".join((tmp_path / "log").read_text().split())
-    assert states(both) == {}
+    assert states(both) | states(both, "read") == {}

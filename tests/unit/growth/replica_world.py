@@ -33,6 +33,7 @@ class World:
     timeline: int = 1
     orders: Orders = field(default_factory=Orders)
     full_zones: str = ""
+    has_clients: bool = True
     plan: Plan = field(default_factory=Plan)
     calls: list = field(default_factory=list)  # time, start or stop, name
 
@@ -74,9 +75,9 @@ class World:
     def run(self, seconds):
         for _ in range(seconds // ROUND_S):
             self.now += ROUND_S
-            readers = self.readers()
+            readers = self.readers() if self.has_clients else []
             nodes = tuple(self._node(name, host, readers) for name, host in self.hosts.items())
-            seen = Seen(self.now, nodes, self.orders, self.lsn, self.timeline)
+            seen = Seen(self.now, nodes, self.orders, self.lsn, self.timeline, self.has_clients)
             self.plan = decide(self.plan, seen, self.policy)
             for name, one in self.plan.replicas.items():
                 self._act(name, self.hosts[name], one.state)

@@ -232,3 +232,15 @@ def test_after_any_history_fifteen_replicas_settle_at_the_load_and_stay_there(se
     world.calls.clear()
     assert world.run(600).calls == []
     assert len(world.running()) == readers
+
+
+def test_a_generation_without_the_clients_keeps_its_replicas_ready_and_scales_in_slowly_after_a_switch():
+    world = World(Policy(max=3, cpu_percent=60))
+    assert world.running() == []
+
+    world.has_clients = False
+    assert (world.run(3600).running(), world.failing()) == (["read1", "read2", "read3"], [])
+
+    world.has_clients = True
+    assert len(world.run(600).running()) == 3
+    assert world.run(3600).running() == []

@@ -118,3 +118,13 @@ def test_the_first_thing_that_a_pair_lacks_is_its_next_step(given, step):
 
     assert text.startswith(step)
     assert bool(text) == bool(step)
+
+
+@pytest.mark.parametrize(("generation", "nodes"), [(1, ["db2", "db201"]), (3, ["db302", "db301"])])
+def test_an_endpoints_nodes_are_those_of_the_same_number_in_a_later_generation(generation, nodes):
+    endpoints = [{"name": "writer"}, {"name": "reports", "nodes": ["db2", "db201"]}]
+
+    assert derived.generation_endpoints(endpoints, generation) == [
+        endpoints[0],
+        endpoints[1] | {"nodes": nodes},
+    ]

@@ -43,8 +43,6 @@ WITH: dict[str, dict[str, Any]] = {
         "postgresql_iam_logins": [{"role": "orders", "principals": ["arn:aws:iam::123456789012:role/orders"]}]
     },
     "isolate": {"primacy_fencing": {"method": "isolate"}},
-    "archive-command": {"postgresql_archive_command": "cp %p /archive/%f"},
-    "pinned-endpoints": {"primacy_endpoints": [{"name": "reports", "vip": "172.16.52.4", "nodes": ["db2"]}]},
     "no-backups": {"primacy_backup": False},
     "witness": PARTNER | {"primacy_witness_region": "eu-north-1"},
     "writer-dns": {"primacy_writer_dns": {"name": "shop.db.internal"}},
@@ -57,7 +55,6 @@ WITH: dict[str, dict[str, Any]] = {
 EVERYTHING = ("partner", "witness", "writer-dns", "replicas", "balancer", "rotation", "iam-logins")
 # These are being lifted. No cell may be added.
 UNSUPPORTED = {
-    *(("blue-green", feature) for feature in ("replicas", "balancer", "rotation")),
     *((operation, "partner") for operation in ("major-upgrade", "restore-in-place", "rotate-authority")),
 }
 

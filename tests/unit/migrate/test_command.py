@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from primacy.cli.connection import Cluster, Result
-from primacy.cli.errors import Interrupted, Unreachable
+from primacy.cli.errors import Failure, Interrupted, Unreachable
 from primacy.cli.inventory import Host, Inventory
 from primacy.cli.main import main
 from primacy.cli.migrate import generations, remote, report, steps
@@ -53,7 +53,7 @@ class Nodes:
         self.with_clients = BLUE
         self.names = BLUE
         self.dead, self.enabled = set(), set()
-        self.calls, self.generations = [], []
+        self.calls, self.generations, self.targets = [], [], []
 
     def inventory(self):
         host = Host("", "db", "i-1", "", "running", (), 1)
@@ -93,6 +93,8 @@ def nodes(monkeypatch):
     monkeypatch.setattr(Cluster, "run", lambda _, *args: nodes.run(*args))
     monkeypatch.setattr(remote, "AGAIN_S", 0)
     monkeypatch.setattr(steps, "POLL_S", 0)
+    monkeypatch.setattr(generations, "check", lambda *_: None)
+    monkeypatch.setattr(generations, "register_readers", lambda _, groups: nodes.targets.append(groups))
     for step in ("create", "after_finish", "after_abort"):
         monkeypatch.setattr(generations, step, lambda *_, step=step: nodes.generations.append(step) or {})
     return nodes
@@ -244,6 +246,50 @@ def test_no_generation_is_created_after_a_failed_check_or_during_a_migration(nod
     nodes.names, nodes.enabled = BLUE + GREEN, set(GREEN)
     assert not as_json("start", "--to-version", "18")["ok"]
     assert nodes.generations == []
+
+
+@pytest.mark.parametrize("verb", ["check", "start"])
+def test_check_and_start_name_the_refused_settings_together_with_the_findings(nodes, monkeypatch, verb):
+    def refuse(*_):
+        raise Failure("PlaybookFailed", "a setting", "change it")
+
+    finding = {"severity": "error", "check": "keys", "message": "a table", "hint": "add a key"}
+    monkeypatch.setattr(generations, "check", refuse)
+    nodes.answers["check"] = [refusal("CheckFailed", findings=[finding])]
+
+    answer = as_json(verb, "--to-version", "18")
+
+    assert (answer["error"], answer["findings"], nodes.generations) == ("PlaybookFailed", [finding], [])
+
+
+@pytest.mark.parametrize(
+    ("state", "error"), [({"dead": {"db2"}}, "RemoteCommandFailed"), ({"names": BLUE + GREEN}, "Busy")]
+)
+def test_check_refuses_a_cluster_that_start_refuses(nodes, state, error):
+    vars(nodes).update(state)
+    nodes.answers |= {"status": [NONE], "check": [STARTED], "start": [STARTED]}
+
+    assert [as_json(verb, *FROM)["error"] for verb in ("check", "start")] == [error, error]
+
+
+@pytest.mark.parametrize(
+    ("phases", "result", "targets"),
+    [
+        (["replicating"], done(), [("db", "db_next")]),
+        (["replicating"], done(**refusal("Differs")), [("db", "db_next"), ("db",)]),
+        (["replicating", "switching"], done(**refusal("PeerSilent")), [("db", "db_next")]),
+        (["copying"], done(), []),
+    ],
+)
+def test_a_new_generation_is_behind_the_balancer_only_if_it_may_have_the_clients(
+    nodes, phases, result, targets
+):
+    nodes.names = BLUE + GREEN
+    nodes.answers |= {"status": [REPLICATING | {"phase": phase} for phase in phases], "follow": [result]}
+
+    as_json("switch", "--yes")
+
+    assert nodes.targets == targets
 
 
 def test_wait_tolerates_a_transient_problem_but_not_a_lost_slot(nodes):

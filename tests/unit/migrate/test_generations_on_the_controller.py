@@ -22,13 +22,8 @@ FINE: dict[str, Any] = {
     "image": "debian-13-{arch}-*",
     "pgdg": True,
     "wal_level": "logical",
-    "pacemaker": False,
-    "replicas": [],
-    "balancer": False,
-    "fencing": "stop-instance",
-    "rotated_roles": [],
-    "archive_command": "",
-    "endpoints": [{"name": "writer"}],
+    "wal_commands": {"postgresql_archive_command": "cp %p /wal/%f", "postgresql_restore_command": ""},
+    "next_wal_commands": {"postgresql_archive_command": "cp %p /wal2/%f", "postgresql_restore_command": ""},
     "nodes": ["db1", "db2"],
     "surplus": [],
     "stopped": [],
@@ -48,13 +43,7 @@ def test_an_ordinary_cluster_may_have_a_second_generation(change: dict[str, Any]
         ({"version": 16}, "PostgreSQL 16"),
         ({"pgdg": False}, "primacy_pgdg"),
         ({"wal_level": "replica"}, "postgresql_wal_level"),
-        ({"pacemaker": True}, "ha_stack"),
-        ({"replicas": ["read1"]}, "read1"),
-        ({"balancer": True}, "primacy_reader_balancer"),
-        ({"fencing": "isolate"}, "primacy_fencing"),
-        ({"rotated_roles": ["shop"]}, "shop"),
-        ({"archive_command": "cp %p /archive"}, "postgresql_archive_command"),
-        ({"endpoints": [{"name": "reports", "nodes": ["db2"]}]}, "reports"),
+        ({"next_wal_commands": FINE["wal_commands"]}, "postgresql_archive_command"),
         ({"surplus": ["db2"]}, "shrink.yml"),
         ({"stopped": ["db2"]}, "db2"),
         ({"discovered": False}, "upgrade_postgresql.yml"),
@@ -67,7 +56,9 @@ def test_a_setting_that_two_generations_cannot_share_is_refused_by_name(
     assert named in problem
 
 
-@pytest.mark.parametrize(("node", "number", "successor"), [("db2", 2, "db202"), ("db202", 4, "db402")])
+@pytest.mark.parametrize(
+    ("node", "number", "successor"), [("db2", 2, "db202"), ("db202", 4, "db402"), ("read1", 2, "read201")]
+)
 def test_a_nodes_own_variables_are_not_dropped_silently(
     tmp_path: Path, node: str, number: int, successor: str
 ) -> None:

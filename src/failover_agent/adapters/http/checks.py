@@ -31,7 +31,7 @@ def primary(report: NodeReport) -> tuple[int, object]:
 
 
 def replica(report: NodeReport) -> tuple[int, object]:
-    takes_readers = report.reads_open and not report.replay_delay_min and not report.drained
+    takes_readers = report.reads_open and not (report.replay_delay_min or report.drained or report.withheld)
     return _is(report, ServerState.STANDBY, takes_readers)
 
 
@@ -121,7 +121,7 @@ class Checks:
             fits = state is ServerState.PRIMARY
         else:
             fits = state is ServerState.STANDBY and not report.replay_delay_min
-            if fits and report.drained:
+            if fits and (report.drained or report.withheld):
                 return "drain"  # unlike `down`, it lets open sessions finish
         return "ready up" if fits else f"down #{state.value}"
 

@@ -29,6 +29,8 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
         return None
     if isinstance(s.lease, Unknown):
         return s.lease
+    if s.lease.item.has_given:
+        return None  # the other generation gets the writes, and they may never arrive here (T1)
     if (own := s.lease.item.pairing) and s.lease.item.follows and not own.streamed:
         return None  # it may have commits that a takeover lost (X3)
     is_new = s.reading_epoch != s.lease.item.epoch

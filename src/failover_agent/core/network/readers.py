@@ -45,6 +45,8 @@ def judge(before: Verdict, report: NodeReport, seen: Snapshot | None, now: float
     is_new = before.why_not is None and now - before.started_at <= GRACE_S
     if server.state is ServerState.PRIMARY:
         return replace(before, why_not=_why_not_the_primary(before, report, is_new=is_new))
+    if report.withheld:
+        return replace(before, why_not="another generation has the clients")
     if report.drained or report.replay_delay_min:
         return replace(before, why_not="it is drained" if report.drained else "it is a delayed standby")
     if is_new and server.state is ServerState.STANDBY and not report.reads_open:

@@ -97,12 +97,14 @@ class Gatekeeper:
     def can_end_sessions(self) -> bool:
         return self._gate.can_end_sessions()
 
-    def end_reads(self) -> None:
+    def end_reads(self, *, disconnect: bool = False) -> None:
         """Close the gate if this run or the previous one opened it for readers."""
         with self.lock:
             resumed = self._ends == math.inf and not self.epoch_as_primary()
             if self.reading_epoch or resumed:
                 self.shut()
+                if disconnect:
+                    self.disconnect()
 
     def reads_open(self, now: float) -> bool:
         return self.reading_epoch != 0 and not self._behind and now < self._ends

@@ -51,7 +51,8 @@ class StandbyReadAccess:
         if isinstance(until, Unknown):
             return
         if until is None or not isinstance(seen.lease, LeaseSeen):
-            self._gate.end_reads()
+            is_given = isinstance(seen.lease, LeaseSeen) and seen.lease.item.has_given
+            self._gate.end_reads(disconnect=is_given)  # no later epoch would end these sessions
             return
         if not self._gate.can_end_sessions():
             self._journal.problem("admitting read-only clients", _CANNOT)

@@ -96,10 +96,10 @@ def with_description(body: Body) -> Body:
 @subcommand
 @with_description
 def check(cluster: Cluster, **params: Any) -> Outcome:
-    """Rehearse the copy, and name all that would not arrive complete, with its remedy. Changes nothing."""
+    """Rehearse the copy, and name all that `start` would refuse, with its remedy. Changes nothing."""
     if not (options := _options(**params)):
         raise click.UsageError("Give --from or --to-version.")
-    answer = steps.check(cluster, options)
+    answer = steps.check(cluster, options, params["version"])
     return answer, (*report.findings(answer["findings"]), f"Can be moved: {', '.join(answer['databases'])}")
 
 
@@ -214,7 +214,7 @@ def _options(
 def _move_clients(cluster: Cluster, verb: str, to: str, yes: bool, timeout_s: float) -> Outcome:
     with steps.target_of(cluster) as target:
         if yes:
-            answer = target.request(verb, f"--timeout-s={timeout_s}")
+            answer = steps.move_clients(cluster, target, verb, timeout_s)
         else:
             answer = {"plan": list(report.switching(steps.under_way(target), to, timeout_s))}
     pause = "" if answer.get("pause_s") is None else f" They were stopped for {answer['pause_s']:.2f} s."

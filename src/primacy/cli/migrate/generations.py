@@ -19,8 +19,9 @@ from primacy.cli.errors import Failure
 from primacy.cli.remote import PYTHON
 from primacy.cli.run_ansible import play
 from primacy.cli.text import progress
-from primacy.common import session_options
+from primacy.common import errors, session_options
 from primacy.common.scram import scram_verifier
+from primacy.common.wait import wait_until
 
 ROLE = "primacy_migration"
 CURRENT, NEXT, RETIRED = "db", "db_next", "db_retired"
@@ -41,26 +42,29 @@ def serving(cluster: Cluster) -> Cluster:
     return Cluster(cluster.inventory, next_generation=True) if has_next(cluster) else cluster
 
 
-def create(cluster: Cluster, version: int) -> dict[str, Any]:
-    """Build the next generation, and return the fields with which its migration service reads this one."""
+def check(cluster: Cluster, version: int, tries_launch: bool) -> None:
+    """Refuse what rules out a next generation. `tries_launch` adds what `create` would refuse at first."""
     cluster.reload()
     current, number = _postgres(cluster, cluster.nodes), _next_number(cluster)
-    both = {"check_allows_two_generations": True}
-    old = {**both, "postgresql_version": current["version"]}
-    new = {**both, "postgresql_version": version, "postgresql_adopt_host": "", "restore_cluster": ""}
-    sources, as_next = cluster.sources, (*cluster.sources, f"generation={number},")
     progress(f"Checking that {cluster.name} can have a generation {number} with PostgreSQL {version}")
     request = {"generation_number": number, "generation_version": version}
-    play("internal/generation_check", sources, _extra_vars(old | request))
+    _play_current(cluster, "generation_check", current["version"], request)
+    if tries_launch:
+        _play_next(cluster, "generation_launch", number, version, "--check")
+
+
+def create(cluster: Cluster, version: int) -> dict[str, Any]:
+    """Build the next generation, and return the fields with which its migration service reads this one."""
+    current, number = _postgres(cluster, cluster.nodes), _next_number(cluster)
     try:
         progress(f"Launching the instances of generation {number}")
-        play("internal/generation_launch", as_next, _extra_vars(new | {"generation_number": number}))
+        _play_next(cluster, "generation_launch", number, version)
     finally:
         cluster.reload()
     progress(f"Admitting them to {_names(cluster.nodes)}")
-    play("internal/generation_admit", sources, _extra_vars(old))
+    _play_current(cluster, "generation_admit", current["version"], {})
     progress(f"Setting up {_names(_members(cluster, NEXT))}")
-    play("internal/generation_build", as_next, _extra_vars(new), "--limit=localhost,db")
+    _play_next(cluster, "generation_build", number, version, "--limit=localhost,db")
     password = secrets.token_hex(24)
     _on_primary(
         cluster,
@@ -76,10 +80,30 @@ def create(cluster: Cluster, version: int) -> dict[str, Any]:
     }
 
 
+def register_readers(cluster: Cluster, groups: Sequence[str]) -> None:
+    """Make these generations the targets of the readers' load balancer, if there is one.
+
+    Their health checks then decide. But while no target is healthy, AWS uses all of them, so a new generation
+    must not be registered before it has all data.
+    """
+    if not (cluster.secrets_dir / "reader-balancer").is_file():
+        return
+    from primacy.controller import reader_balancer  # slow to import
+
+    hosts = [host for group in groups for host in _members(cluster, group)]
+    progress(f"Registering {_names(hosts)} with the readers' load balancer")
+    ids = [host.instance_id for host in hosts]
+    try:
+        reader_balancer.main("register", cluster.region, cluster.name, str(cluster.secrets_dir), ids)
+    except errors.Failure as failure:
+        hint = "Check your AWS credentials and the balancer's targets, and repeat the command."
+        raise Failure(failure.name, failure.message, hint) from None
+
+
 def after_finish(cluster: Cluster) -> None:
     """Make the new generation the inventory's group `db`, and retire the old one."""
     cluster.reload()
-    old, new = cluster.nodes, _members(cluster, NEXT)
+    old, new = _members(cluster, CURRENT), _members(cluster, NEXT)
     if not new:
         return
     with contextlib.closing(serving(cluster)) as promoted:
@@ -105,12 +129,8 @@ def after_abort(cluster: Cluster) -> None:
 
 def resume_retirement(cluster: Cluster) -> bool:
     """Retire the nodes that an interrupted `finish` or `abort` has left running. False if there are none."""
-    newest = max(node.generation for node in cluster.nodes)
-    left = [node for node in cluster.nodes if node.generation < newest]
-    left += [node for node in _members(cluster, RETIRED) if node.state == "running"]
-    if left:
-        current = [node for node in cluster.nodes if node.generation == newest]
-        _retire(cluster, left, _postgres(cluster, current)["version"])
+    if left := [node for node in _members(cluster, RETIRED) if node.state in ("pending", "running")]:
+        _retire(cluster, left, _postgres(cluster, cluster.nodes)["version"])
     return bool(left)
 
 
@@ -156,7 +176,14 @@ def _retire(cluster: Cluster, nodes: Sequence[Host], version: int) -> None:
     """Stop a generation, and configure the cluster without it."""
     with _ec2(cluster, f"stop {_names(nodes)}") as ec2:
         _retag(cluster, nodes, RETIRED)
-        ec2.stop_instances(InstanceIds=[node.instance_id for node in nodes])
+        ids = [node.instance_id for node in nodes]
+        pending = [
+            {"Name": "instance-state-name", "Values": ["pending"]}
+        ]  # a replica; EC2 cannot stop it yet
+        wait_until(
+            lambda: not ec2.describe_instances(InstanceIds=ids, Filters=pending)["Reservations"], 300, 2
+        )
+        ec2.stop_instances(InstanceIds=ids)
     progress(f"Stopped {_names(nodes)}. `primacy migrate finish --remove-old` terminates them.")
     progress(f"Configuring {_names(cluster.nodes)} as the only generation")
     try:
@@ -230,6 +257,19 @@ def _on_primary(cluster: Cluster, script: str) -> None:
     if not done.ok:
         hint = "Correct this, then repeat the command."
         raise Failure("RemoteCommandFailed", f"{primary.name}: {done.stderr.strip()}", hint)
+
+
+def _play_current(cluster: Cluster, name: str, version: int, more: Mapping[str, object]) -> None:
+    variables = {"check_allows_two_generations": True, "postgresql_version": version, **more}
+    play(f"internal/{name}", cluster.sources, _extra_vars(variables))
+
+
+def _play_next(cluster: Cluster, name: str, number: int, version: int, *options: str) -> None:
+    """Run a playbook that sees the generation `number` as the group db."""
+    variables = {"check_allows_two_generations": True, "postgresql_version": version}
+    own = {"generation_number": number, "postgresql_adopt_host": "", "restore_cluster": ""}
+    sources = (*cluster.sources, f"generation={number},")
+    play(f"internal/{name}", sources, _extra_vars({**variables, **own}), *options)
 
 
 def _extra_vars(variables: Mapping[str, object]) -> str:

@@ -85,9 +85,11 @@ class Target:
 
     def enable(self) -> None:
         """Start the service on every node, because any of them may become the primary."""
-        if failures := self._on_all(ENABLE):
-            hint = "Start every node. If the unit is missing, run site.yml."
-            raise Failure("RemoteCommandFailed", f"cannot enable {UNIT}: {'; '.join(failures)}", hint)
+        self._require_on_all(ENABLE)
+
+    def require_service(self) -> None:
+        """Refuse what `enable` would. Changes nothing."""
+        self._require_on_all(("systemctl", "cat", UNIT))
 
     def disable(self) -> None:
         for failure in self._on_all(("systemctl", "disable", "--now", UNIT)):
@@ -98,6 +100,11 @@ class Target:
         cluster, argv = self.cluster, ("systemctl", "is-enabled", "-q", UNIT)
         answers = cluster.on_each(cluster.nodes, lambda node: cluster.run(node, argv), PATIENCE_S)
         return any(isinstance(outcome, Result) and outcome.ok for _, outcome in answers)
+
+    def _require_on_all(self, argv: Sequence[str]) -> None:
+        if failures := self._on_all(argv):
+            hint = "Start every node. If the unit is missing, run site.yml."
+            raise Failure("RemoteCommandFailed", f"cannot enable {UNIT}: {'; '.join(failures)}", hint)
 
     def _on_all(self, argv: Sequence[str]) -> list[str]:
         cluster = self.cluster

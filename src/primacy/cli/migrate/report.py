@@ -61,6 +61,8 @@ def switching(state: Json, to: str, timeout_s: float) -> Iterator[str]:
     yield f"Comparison: {_comparison(last := state['comparison'])}"
     if state["phase"] != "replicating":
         yield f"It would be refused now: the migration is still {state['phase']}."
+    elif to == "source" and not state["reverse"]:
+        yield "It would be refused: changes do not flow back, as `start` was asked."
     elif not last or last["stale"] or not last["clean"]:
         yield "It would be refused now. Run `primacy migrate verify` first."
 
@@ -69,6 +71,8 @@ def ending(verb: str, state: Json, is_generation: bool, source_is_gone: bool, wa
     """Yield what `finish` or `abort` would do."""
     if state["phase"] != "none":
         sides = "the target only" if source_is_gone else "both sides"
+        if verb == "finish" and state["reverse"] and not (waive or source_is_gone):
+            yield "Would compare both sides, and refuse if they differ. `primacy migrate verify` tries that."
         yield f"Would stop replicating, and drop the migration's slots, publications and triggers on {sides}."
         if verb == "abort" and not (is_generation or source_is_gone):
             how = "without a comparison" if waive else "unless they hold something that the source lacks"

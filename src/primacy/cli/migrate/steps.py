@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import time
 from collections.abc import Iterator
@@ -33,21 +34,40 @@ def target_of(cluster: Cluster) -> Iterator[Target]:
             serving.close()
 
 
-def check(cluster: Cluster, options: Json) -> Json:
-    """Check a foreign source, or else the cluster itself as the source of its next generation."""
-    operations.require(cluster, "migrate" if options.get("source") else "blue-green")
+def check(cluster: Cluster, options: Json, version: int | None, tries_launch: bool = True) -> Json:
+    """Refuse all that `start` would. With a `version`, the cluster is the source of its next generation."""
+    operations.require(cluster, "blue-green" if version else "migrate")
+    _require_no_migration(cluster)
+    refusal = None
+    try:
+        if version:
+            generations.check(cluster, version, tries_launch)
+        else:
+            _require_one_generation(cluster)
+            Target(cluster).require_service()
+    except Failure as failure:
+        refusal = failure  # reported together with the findings
     progress("Checking the source, and rehearsing the copy")
-    return Target(cluster).call("check", options=options, timeout_s=CHECK_S)
+    try:
+        answer = Target(cluster).call("check", options=options, timeout_s=CHECK_S)
+    except Failure as failure:
+        if refusal is None:
+            raise
+        answer = failure.answer if isinstance(failure, Refused) else {}
+    if refusal:
+        both = Refused({"code": refusal.name, "message": refusal.message, "hint": refusal.hint})
+        both.answer |= {"code": type(refusal).__name__, "findings": answer.get("findings", [])}
+        raise both
+    return answer
 
 
 def start(cluster: Cluster, options: Json, version: int | None) -> Json:
     operations.require(cluster, "blue-green" if version else "migrate")
     if version:
-        _require_no_migration(cluster)
-        check(cluster, options)
+        check(cluster, options, version, tries_launch=False)
         options = options | generations.create(cluster, version)
-    elif options and generations.has_next(cluster):
-        raise Failure("Busy", "a blue/green upgrade is under way", ABORT_FIRST)
+    elif options:
+        _require_one_generation(cluster)
     with target_of(cluster) as target:
         is_new = target.call_with_retry("status")["phase"] == "none"
         if is_new and not options:
@@ -65,6 +85,11 @@ def start(cluster: Cluster, options: Json, version: int | None) -> Json:
             if target.call_with_retry("status")["phase"] == "none":
                 target.disable()
             raise
+
+
+def _require_one_generation(cluster: Cluster) -> None:
+    if generations.has_next(cluster):
+        raise Failure("Busy", "a blue/green upgrade is under way", ABORT_FIRST)
 
 
 def _require_no_migration(cluster: Cluster) -> None:
@@ -96,6 +121,25 @@ def under_way(target: Target) -> Json:
     if (state := target.call_with_retry("status"))["phase"] == "none":
         raise Failure("NoMigration", "no migration is under way", "Run `primacy migrate start`.")
     return state
+
+
+def move_clients(cluster: Cluster, target: Target, verb: str, timeout_s: float) -> Json:
+    """Run `switch` or `back`. From a switch on, the readers' load balancer knows both generations."""
+    move = functools.partial(target.request, verb, f"--timeout-s={timeout_s}")
+    if verb == "back" or target.cluster is cluster:
+        return move()
+    if (phase := under_way(target)["phase"]) == "copying":
+        hint = "`primacy migrate status` shows the progress."
+        raise Refused({"code": "NotReady", "message": f"the migration is still {phase}", "hint": hint})
+    generations.register_readers(cluster, (generations.CURRENT, generations.NEXT))
+    try:
+        return move()
+    except Refused:
+        with contextlib.suppress(Failure):
+            state = target.call("status")
+            if (state["phase"], state.get("clients_on")) == ("replicating", "source"):
+                generations.register_readers(cluster, (generations.CURRENT,))
+        raise
 
 
 def end(cluster: Cluster, verb: str, yes: bool, source_is_gone: bool, waive: bool = False) -> Json:

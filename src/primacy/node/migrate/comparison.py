@@ -54,6 +54,7 @@ def compare(work: Work, accept_definitions: bool) -> Comparison:
     servers = (work.source, work.target)  # both, because `back` may rest on this comparison too
     counts = [keyless.changed_rows(one.session(name)) for one in servers for name in work.state.names]
     work.save("comparing roles and schemas")
+    role_copy.pass_rotated_passwords(work)
     found = list(definitions(work, accept_definitions))
     for database in work.state.databases:
         if not any(one.database == database.name and one.repair == "database" for one in found):

@@ -15,6 +15,7 @@ from primacy.node.migrate.roles import Fact, Facts
 from primacy.node.migrate.server import name
 from primacy.node.migrate.state import Difference, Roles
 from primacy.node.migrate.work import Work
+from primacy.node.rotation.settings import COMMENT
 from primacy.node.upgrade.findings import Finding, refusal, warning
 
 # The roles that can use another database, and whether they evidently do, themselves or through a group.
@@ -106,7 +107,8 @@ def _unequal(work: Work, databases: Collection[str]) -> dict[Fact, tuple[str | N
         newer = {role for role in roles.names(here) - moved if Fact(role, "role").key not in own}
         moved |= newer - {role for role, evidently in _shared(work).items() if evidently}
     found = {}
-    for fact in sorted(there.keys() | here.keys()):
+    passed_on = _rotated(there, here) if state.options.generation else ()  # by `verify` and each switch
+    for fact in sorted((there.keys() | here.keys()).difference(passed_on)):
         old, new = there.get(fact), here.get(fact)
         if old == new:
             continue
@@ -124,6 +126,23 @@ def _unequal(work: Work, databases: Collection[str]) -> dict[Fact, tuple[str | N
         if counts and not (_is_conflict(fact, record) and "shared_roles" in state.options.ignore):
             found[fact] = old, new
     return found
+
+
+def _rotated(there: Facts, here: Facts) -> list[Fact]:
+    """Return the passwords of the login roles that both sides have, and that Primacy rotates."""
+    marked = (fact for fact, text in there.items() if fact.kind == "comment" and text.startswith(COMMENT))
+    return [Fact(fact.role, "password") for fact in marked if here.get(fact) == there[fact]]
+
+
+def pass_rotated_passwords(work: Work) -> None:
+    """Give the generation without the clients the passwords that the other one has rotated.
+
+    It gets the same verifiers, because PgBouncer logs in with the keys of its clients' SCRAM exchange.
+    """
+    if work.state.options.generation:
+        old, new = (roles.read(server.session()) for server in (work.publisher, work.subscriber))
+        if changes := {fact: old.get(fact) for fact in _rotated(old, new) if old.get(fact) != new.get(fact)}:
+            roles.change(work.subscriber.session(), changes)
 
 
 def _is_conflict(fact: Fact, record: Roles) -> bool:

@@ -182,6 +182,7 @@ def _complete_copy(work: Work, left: dict[str, _Left], has_changed: Callable[[],
     if has_changed():  # this takes longer, but a change on both sides, or a REINDEX, is no reason to refuse
         state.comparison = replace(state.comparison, differences=tuple(comparison.definitions(work)))
         _refuse_differences(work, state.comparison.differences)
+    role_copy.pass_rotated_passwords(work)  # none that is set from now on is published
     for database in state.databases:
         old, new = (server.session(database.name) for server in (work.publisher, work.subscriber))
         rest, late_views, ambiguous = left[database.name]

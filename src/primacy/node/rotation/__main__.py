@@ -27,7 +27,8 @@ def serving_epoch(agent: str) -> object:
     if why or not answer.get("serves"):
         raise NotPrimary(f"this node is not the serving primary: {why or 'it does not serve clients'}")
     if answer.get("clients") is False:
-        raise NotPrimary("this node is not the serving primary: another generation has the clients")
+        why = "this node is not the serving primary: another generation has the clients, or is taking them"
+        raise NotPrimary(why, "`primacy --next-generation rotate` addresses the new generation.")
     return answer.get("epoch")
 
 

@@ -12,11 +12,9 @@ from psycopg.sql import SQL, Composable, Identifier, Literal
 from primacy.common import scram, session_options
 from primacy.common.wait import poll
 from primacy.node.rotation.secret import Version
-from primacy.node.rotation.settings import Endpoint, Role, RotationFailed, Settings
+from primacy.node.rotation.settings import COMMENT, Endpoint, Role, RotationFailed, Settings
 
 NAME = "failover-rotation"
-# Tells our login roles from others of the same name. plugins/modules/declared_objects.py reads it too.
-COMMENT = "Primacy rotates this login of the role "
 CONNECT_TIMEOUT_S = 10
 POLL_S = 0.1
 FLAGS = ("SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION", "BYPASSRLS")

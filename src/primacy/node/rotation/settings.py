@@ -11,6 +11,8 @@ from primacy.common.errors import Failure
 
 PATH = Path("/etc/primacy/rotation.json")
 RESULTS = Path("/var/lib/primacy-rotation/results.json")
+# Tells our login roles from others of the same name. plugins/modules/declared_objects.py reads it too.
+COMMENT = "Primacy rotates this login of the role "
 
 
 class RotationFailed(Failure):

@@ -338,3 +338,38 @@ def test_the_clients_can_be_taken_when_the_other_lease_is_deleted(world: Generat
     assert seize(world, 2)["ok"]
 
     await_writer(world, 2)
+
+
+def test_only_the_generation_with_the_clients_passes_a_load_balancers_checks(world: Generations) -> None:
+    def passing() -> set[int]:
+        reports = {name: world.nodes[name].agent.report() for name in (*NODES[1], *NODES[2])}
+        asked = (checks.reader, checks.replica)
+        return {GENERATION[name] for name in reports if any(ask(reports[name])[0] == 200 for ask in asked)}
+
+    assert passing() == {1}
+    for old, new in ((1, 2), (2, 1)):
+        world.switch(old, new)
+        world.run_until(lambda new=new: passing() == {new}, 3)
+
+
+def test_a_generation_that_gives_the_clients_up_admits_no_reader_until_they_return(
+    world: Generations,
+) -> None:
+    def reading() -> set[int]:
+        return {GENERATION[name] for name in (*NODES[1], *NODES[2]) if world.reads(name)}
+
+    assert reading() == {1, 2}, "the new version can be tried"
+    for old, new in ((1, 2), (2, 1)):
+        world.switch(old, new)
+        world.run_until(lambda new=new: reading() == {new}, 3)
+        fail_over(world, old)
+        assert reading() == {new}
+
+
+def test_no_password_is_published_while_the_clients_are_stopped(world: Generations) -> None:
+    blue = world.nodes[world.holder(1)].agent
+
+    world.turn(1, "close")
+    assert blue.may_back_up()["clients"] is False
+    world.turn(1, "reopen")
+    assert blue.may_back_up()["clients"] is True

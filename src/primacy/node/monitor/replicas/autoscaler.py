@@ -90,7 +90,9 @@ class Autoscaler:
 
     def _lead(self, status: Json, members: Mapping[str, Json]) -> None:
         before, nodes, lease = item.plan(self._item), tuple(self._nodes(members)), status["lease"]
-        seen = Seen(time.time(), nodes, item.orders(self._item), lsn.parse(lease["lsn"]), lease["timeline"])
+        has_clients = status.get("clients", True) or pair.is_standby_cluster(status)
+        position = lsn.parse(lease["lsn"]), lease["timeline"]
+        seen = Seen(time.time(), nodes, item.orders(self._item), *position, has_clients)
         plan = decide(before, seen, self._policy)
         starts = _named(plan, nodes, "starting", "stopped")
         stops = _named(plan, nodes, "stopping", "running")

@@ -3,6 +3,8 @@
 The readers, that is the standbys and replicas that serve, should on average stay at the target. The number
 rises in one step once the load has been too high for `scale_out_after_s`, and falls by one each time it has
 been low for `scale_in_after_s`. An unknown load never stops a replica.
+
+A generation without the clients runs all its replicas, because a switch brings the whole load at once.
 """
 
 from __future__ import annotations
@@ -25,6 +27,8 @@ Replicas = dict[str, Replica]
 
 def decide(plan: Plan, seen: Seen, policy: Policy) -> Plan:
     """Return the next plan."""
+    if not seen.has_clients:
+        seen = replace(seen, nodes=tuple(map(_as_with_clients, seen.nodes)))
     replicas = {
         node.name: lifecycle.follow(plan.replicas.get(node.name), node, seen, policy)
         for node in seen.nodes
@@ -45,6 +49,11 @@ def decide(plan: Plan, seen: Seen, policy: Policy) -> Plan:
     return replace(plan, at=seen.now, replicas=replicas, count=seen.orders.count)
 
 
+def _as_with_clients(node: Node) -> Node:
+    """Without the clients, no node passes `/reader`. One that streams would."""
+    return replace(node, load=node.load and replace(node.load, serves=node.streams and not node.drained))
+
+
 def _count(plan: Plan, replicas: Replicas, seen: Seen, policy: Policy) -> tuple[Plan, bool]:
     """Update the number that should run. Also returns whether the load allows stopping any others."""
     now, most = seen.now, min(policy.max, len(replicas))
@@ -57,6 +66,8 @@ def _count(plan: Plan, replicas: Replicas, seen: Seen, policy: Policy) -> tuple[
     plan = replace(plan, needed=needed, load=_describe(loads, policy))
     if seen.orders.count is not None:
         return _set(plan, min(seen.orders.count, most), f"set by {seen.orders.by}"), True
+    if not seen.has_clients:
+        return _set(plan, most, "ready for a switch between the generations"), False
     if plan.count is not None:
         plan = _set(plan, plan.wanted, "the last count that was set")
     if not least <= plan.wanted <= most:

@@ -68,6 +68,7 @@ class Seen:
     orders: Orders = Orders()
     lsn: int = 0  # of the primary
     timeline: int = 0
+    has_clients: bool = True  # False: the cluster's other generation has them
 
     @property
     def is_held(self) -> bool:
