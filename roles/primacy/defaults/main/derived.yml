@@ -45,11 +45,12 @@ primacy_identifier_file: >-
   {{ primacy_secrets_dir if primacy_generation == 1 else primacy_generations_dir ~ '/' ~ primacy_generation }}/system-identifier
 primacy_replica_policy: "{{ primacy_replicas | default({}) | primacy.primacy.replica_policy }}"
 # Numbered as the nodes are. Release 345bc99b began with read1 in every generation.
-primacy_first_replica_number: "{{ 1 if primacy_replica_hosts | select('match', 'read[0-9]{1,2}$') | list else primacy_first_node_number }}"
+primacy_first_replica_number: >-
+  {{ 1 if primacy_replica_hosts | select('match', 'read[0-9]{1,2}$') | list else primacy_first_node_number | default(1) }}
 primacy_replica_names: >-
   {{ range(primacy_first_replica_number, primacy_first_replica_number + primacy_replica_policy.max) | map('regex_replace', '^', 'read')
   | list }}
-primacy_generation_endpoints: "{{ primacy_endpoints | primacy.primacy.generation_endpoints(primacy_generation) }}"
+primacy_generation_endpoints: "{{ primacy_endpoints | primacy.primacy.generation_endpoints(primacy_generation | default(1)) }}"
 # Poolers run on the group `pool` if the inventory has one, otherwise on the database nodes.
 primacy_pool_hosts: "{{ [] if primacy_pooler == 'none' else groups['pool'] | default(primacy_node_hosts) | sort }}"
 primacy_other_pool_hosts: "{{ [] if primacy_pooler == 'none' or 'pool' in groups else primacy_other_hosts }}"
