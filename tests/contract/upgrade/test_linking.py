@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.postgres.upgrade import bundle, discard, prepare
-from failover_agent.adapters.postgres.upgrade.workspace import Workspace
+from failover_agent.adapters.postgres.upgrade.workspace import Workspace, _command
 from failover_agent.errors import PostgresFailed, UpgradeFailed
 from primacy.common.wait import poll
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
@@ -187,7 +187,7 @@ def test_undo_stops_the_server_that_a_killed_agent_left(primary: Node, server: s
     primary.port.undo()
 
     assert_old_version_serves(primary)
-    commands = [path.read_bytes() for path in Path("/proc").glob("[0-9]*/cmdline") if path.exists()]
+    commands = [_command(int(entry.name)) for entry in Path("/proc").glob("[0-9]*")]
     assert not [command for command in commands if bytes(Workspace(primary.plan).path) in command]
 
 
