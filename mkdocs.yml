@@ -27,6 +27,7 @@ nav:
       - how-to/read-scaling.md
       - how-to/haproxy.md
       - how-to/databases.md
+      - how-to/sizing.md
       - how-to/backup-and-pitr.md
       - how-to/second-region.md
       - how-to/governed-accounts.md

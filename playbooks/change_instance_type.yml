@@ -38,6 +38,10 @@
         name: scaling
         tasks_from: check_architecture
 
+    - name: Refuse a type with too little memory
+      ansible.builtin.include_role: {name: scaling, tasks_from: check_memory}
+      when: primacy_role == 'db'
+
 - name: Resize the database nodes
   ansible.builtin.import_playbook: internal/rolling.yml
   vars:

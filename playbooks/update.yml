@@ -61,12 +61,19 @@
   any_errors_fatal: true
   become: true
   gather_facts: false
+  module_defaults:
+    group/community.postgresql.all: {login_user: postgres, login_unix_socket: /run/postgresql}
   tasks:
     - name: Update the extensions on the primary
       ansible.builtin.include_role: {name: update, tasks_from: extensions}
       when:
         - update_packages | default('all') != 'none'
         - groups['db'] | difference(groups['update_nodes']) | length == 0 # a skipped node lacks their new libraries
+
+    - name: Create the declared extensions, now that their libraries are loaded
+      ansible.builtin.include_role: {name: postgresql, tasks_from: extensions}
+      vars: {postgresql__updates: true}
+      when: primacy_is_sized and not ansible_check_mode and groups['db'] | difference(groups['update_nodes']) | length == 0
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml

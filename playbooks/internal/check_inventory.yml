@@ -73,6 +73,16 @@
       vars:
         check_problems: "{{ hostvars | primacy.primacy.aws_changes(check_resources.result, check_may_differ | default([])) }}"
 
+    - name: Look up the memory and vCPUs of the nodes' instance types
+      primacy.primacy.controller:
+        program: images
+        request:
+          region: "{{ primacy_region }}"
+          types: "{{ groups['db'] | map('extract', hostvars, 'ec2_instance_type') | select('defined') | unique | list }}"
+      register: check_types
+      check_mode: false
+      when: primacy_is_sized and groups['db'] is defined
+
     - name: Record that the inventory was checked
       ansible.builtin.set_fact:
         check_is_repeated: "{{ check_validated is defined }}"

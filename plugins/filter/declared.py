@@ -6,17 +6,20 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
+from ansible_collections.primacy.primacy.src.primacy.hosts.sizing import backup_processes
 from ansible_collections.primacy.primacy.src.primacy.inventory import (
     Refused,
     audit,
     aws_s3,
     conf,
     databases,
+    extensions,
     hba,
     roles,
     rotation,
     secret_store,
     sizes,
+    sizing,
 )
 
 
@@ -38,6 +41,13 @@ class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
             "conf_audited": refusing(audit.settings),
+            "backup_processes": backup_processes,
+            "buffers_problem": sizing.buffers_problem,
+            "conf_extended": refusing(extensions.settings),
+            "conf_problem": sizing.conf_problem,
+            "extension_packages": extensions.packages,
+            "extensions_creatable": extensions.creatable,
+            "extensions_waiting": extensions.waiting,
             "conf_lines": refusing(conf.lines),
             "conf_quoted": refusing(conf.quoted),
             "databases_declared": refusing(databases.declared),

@@ -46,6 +46,7 @@ def programs() -> dict[str, Callable[..., Any]]:
         plain_server,
         read_node,
         reload_corosync,
+        sizing,
         switch_version,
         try_server,
         verify_prometheus,
@@ -53,6 +54,7 @@ def programs() -> dict[str, Callable[..., Any]]:
     from ..module_utils.primacy.hosts.update import host as update
 
     return {
+        "fit_settings": sizing.apply,
         "grow_filesystem": filesystem.grow_to,
         "inspect_server": inspect_server.inspect,
         "load_cib": load_cib.load,
@@ -61,6 +63,7 @@ def programs() -> dict[str, Callable[..., Any]]:
         "plain_server": plain_server.convert,
         "read_node": read_node.read,
         "reload_corosync": reload_corosync.run_step,
+        "resize_settings": sizing.resize,
         "switch_version": switch_version.run_step,
         "try_server": try_server.problems,
         "update": update.run_step,

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 INVENTORIES = Path(__file__).parents[2] / "inventory"
-SIZES = {"postgresql_shared_buffers", "postgresql_effective_cache_size"}
+SIZES = {"primacy_sizing"}
 
 
 def read(inventory: str, file: str) -> dict[str, Any]:

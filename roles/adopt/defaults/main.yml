@@ -11,4 +11,4 @@ adopt_place: "{{ postgresql_data_dir | default('/srv/postgresql/' ~ postgresql_v
 adopt_data_mount: "{{ postgresql_data_mount | default('/srv/postgresql') }}"
 adopt_writable_paths: "{{ postgresql_writable_paths | default([]) }}"
 adopt_secrets_dir: "{{ primacy_secrets_dir }}"
-adopt_extension_packages: "{{ postgresql_extension_packages | default([], true) }}"
+adopt_extension_packages: "{{ postgresql_extension_packages | default([], true) + primacy_extension_packages | default([]) }}"

@@ -5,6 +5,7 @@
 #   /etc/primacy/tls                     the CA certificate, PostgreSQL's certificate and key (server.*)
 #   ~postgres/ldaprc                     libldap's options for LDAP logins
 #   /etc/primacy/postgresql              postgresql.conf, pg_hba.conf, pg_ident.conf; agent.conf is the agent's
+#   failover-sizing.timer                with primacy_sizing: writes sizing.conf there, also at boot
 #   primacy-postgresql.service           not enabled, starts only with the agent's permission
 #
 # Never starts, stops or restarts PostgreSQL, and never formats a volume that contains data.

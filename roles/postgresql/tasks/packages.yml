@@ -42,7 +42,9 @@
 
 - name: Install PostgreSQL
   ansible.builtin.apt:
-    name: "{{ postgresql__packages + ['python3-psycopg'] + primacy_audit_packages + (postgresql_extension_packages or []) }}"
+    name: >-
+      {{ postgresql__packages + ['python3-psycopg'] + primacy_audit_packages + primacy_extension_packages
+      + (postgresql_extension_packages or []) }}
     install_recommends: false
   register: postgresql__installed
   failed_when: postgresql__installed is failed and postgresql__installed.msg | default('') is not match('No package matching')
@@ -52,8 +54,9 @@
   ansible.builtin.fail:
     msg: >-
       PostgresVersionMissing: {{ inventory_hostname }} cannot install PostgreSQL {{ postgresql_version }} with its extensions:
-      {{ postgresql__installed.msg }}. HINT: check postgresql_version and postgresql_extension_packages{{ '.' if primacy_pgdg | bool else
-      ', or set `primacy_pgdg: true` to add the apt repository of PostgreSQL. Debian 12 has only 15, and Debian 13 only 17.' }}
+      {{ postgresql__installed.msg }}. HINT: check postgresql_version, postgresql_extensions and postgresql_extension_packages{{ '.'
+      if primacy_pgdg | bool else ', or set `primacy_pgdg: true` to add the apt repository of PostgreSQL.'
+      ~ ' Debian 12 has only 15, and Debian 13 only 17.' }}
   when: postgresql__installed.msg | default('') is match('No package matching') and not (ansible_check_mode and primacy_pgdg | bool)
 
 - name: Hold the PostgreSQL packages

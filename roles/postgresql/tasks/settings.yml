@@ -11,6 +11,7 @@
   failed_when: false
   check_mode: false
   no_log: "{{ postgresql__bind_files | length > 0 }}"
+  when: not (ansible_check_mode and postgresql__installed | default({}) is changed) # a library may be in such a package
 
 # A failure ends the play for all nodes, before any of them has the new settings.
 - name: Check that PostgreSQL starts with the new settings
@@ -22,6 +23,10 @@
       {{ postgresql__tried.result | join('; ') if postgresql__tried.result is defined else postgresql__tried.msg }}. Nothing was
       written. HINT: correct postgresql_settings or postgresql_hba_entries. If an extension's library is missing, add its package to
       postgresql_extension_packages.
+  when: postgresql__tried is not skipped
+
+- name: Let the settings follow the instance, or stop that
+  ansible.builtin.import_tasks: sizing.yml
 
 - name: Write the LDAP bind passwords
   ansible.builtin.import_tasks: bind_passwords.yml

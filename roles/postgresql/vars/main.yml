@@ -58,3 +58,35 @@ postgresql__partner_method: >-
 postgresql__bind_files: "{{ postgresql_hba_entries | primacy.primacy.ldap_bind_files }}"
 postgresql__all_roles: "{{ postgresql_roles | default([], true) + postgresql_pool_watch_roles }}"
 postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales }}"
+postgresql__is_sized: "{{ primacy_is_sized | default(false) }}"
+# The dedicated variables that sizing.conf replaces, unless the inventory sets them. hostvars has no defaults of roles.
+postgresql__own_sizes: >-
+  {{ ['shared_buffers', 'effective_cache_size', 'max_wal_size', 'min_wal_size', 'max_slot_wal_keep_size']
+  | map('regex_replace', '^', 'postgresql_') | select('in', hostvars[inventory_hostname]) | list }}
+postgresql__sizing:
+  mount: "{{ postgresql_data_mount }}"
+  volume_gib: "{{ primacy_data_volume_gib | int }}"
+  load:
+    connections: "{{ (postgresql_settings or {}).max_connections | default(postgresql_max_connections, true) | int }}"
+    throughput_mibps: "{{ primacy_data_volume_throughput | int or 125 }}"
+    is_paired: "{{ primacy_pair | default({}) is truthy }}"
+postgresql__sizing_unit: /etc/systemd/system/failover-sizing-boot.service
+postgresql__sizing_files: >-
+  {{ 'sizing' | primacy.primacy.host_program_files('/usr/local/lib/primacy-sizing.py')
+  + [{'path': postgresql__config_dir, 'state': 'directory', 'group': 'postgres', 'mode': '0750'},
+  {'path': '/etc/primacy/sizing.json', 'content': postgresql__sizing_json},
+  {'path': postgresql__sizing_unit, 'content': lookup('ansible.builtin.template', 'failover-sizing.service.j2',
+  template_vars={'postgresql__at_boot': true})},
+  {'path': '/etc/systemd/system/multi-user.target.wants/failover-sizing-boot.service', 'link': postgresql__sizing_unit}] }}
+postgresql__sizing_json: "{{ postgresql__sizing | combine(primacy_instance_size) | to_nice_json }}\n"
+postgresql__extensions: >-
+  {{ ([{'name': 'pg_stat_statements', 'database': 'postgres'}] if postgresql__is_sized and not postgresql_extensions | default([], true)
+  | selectattr('name', 'eq', 'pg_stat_statements') | list else []) + postgresql_extensions | default([], true) }}
+postgresql__state: "{{ postgresql__server.query_result[0] }}"
+postgresql__waiting: "{{ postgresql__extensions | primacy.primacy.extensions_waiting(postgresql__state) if postgresql__is_sized else [] }}"
+# Check mode has installed no package.
+postgresql__to_create: >-
+  {{ (postgresql__extensions | primacy.primacy.extensions_creatable(postgresql__state) if postgresql__updates | default(false)
+  else postgresql__extensions) | reject('in', postgresql__waiting)
+  | selectattr('name', 'in', postgresql__state.available if ansible_check_mode and postgresql__is_sized
+  else postgresql__extensions | map(attribute='name') | list) | list }}

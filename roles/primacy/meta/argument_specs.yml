@@ -266,6 +266,15 @@ argument_specs:
         description:
           - Log connections with the client's address, and changes of schemas, roles and privileges with pgaudit.
           - Restarts the poolers. PostgreSQL needs a restart, which `update.yml` performs.
+      primacy_sizing:
+        type: str
+        choices: [auto, none]
+        default: "`none`"
+        description:
+          - >-
+            `auto`: [settings follow the instance type and the data volume](../how-to/sizing.md), `pg_stat_statements` is on, and declared
+            extensions bring their packages and libraries. The inventory's own values win.
+          - PostgreSQL needs a restart, which `update.yml` performs.
       primacy_prewarm:
         type: bool
         default: "`false`"
@@ -289,6 +298,10 @@ argument_specs:
         description:
           - "Time range (UTC) in which one automatic backup starts each day, such as `02:00-04:00`. Empty: a backup every 6 hours."
           - Restarts nothing.
+      primacy_backup_processes:
+        type: int
+        default: "`0`"
+        description: ["pgBackRest's `process-max`. 0: by the vCPUs with `primacy_sizing: auto`, otherwise 2.", Restarts nothing.]
       primacy_backup_bucket:
         type: str
         default: "`create`"

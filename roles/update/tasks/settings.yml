@@ -1,4 +1,10 @@
 ---
+- name: Install the packages of the declared extensions
+  ansible.builtin.apt:
+    name: "{{ primacy_extension_packages }}"
+    install_recommends: false
+  when: primacy_extension_packages | length > 0
+
 - name: Write the inventory's settings
   ansible.builtin.include_role:
     name: postgresql

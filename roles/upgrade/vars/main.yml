@@ -15,7 +15,8 @@ upgrade__is_primary: "{{ inventory_hostname == upgrade__healthy.holder }}"
 upgrade__went_back: "{{ upgrade__switched.result.plan.goes_back | default(false) }}"
 upgrade__packages: >-
   {{ ['postgresql-' ~ upgrade__version, 'postgresql-client-' ~ upgrade__version]
-  + (primacy_audit_packages + postgresql_extension_packages | default([], true) if inventory_hostname in groups['db'] else []) }}
+  + (primacy_audit_packages + primacy_extension_packages + postgresql_extension_packages | default([], true)
+  if inventory_hostname in groups['db'] else []) }}
 upgrade__release: "{{ (failover_agent__built.stdout | from_json).release }}"
 upgrade__request:
   cluster: "{{ primacy_cluster }}"

@@ -117,7 +117,15 @@ def choose(ec2: Any, owner: str, name: str, instance_type: str, image_id: str = 
 def main(region: str, types: Sequence[str]) -> dict[str, dict[str, object]]:
     ec2 = aws.client("ec2", region)
     return {
-        name: {"architecture": architecture(ec2, name), "lacks_nvme": lacks_nvme(ec2, name)} for name in types
+        name: {
+            "architecture": architecture(ec2, name),
+            "lacks_nvme": lacks_nvme(ec2, name),
+            "size": {
+                "memory_mib": described(ec2, name).get("MemoryInfo", {}).get("SizeInMiB", 0),
+                "vcpus": described(ec2, name).get("VCpuInfo", {}).get("DefaultVCpus", 0),
+            },
+        }
+        for name in types
     }
 
 

@@ -30,7 +30,7 @@ ISOLATION = {
 # Log lines of a healthy server, and lines that only repeat another error.
 HARMLESS = re.compile(
     r"starting PostgreSQL|listening on|(the )?database system (is|was)|configuration file .* contains errors"
-    r"|could not load /|could not load pg_hba.conf|aborting startup"
+    r"|could not load /|could not load pg_hba.conf|aborting startup|skipping missing configuration file"
 )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from . import Refused, sizes
 
+PRELOAD = "shared_preload_libraries"
 # Built-in settings whose string value can look like a size.
 _TEXTS = ("default_tablespace", "role", "search_path", "session_authorization", "temp_tablespaces")
 # Read-only settings that initdb or PostgreSQL's build determines.
@@ -39,6 +40,22 @@ def lines(settings: Mapping[str, object] | None) -> list[str]:
         if value is not None:
             found.append(f"{name} = {quoted(value, str(name))}")
     return found
+
+
+def with_libraries(
+    declared: Mapping[str, object] | None, libraries: Sequence[str], adopted: str = ""
+) -> dict[str, object]:
+    """Return `declared` with `libraries` after those that it, or else the `adopted` configuration, loads."""
+    given = {str(name).lower(): value for name, value in (declared or {}).items() if value is not None}
+    inherited = re.findall(rf"^{PRELOAD} = '(.*)'$", adopted, re.MULTILINE)
+    loaded = plain(given.get(PRELOAD, inherited[-1] if inherited else ""), PRELOAD).strip()
+    missing = [name for name in libraries if not preloads(loaded, name)]
+    return {**given, PRELOAD: ", ".join(filter(None, (loaded, *missing)))}
+
+
+def preloads(loaded: object, library: str) -> bool:
+    """Return whether a value of shared_preload_libraries has the library."""
+    return bool(re.search(rf'(^|[\s,"/]){library}(\.so)?"?\s*(,|$)', str(loaded)))
 
 
 def check_owner(settings: Mapping[str, object] | None, own: Sequence[str]) -> None:

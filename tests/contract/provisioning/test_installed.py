@@ -120,7 +120,7 @@ def test_a_single_role_works_in_a_users_own_playbook(collection: Path, folder: P
 
     said = play(collection, folder, "own.yml", "--check", "--diff")
 
-    assert "shared_buffers = '2GB'" in said, "of the example inventory"
+    assert "/sizing.conf'" in said, "of the example inventory"
 
 
 def test_passwords_that_ansible_took_for_hosts_are_refused_and_not_shown(

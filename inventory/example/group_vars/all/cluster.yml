@@ -25,5 +25,4 @@ primacy_app_user: app
 primacy_instance_types: {db: m7i.large, app: t3.small, nat: t3.micro}
 primacy_data_volume_gib: 100
 primacy_kms_key: create # encrypts all volumes; or a key ARN; or empty for the account's default EBS key
-postgresql_shared_buffers: 2GB
-postgresql_effective_cache_size: 6GB
+primacy_sizing: auto # settings follow the instance type and the volume (docs/how-to/sizing.md)

@@ -140,6 +140,14 @@ primacy_has_aws_s3: >-
   or postgresql_extensions | default([], true) | map(attribute='name') | intersect(['aws_s3', 'aws_commons']) | length > 0 }}
 primacy_s3_statements: "{{ primacy_s3_import_buckets | primacy.primacy.s3_statements(primacy_s3_export_buckets, primacy_s3_kms_keys) }}"
 primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(17) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"
+primacy_is_sized: "{{ primacy_sizing | default('none') == 'auto' }}"
+# {memory_mib, vcpus} of this host's type, looked up by playbooks/internal/check_inventory.yml. 0: unknown.
+primacy_instance_size: >-
+  {{ hostvars['localhost'].check_types.result[ec2_instance_type | default(primacy_instance_types.db)].size
+  | default({'memory_mib': 0, 'vcpus': 0}) }}
+primacy_extension_packages: >-
+  {{ postgresql_extensions | default([], true) | primacy.primacy.extension_packages(postgresql_version | default(17) | int,
+  postgresql_extension_packages | default([], true)) if primacy_is_sized else [] }}
 # While this file exists, some node's pg_hba.conf may require certificates for replication, so every node must offer one.
 primacy_certificates_marker: "{{ primacy_secrets_dir }}/replication-by-certificate"
 primacy_replicates_by_certificate: >-

@@ -43,6 +43,7 @@ primacy_pooler: "{{ 'pgpool' if ha_stack | default('pgpool') == 'pgpool' else 'n
 primacy_pool_connections: "{{ (postgresql_max_connections | default(200, true) | int - 20) * 3 // 4 }}"
 primacy_drill_window: ""
 primacy_prewarm: false
+primacy_sizing: none
 primacy_audit: false
 primacy_replication_auth: password
 primacy_certificate_names: []
@@ -58,6 +59,7 @@ primacy_backup_copy_region: ""
 primacy_backup_copy_kms_key: ""
 primacy_backup_retention_days: 7
 primacy_backup_window: ""
+primacy_backup_processes: 0
 primacy_s3_ca_file: ""
 # A second region (docs/how-to/second-region.md).
 primacy_partner: {}

@@ -1,0 +1,25 @@
+---
+# Before postgresql.conf is written, which includes sizing.conf.
+- name: Check that the instance can afford shared_buffers
+  ansible.builtin.assert:
+    that: postgresql__problem == ''
+    quiet: true
+    fail_msg: "{{ postgresql__problem }}"
+  vars:
+    postgresql__problem: >-
+      {{ postgresql__files['postgresql.conf'] | primacy.primacy.conf_problem(ec2_instance_type | default(''), primacy_instance_size) }}
+  when: postgresql__is_sized
+
+- name: Install or remove the program that fits the settings to the instance
+  ansible.builtin.import_role: {name: unit_set, public: false, rolespec_validate: false}
+  vars:
+    unit_set_name: failover-sizing
+    unit_set_is_on: "{{ postgresql__is_sized }}"
+    unit_set_service_text: "{{ lookup('ansible.builtin.template', 'failover-sizing.service.j2') }}"
+    unit_set_files: "{{ postgresql__sizing_files if postgresql__is_sized else [] }}"
+    unit_set_leftovers: [/usr/local/lib/primacy-sizing.py, /usr/local/lib/primacy-sizing.d, /etc/primacy/sizing.json,
+                         "{{ postgresql__sizing_unit }}", "{{ postgresql__config_dir }}/sizing.conf"]
+
+- name: Fit the settings to the instance and the data volume
+  primacy.primacy.host_program: {name: fit_settings}
+  when: postgresql__is_sized

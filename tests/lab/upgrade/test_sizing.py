@@ -1,0 +1,85 @@
+"""A running cluster turns sizing on and declares extensions. The tests run in this order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from rehearsal.cluster import Cluster
+from rehearsal.scenarios.steps import power_loss
+from rehearsal.waiting import wait_for
+from tests.lab.judgement import assert_one_writer
+from tests.lab.labs import copy_of, written_to
+
+from .playbook import NEW, OLD, SPEC, UPGRADE, Controller, everywhere, paths, versions
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+
+DECLARED = {
+    "primacy_sizing": "auto",
+    "postgresql_extensions": [{"name": name, "database": "app"} for name in ("vector", "pg_cron")],
+}
+SCHEDULE = """create table items as select '[3,4]'::vector as v; create table ticks (norm float8);
+select cron.schedule('1 seconds', 'insert into ticks select vector_norm(v) from items')"""
+CONF = "/etc/primacy/postgresql/sizing.conf"
+
+
+@pytest.fixture(scope="module")
+def controller(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Controller]:
+    with copy_of(SPEC) as cluster:
+        yield Controller(cluster, SPEC, tmp_path_factory.mktemp("sizing") / "playbook.log", dict(DECLARED))
+
+
+def buffers(cluster: Cluster) -> set[str]:
+    return {cluster.ask(node, "show shared_buffers") for node in cluster.nodes()}
+
+
+def assert_extensions_work(cluster: Cluster) -> None:
+    primary, ticks = cluster.primary(), "select count(*) from ticks where norm = 5"
+    before = int(cluster.ask(primary, ticks, "app"))
+    wait_for("a job on the primary", lambda: int(cluster.ask(primary, ticks, "app")) > before, 120)
+    assert cluster.ask(primary, "select count(*) > 0 from pg_stat_statements") == "t"
+
+
+def test_one_run_brings_settings_packages_libraries_and_extensions(controller: Controller) -> None:
+    cluster = controller.cluster
+
+    controller.play("update.yml", OLD, update_packages="none")
+
+    assert buffers(cluster) == {"1GB"}  # of a t3.medium
+    assert cluster.ask(cluster.primary(), SCHEDULE, "app")
+    assert_extensions_work(cluster)
+
+
+def test_the_extensions_work_after_a_failover(controller: Controller) -> None:
+    with written_to(controller.cluster, SPEC) as run:
+        power_loss(run)
+        assert_one_writer(run.recorder)
+
+    assert_extensions_work(controller.cluster)
+
+
+def test_the_timer_writes_the_settings_without_a_controller(controller: Controller) -> None:
+    controller.cluster.lab.execute("db1", "rm", CONF)
+
+    wait_for("sizing.conf", lambda: paths(controller.cluster, "db1", CONF), 180, every_s=2)
+
+
+def test_the_nodes_start_with_the_settings_of_a_smaller_type(controller: Controller) -> None:
+    controller.play("site.yml", OLD)
+    controller.inventory["primacy_instance_types"] = {"db": "t3.small", "app": "t3.small", "nat": "t3.nano"}
+
+    controller.play("change_instance_type.yml", OLD)
+
+    assert buffers(controller.cluster) == {"512MB"}
+    assert controller.play("site.yml", OLD)["changed"] == 0
+
+
+def test_a_major_upgrade_brings_the_new_versions_packages(controller: Controller) -> None:
+    cluster = controller.cluster
+
+    controller.play(UPGRADE, NEW)
+
+    assert (versions(cluster), buffers(cluster)) == (everywhere(cluster, NEW), {"512MB"})
+    assert_extensions_work(cluster)
