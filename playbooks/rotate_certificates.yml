@@ -6,12 +6,24 @@
   ansible.builtin.import_playbook: internal/discover.yml
   vars:
     check_operation: "{{ 'rotate-authority' if rotate_authority | default(false) | bool else 'rotate-certificates' }}"
+    check_pair_needs: "{{ 'rotate authority' if rotate_authority | default(false) | bool and rotate_pair_steps is not defined else '' }}"
 
 - name: Refuse a rotation that cannot be completed
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
+    # In a pair, `primacy rotate authority` alternates between the clusters, and names each run's steps in rotate_pair_steps.
+    - name: Choose the steps
+      ansible.builtin.set_fact:
+        rotate__takes:
+          trust: "{{ 'trust' in rotate__steps }}"
+          sign: "{{ 'sign' in rotate__steps }}"
+          drop: "{{ 'drop' in rotate__steps }}"
+          new_keys: "{{ 'sign' in rotate__steps or rotate__steps is falsy }}"
+      vars:
+        rotate__steps: "{{ (rotate_pair_steps | default('trust,sign,drop')).split(',') if rotate_authority | default(false) | bool else [] }}"
+
     - name: Refuse check mode
       ansible.builtin.assert:
         that: not ansible_check_mode
@@ -50,11 +62,11 @@
         name: cluster_secrets
         tasks_from: authority_step
       vars: {cluster_secrets__authority_step: trust}
-      when: rotate_authority | default(false) | bool
+      when: hostvars['localhost'].rotate__takes.trust
 
 - name: Have every host trust both authorities
   ansible.builtin.import_playbook: internal/install_certificates.yml
-  when: rotate_authority | default(false) | bool
+  when: hostvars['localhost'].rotate__takes.trust
 
 - name: Sign with the new authority
   hosts: localhost
@@ -62,7 +74,7 @@
   gather_facts: false
   tasks:
     - name: Switch to the new authority's key
-      when: rotate_authority | default(false) | bool
+      when: hostvars['localhost'].rotate__takes.sign
       block:
         - name: Stop until clients trust the new authority, if asked to or if the old one's key is lost
           ansible.builtin.assert:
@@ -71,7 +83,7 @@
             fail_msg: >-
               RotationPaused: all hosts trust both authorities{{ '' if rotate_is_chained else ", but the old one's key is lost, so clients
               with the old ca.crt would refuse the new certificates" }}. HINT: give every client {{ primacy_secrets_dir }}/ca.crt, then run
-              playbooks/rotate_certificates.yml with `-e rotate_authority=true -e rotate_clients_are_ready=true`.
+              this again with `-e rotate_clients_are_ready=true`.
           vars:
             rotate_is_chained: "{{ cluster_secrets__authority.result.chained }}"
 
@@ -89,9 +101,11 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: host_keys
+      when: hostvars['localhost'].rotate__takes.new_keys
 
 - name: Issue certificates for the new keys
   ansible.builtin.import_playbook: internal/certificates.yml
+  when: hostvars['localhost'].rotate__takes.new_keys
   vars:
     cluster_secrets__host_keys: >-
       {%- set keys = {} -%}
@@ -102,6 +116,7 @@
 
 - name: Use the new certificates
   ansible.builtin.import_playbook: internal/install_certificates.yml
+  when: hostvars['localhost'].rotate__takes.new_keys
 
 - name: Drop the old authority
   hosts: localhost
@@ -111,11 +126,11 @@
     - name: Remove the old authority from ca.crt
       ansible.builtin.include_role: *step
       vars: {cluster_secrets__authority_step: drop}
-      when: rotate_authority | default(false) | bool
+      when: hostvars['localhost'].rotate__takes.drop
 
 - name: Have every host trust only the new authority
   ansible.builtin.import_playbook: internal/install_certificates.yml
-  when: rotate_authority | default(false) | bool
+  when: hostvars['localhost'].rotate__takes.drop
 
 - name: Verify the certificates that the hosts serve, and delete the old keys
   hosts: *hosts
@@ -127,6 +142,7 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: rotated
+      when: hostvars['localhost'].rotate__takes.new_keys
 
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
@@ -139,7 +155,7 @@
     - name: Record that the authority has been replaced
       ansible.builtin.include_role: *step
       vars: {cluster_secrets__authority_step: finish}
-      when: rotate_authority | default(false) | bool
+      when: hostvars['localhost'].rotate__takes.drop
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml

@@ -13,7 +13,9 @@
 
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
-  vars: {check_operation: major-upgrade}
+  vars:
+    check_operation: major-upgrade
+    check_pair_needs: "{{ '' if upgrade_pair_part | default('') else 'upgrade' }}"
 
 - name: Choose the step
   hosts: db:&up
@@ -32,7 +34,7 @@
   tasks:
     - name: Install the packages
       ansible.builtin.include_role: {name: upgrade, tasks_from: install}
-      when: hostvars['localhost'].upgrade_plan.step == 'upgrade' and not ansible_check_mode
+      when: hostvars['localhost'].upgrade_plan.step in ['upgrade', 'copy'] and not ansible_check_mode
 
 - name: Update the pool watches, which make PgBouncer's clients wait
   hosts: ~^(db|pool)$:&up

@@ -71,3 +71,12 @@
       when: check_operation is defined
       vars:
         check_problems: "{{ hostvars | primacy.primacy.operation_problems(check_operation, primacy_secrets_dir) }}"
+
+    - name: Refuse to change one cluster of a pair without the other
+      ansible.builtin.assert:
+        that: primacy_pair is falsy
+        quiet: true
+        fail_msg: >-
+          NotInAPair: {{ primacy_cluster }} has a partner, which must change with it. Nothing was changed. HINT: run `primacy -i
+          INVENTORY {{ check_pair_needs }} --partner PARTNERS_INVENTORY`.
+      when: check_pair_needs | default('') != ''

@@ -7,6 +7,7 @@
     request:
       directory: "{{ cluster_secrets_dir | expanduser | realpath }}"
       days: "{{ cluster_secrets_ca_days | int }}"
+      partner: "{{ primacy_partner if primacy_pair | default({}) else {} }}"
   register: cluster_secrets__authority
 
 - name: Store the authority before it is used

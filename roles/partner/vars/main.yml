@@ -38,6 +38,7 @@ partner__request:
   check_mode: "{{ ansible_check_mode }}"
   partner: "{{ primacy_partner }}"
   state: "{{ partner__state }}"
+  upgrade: "{{ upgrade_pair_part | default('') }}"
   # Why the partner's region did not answer earlier in this run, which then does not ask again.
   silence: "{{ hostvars['localhost'].partner_found.silence | default('') }}"
 partner__status: "{{ partner__read.stdout | from_json }}"

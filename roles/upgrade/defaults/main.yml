@@ -7,3 +7,6 @@ upgrade_join: ""
 upgrade_go_back: ""
 upgrade_remove_old: false
 upgrade_verify_max_rate: 50
+upgrade_discard_standby: false
+upgrade_pair_part: ""
+upgrade_pair_copies: ""

@@ -13,3 +13,6 @@ argument_specs:
         description: "The cluster's name, to return to the standby that was held back. Every write since the upgrade is lost."
       upgrade_remove_old: {type: bool, description: "After an upgrade, delete the old data directories and packages from the nodes."}
       upgrade_verify_max_rate: {type: int, description: "MiB per second at which each node reads its data for `verify`; 0 is no limit."}
+      upgrade_discard_standby: {type: bool, description: "Let a standby cluster's node delete its data if it has no room for a new copy."}
+      upgrade_pair_part: {type: str, description: "Set by `primacy upgrade`: `writer` or `standby`."}
+      upgrade_pair_copies: {type: str, description: "Set by `primacy upgrade`: the system identifier that a standby cluster is to copy."}

@@ -2,7 +2,7 @@
 # The comparison can take hours, so all other work precedes it. Only the plan is removed later: with it, the next run compares again.
 - name: Verify the standbys' data
   ansible.builtin.include_tasks: verify_data.yml
-  when: upgrade__plan.finishes and inventory_hostname in upgrade__serving and upgrade__is_primary
+  when: upgrade__plan.finishes and inventory_hostname in upgrade__serving and upgrade__is_primary and not upgrade__follows
 
 - name: Remove what is no longer needed
   ansible.builtin.import_tasks: clean_up.yml
@@ -11,7 +11,7 @@
   ansible.builtin.debug:
     msg: "{{ upgrade__lines | select }}"
   run_once: true
-  when: not upgrade__request.check_only
+  when: not upgrade__request.check_only and not upgrade__follows
   vars:
     upgrade__outcome: "{{ hostvars[upgrade__plan.primary].upgrade__ordered.stdout | default('{}') | from_json }}"
     upgrade__is_held: "{{ upgrade__plan.held and upgrade__plan.step not in ['join', 'go_back'] }}"

@@ -56,6 +56,12 @@
   poll: 2
   when: upgrade__is_primary and upgrade__went_back and upgrade__node.has_backups
 
+- name: Continue a standby cluster's backups with the writer's version
+  ansible.builtin.command: runuser -u postgres -- failover-backup --after-copy
+  register: upgrade__followed
+  changed_when: "'stanza-upgraded' in upgrade__followed.stdout ~ upgrade__followed.stderr"
+  when: upgrade__is_primary and upgrade__follows and upgrade__node.has_backups
+
 - name: Retry a failed step now # noqa: command-instead-of-module
   ansible.builtin.shell: >-
     [ "$(systemctl show -P SubState failover-upgrade-finish)" != auto-restart ] || systemctl restart failover-upgrade-finish
@@ -74,7 +80,7 @@
   until: upgrade__finished.rc != 3
   retries: 120960 # a week
   delay: 5
-  when: upgrade__is_primary and not upgrade__went_back and upgrade__switched.result.plan is truthy
+  when: upgrade__is_primary and not (upgrade__went_back or upgrade__follows) and upgrade__switched.result.plan is truthy
 
 - name: Check that they are complete
   ansible.builtin.assert:

@@ -3,6 +3,9 @@
 - name: Stage the files
   ansible.builtin.import_tasks: stage.yml
 
+- name: End the pair
+  ansible.builtin.import_tasks: detach.yml
+
 - name: Stop all agents and servers
   primacy.primacy.host_program:
     name: switch_version

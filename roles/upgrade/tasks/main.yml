@@ -19,6 +19,10 @@
   ansible.builtin.include_tasks: go_back.yml
   when: upgrade__plan.finishes and upgrade__plan.step == 'go_back'
 
+- name: Prepare the standby cluster for a new copy
+  ansible.builtin.include_tasks: copy.yml
+  when: upgrade__plan.step == 'copy' and not upgrade__request.check_only
+
 - name: Wait for the nodes, and verify them
   ansible.builtin.include_tasks: finish.yml
   when: upgrade__plan.finishes and inventory_hostname in upgrade__serving

@@ -24,6 +24,9 @@
     failover_agent__wait: {timeout_s: 60}
   when: inventory_hostname == upgrade__plan.primary
 
+- name: End the pair as late as possible
+  ansible.builtin.import_tasks: detach.yml
+
 - name: Permit the agents to upgrade
   primacy.primacy.host_program:
     name: switch_version

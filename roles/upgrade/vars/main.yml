@@ -12,6 +12,7 @@ upgrade__node: "{{ upgrade__inspection.result }}"
 upgrade__serving: "{{ ansible_play_hosts_all | difference([] if upgrade__plan.step in ['join', 'go_back'] else [upgrade__plan.held]) }}"
 upgrade__healthy: "{{ failover_agent__waited.stdout | from_json }}"
 upgrade__is_primary: "{{ inventory_hostname == upgrade__healthy.holder }}"
+upgrade__follows: "{{ upgrade_pair_part == 'standby' }}"
 upgrade__went_back: "{{ upgrade__switched.result.plan.goes_back | default(false) }}"
 upgrade__packages: >-
   {{ ['postgresql-' ~ upgrade__version, 'postgresql-client-' ~ upgrade__version]
@@ -32,6 +33,9 @@ upgrade__request:
   join: "{{ upgrade_join }}"
   go_back: "{{ upgrade_go_back }}"
   remove_old: "{{ upgrade_remove_old | bool }}"
+  pair_part: "{{ upgrade_pair_part }}"
+  pair_copies: "{{ upgrade_pair_copies | string }}"
+  discard_standby: "{{ upgrade_discard_standby | bool }}"
 upgrade__plan_fields:
   hold_back: "{{ upgrade__plan.step == 'upgrade' and inventory_hostname == upgrade__plan.held }}"
   allow_reindex: "{{ upgrade_allow_reindex | bool }}"

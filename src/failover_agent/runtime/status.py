@@ -81,6 +81,7 @@ def _lease(context: AgentContext, item: LeaseItem | None) -> dict[str, object] |
         "agent": item.agent,
         "schema_version": item.schema_version,
         "postgres_version": item.upgrade.to_version if item.upgrade and not item.is_upgrading else 0,
+        "system_identifier": item.system_identifier,
         "turn": item.turn,
         "timeline": item.timeline,
         "lsn": show(item.lsn),

@@ -23,10 +23,11 @@ from primacy.cli.page.command import page
 from primacy.cli.prometheus import prometheus
 from primacy.cli.rotate import rotate
 from primacy.cli.token import token
+from primacy.cli.upgrade import upgrade
 from primacy.cli.version import print_version
 
 LOCAL = (completion, explain, history, iam_policy, token)
-OVER_SSH = (bundle, ctl, drill, logs, migrate, page, prometheus, psql, rotate)
+OVER_SSH = (bundle, ctl, drill, logs, migrate, page, prometheus, psql, rotate, upgrade)
 
 
 def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from primacy.cli import operations
+from primacy.cli import operations, pair
 from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import AS_POSTGRES
@@ -23,6 +23,7 @@ SETTINGS = "/etc/primacy/rotation.json"
 PROGRAM = (*AS_POSTGRES, *PYTHON, "-m", "failover_agent.rotation")
 TIMEOUT_S = 600.0
 PLAYBOOK = "rotate_certificates"
+AUTHORITY = ("-e", "rotate_authority=true")
 REPLACES = {
     "certificates": "the keys and certificates of all nodes and poolers",
     "authority": "the certificate authority, and the keys and certificates of all nodes and poolers",
@@ -33,16 +34,24 @@ AGAIN = "The current passwords still work. Remove the cause, and run this again.
 @click.command()
 @click.argument("what", type=click.Choice(["passwords", *REPLACES]), default="passwords")
 @click.option("--role", "roles", multiple=True, metavar="NAME", help="Rotate only this role's password.")
+@pair.partner_option
+@pair.extra_vars_option
 @click.option("--yes", is_flag=True, help="Rotate. Without it, only show what would be done.")
 @click.pass_obj
-def rotate(cluster: Cluster, what: str, roles: Sequence[str], yes: bool) -> None:
+def rotate(
+    cluster: Cluster, what: str, roles: Sequence[str], partner: Sequence[str], extra: Sequence[str], yes: bool
+) -> None:
     """Rotate the passwords of the roles with rotate_days, the hosts' certificates, or their authority."""
+    if roles and what != "passwords":
+        raise click.UsageError("--role applies only to passwords.")
+    if (partner and what != "authority") or (extra and what == "passwords"):
+        raise click.UsageError("--partner applies only to the authority, and -e not to passwords.")
     if what == "passwords":
         _passwords(cluster, roles, yes)
-    elif roles:
-        raise click.UsageError("--role applies only to passwords.")
+    elif what == "authority" and (other := pair.partner_of(cluster, partner)):
+        _authority_of_pair(cluster, other, extra, yes)
     else:
-        _certificates(cluster, what, yes)
+        _certificates(cluster, what, extra, yes)
     if not yes:
         click.echo("Nothing was changed. Add --yes to rotate.")
 
@@ -80,12 +89,33 @@ def _time(at: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(at))
 
 
-def _certificates(cluster: Cluster, what: str, yes: bool) -> None:
+def _certificates(cluster: Cluster, what: str, extra: Sequence[str], yes: bool) -> None:
     name = cluster.name  # refuses an inventory without nodes, for which a playbook would succeed
     operations.require(cluster, f"rotate-{what}")
-    options = ("-e", "rotate_authority=true") if what == "authority" else ()
+    options = (*extra, *AUTHORITY) if what == "authority" else extra
     if yes:
         play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
     else:
         click.echo(printable(f"Would replace {REPLACES[what]} of the cluster {name}, by running:"))
         click.echo(printable(f"  {shlex.join(playbook_argv(PLAYBOOK, cluster.inventory, *options))}"))
+
+
+def _authority_of_pair(one: Cluster, other: Cluster, extra: Sequence[str], yes: bool) -> None:
+    """Both trust the new CA before either uses it, and both use it before either drops the old one."""
+    if not yes:
+        names = f"{one.name} and {other.name}"
+        click.echo(printable(f"Would replace {REPLACES['authority']} of {names}. The pair stays attached."))
+        return
+    runs = [(one, "trust"), (other, "trust,sign"), (one, "sign,drop"), (other, "drop")]
+    for done, behind in ((one, other), (other, one)):
+        new_key = _secret(behind, "next-ca.key")
+        if new_key and not _secret(done, "next-ca.key") and _secret(done, "ca.key") == new_key:
+            runs = [(behind, "drop")]  # an interrupted run has finished in one cluster
+    for cluster, steps in runs:
+        options = (*extra, *AUTHORITY, "-e", f"rotate_pair_steps={steps}")
+        play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
+
+
+def _secret(cluster: Cluster, name: str) -> bytes:
+    file = cluster.secrets_dir / name
+    return file.read_bytes() if file.is_file() else b""

@@ -6,10 +6,12 @@
     ca-chain.crt    the new CA signed by the old one, which lets clients with the old ca.crt connect
 
 Every step can be repeated, also after later ones. The caller installs the files on all hosts between steps.
+In a pair, one cluster creates the new CA and the other copies it. Neither gets two steps ahead.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -21,6 +23,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from primacy.common.errors import Failure
 from primacy.common.files import write_durably
 from primacy.controller import program
+from primacy.controller.partner import shared_secrets
+from primacy.controller.partner.shared_secrets import Files
 
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
 PEM = serialization.Encoding.PEM
@@ -125,14 +129,37 @@ def finish(folder: Path, _days: int) -> None:
     (folder / "next-ca.key").unlink(missing_ok=True)
 
 
-def main(step: str, directory: str, days: int) -> dict[str, bool]:
-    """`chained` is true if clients can keep the old ca.crt."""
+def keep_pace(step: str, folder: Path, theirs: Files) -> None:
+    """Copy the partner's new CA, and refuse a step after which the two clusters would distrust each other."""
+    if step == "trust":
+        if _trusts(theirs, theirs.get("next-ca.key")) and find_authority(folder, "next-ca.key") is None:
+            names = ("next-ca.key", "ca-chain.crt", "ca.crt")
+            shared_secrets.write(folder, {name: theirs[name] for name in names if name in theirs})
+        return
+    ours, hint = shared_secrets.of_directory(folder), "run `primacy rotate authority --partner INVENTORY`."
+    if step == "sign" and not _trusts(theirs, ours.get("next-ca.key")):
+        raise Failure("RotationRefused", "the partner does not trust the new authority yet.", hint)
+    if step == "drop" and theirs.get("ca.key") != ours.get("ca.key"):
+        raise Failure("RotationRefused", "the partner still signs with another authority.", hint)
+
+
+def _trusts(files: Files, key: bytes | None) -> bool:
+    if not key or "ca.crt" not in files:
+        return False
+    public = serialization.load_pem_private_key(key, None).public_key()
+    return any(one.public_key() == public for one in x509.load_pem_x509_certificates(files["ca.crt"]))
+
+
+def main(step: str, directory: str, days: int, partner: Mapping[str, str] | None = None) -> dict[str, bool]:
+    """`chained` is true if clients can keep the old ca.crt. `partner` is `primacy_partner`."""
     folder = Path(directory)
 
     def files() -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in folder.glob("*ca.*")}
 
     before = files()
+    if partner:
+        keep_pace(step, folder, shared_secrets.of_partner(partner))
     {"trust": trust, "sign": sign, "drop": drop, "finish": finish}[step](folder, days)
     newest = find_authority(folder, "next-ca.key") or read_authority(folder)
     return {"changed": files() != before, "chained": bool(newest.chain)}

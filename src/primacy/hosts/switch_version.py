@@ -56,6 +56,8 @@ class Node:
         timer = self._root / "etc/systemd/system/timers.target.wants/failover-backup.timer"
         return {
             **live,
+            "identifier": _identifier(self._at(live["data_dir"])),
+            "has_room": _has_room(self._at(live["data_dir"])),
             "plan": plan,
             "status": status,
             "busy": self._is_busy(status),
@@ -139,17 +141,37 @@ class Node:
         plan = self._read("plan.json")
         if _postgres(self._root)["version"] != plan["to_version"]:
             self.stop()
-            suffix = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
             work = f"{plan['data_dir']}.upgrade"  # its state would tell the next upgrade that one is over
+            suffix = _suffix()
             for directory in map(self._at, (plan["data_dir"], work, plan["from_data_dir"])):
-                if directory.exists():
-                    directory.rename(f"{directory}{ABANDONED}{suffix}")
-                    sync_directory(directory.parent)
-                for kept in directory.parent.glob(f"{directory.name}{ABANDONED}*"):
-                    _keep_tablespaces(kept)
+                _set_aside(directory, suffix)
             self._remove(*(f"../{note}.json" for note in DATA_NOTES))
             self._install()
         self._remove("../upgrading.json", "switching")
+        self._systemctl("start", AGENT)
+
+    def start_over(self, identifier: str, discard: bool) -> None:
+        """Leave a node of a standby cluster with the staged version, and with no data but of `identifier`.
+
+        Other data is set aside. With `discard` it is deleted, if the volume has no room for both.
+        """
+        self.stop()
+        live, plan = _postgres(self._root), self._read("plan.json")
+        data, suffix = self._at(live["data_dir"]), _suffix()
+        if any(data.glob("*")) and _identifier(data) != identifier:
+            self._remove(*(f"../{note}.json" for note in DATA_NOTES))
+            self._remember(live["data_dir"] + suffix, live["version"])
+            _set_aside(data, suffix)
+        for path in self._read("old.json"):
+            if path.startswith(live["data_dir"] + ABANDONED) and (kept := self._at(path)).exists():
+                _keep_tablespaces(kept)  # after a crash
+                if discard and not _has_room(kept):
+                    _delete(kept, live["version"])
+        if live["version"] != plan["to_version"]:
+            if data.parent != self._at(plan["data_dir"]).parent:
+                (data.parent / "ballast").unlink(missing_ok=True)
+            self._install()
+        self._remove("switching")
         self._systemctl("start", AGENT)
 
     def end(self) -> None:
@@ -165,26 +187,23 @@ class Node:
         for path, version in old.items():
             directory = self._at(path)
             if path != live["data_dir"] and directory.exists():
-                for tablespace in directory.glob(f"pg_tblspc/*/PG_{version}_*"):
-                    shutil.rmtree(tablespace)
-                for place in map(Path.resolve, directory.glob("pg_tblspc/*")):
-                    if place.name.startswith(OLD) and place.exists():
-                        shutil.rmtree(place)
                 shutil.rmtree(f"{directory}.upgrade", ignore_errors=True)  # pg_upgrade's logs
                 if directory.parent != self._at(live["data_dir"]).parent:
                     (directory.parent / "ballast").unlink(missing_ok=True)  # the agent has made another
-                shutil.rmtree(directory)
+                _delete(directory, version)
                 removed.append(path)
         return {"removed": removed, "versions": sorted(set(old.values()))}
 
     def _install(self) -> None:
         plan = self._read("plan.json")
         write_durably(self._folder / "switching", b"")
-        old = self._read("old.json") | {plan["from_data_dir"]: plan["from_version"]}
-        write_durably(self._folder / "old.json", json.dumps(old))
+        self._remember(plan["from_data_dir"], plan["from_version"])
         for path in self._files():
             write_durably(self._root / path, (self._staged / path).read_bytes(), like=self._root / path)
         self._systemctl("daemon-reload")
+
+    def _remember(self, data_dir: str, version: int) -> None:
+        write_durably(self._folder / "old.json", json.dumps(self._read("old.json") | {data_dir: version}))
 
     def _files(self) -> list[str]:
         """Return the staged paths. agent.yml is last: once it names a version, all files do."""
@@ -230,6 +249,42 @@ class Node:
 
     def _at(self, path: str) -> Path:
         return self._root / path.lstrip("/")
+
+
+def _identifier(data_dir: Path) -> str:
+    """Return the system identifier, with which the control file begins; empty without data."""
+    try:
+        return str(int.from_bytes((data_dir / "global/pg_control").read_bytes()[:8], sys.byteorder))
+    except FileNotFoundError:
+        return ""
+
+
+def _has_room(data_dir: Path) -> bool:
+    """Return whether the volume could hold all that it has a second time."""
+    usage = shutil.disk_usage(next(path for path in data_dir.parents if path.exists()))
+    return usage.free > usage.used
+
+
+def _suffix() -> str:
+    return ABANDONED + time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+
+
+def _set_aside(directory: Path, suffix: str) -> None:
+    if directory.exists():
+        directory.rename(f"{directory}{suffix}")
+        sync_directory(directory.parent)
+    for kept in directory.parent.glob(f"{directory.name}{ABANDONED}*"):
+        _keep_tablespaces(kept)
+
+
+def _delete(data_dir: Path, version: int) -> None:
+    """Delete a data directory that no server uses, and its parts of the tablespaces."""
+    for tablespace in data_dir.glob(f"pg_tblspc/*/PG_{version}_*"):
+        shutil.rmtree(tablespace)
+    for place in map(Path.resolve, data_dir.glob("pg_tblspc/*")):
+        if place.name.startswith((OLD, f"{KEPT}upgrade-")) and place.exists():
+            shutil.rmtree(place)
+    shutil.rmtree(data_dir)
 
 
 def _keep_tablespaces(data_dir: Path) -> None:

@@ -48,7 +48,7 @@ OPERATIONS = {
     "update": Operation("an update", "playbooks/update.yml"),
     "resize": Operation("a change of instance type", "playbooks/change_instance_type.yml"),
     "shrink": Operation("removing nodes", "playbooks/shrink.yml"),
-    "major-upgrade": Operation("a major upgrade", "playbooks/upgrade_postgresql.yml"),
+    "major-upgrade": Operation("a major upgrade", "primacy upgrade"),
     "blue-green": Operation("a blue/green upgrade", "primacy migrate start --to-version N"),
     "migrate": Operation("a migration from another server", "primacy migrate start --from SOURCE"),
     "restore-in-place": Operation("an in-place restore", "failoverctl restore"),
@@ -78,11 +78,6 @@ _COMMANDS = "src/failover_agent/runtime/commands"
 
 # fmt: off
 _OPERATIONS = (
-    Cell(
-        "major-upgrade", "partner", "NotInAPair", Basis.UNSUPPORTED,
-        "a standby cluster cannot follow pg_upgrade",
-        _DETACH_MEANWHILE,
-    ),
     Cell(
         "major-upgrade", "no-backups", "NoFallback", Basis.PRECONDITION,
         "an upgrade cannot be undone once the new version has started",
@@ -118,12 +113,6 @@ _OPERATIONS = (
         _DETACH_MEANWHILE,
     ),
     Cell(
-        "restore-in-place", "partner", "RestoreRefused", Basis.UNSUPPORTED,
-        "the standby cluster would stay on the abandoned timeline",
-        _DETACH_MEANWHILE,
-        (f"{_COMMANDS}/restore.py", "def works_in_a_pair"),
-    ),
-    Cell(
         "restore-in-place", "pacemaker", "RestoreRefused", Basis.UNSUPPORTED,
         "Pacemaker would treat the restore as a failure",
         _LEAVE_PACEMAKER,
@@ -134,11 +123,6 @@ _OPERATIONS = (
         "a standby cluster is copied from a writer that already serves",
         ("remove `primacy_partner` from the new cluster's inventory",
          "give it a primacy_secrets_dir without a pair.json", "after the restore, build a standby cluster"),
-    ),
-    Cell(
-        "rotate-authority", "partner", "NotInAPair", Basis.UNSUPPORTED,
-        "the partner would distrust the new authority",
-        _DETACH_MEANWHILE,
     ),
     *(
         Cell(

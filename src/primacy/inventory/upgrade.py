@@ -36,13 +36,16 @@ class Request:
     join: str = ""
     go_back: str = ""
     remove_old: bool = False
+    pair_part: str = ""  # writer or standby, from `primacy upgrade`
+    pair_copies: str = ""  # the system identifier of a writer that has detached from this standby cluster
+    discard_standby: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
     """The step to run, unless there are problems."""
 
-    step: str  # upgrade, finish, join, go_back or nothing
+    step: str  # upgrade, finish, join, go_back, copy or nothing
     from_version: int
     primary: str = ""
     held: str = ""  # the standby that keeps the old version
@@ -56,7 +59,9 @@ def plan(fields: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
     versions = {node["version"] for node in nodes.values()}
     held = next((name for name, node in nodes.items() if _is_held(node, versions, request)), "")
     primary = next((holder for node in nodes.values() if (holder := node["status"].get("holder"))), "")
-    if request.go_back and (held or versions != {request.version}):
+    if request.pair_part == "standby":
+        held, (step, problems) = "", _of_standby_cluster(request, nodes)
+    elif request.go_back and (held or versions != {request.version}):
         step, problems = "go_back", _going_back(request, nodes, held)
     elif max(versions) > request.version:
         step, problems = "nothing", _downgrade(request, max(versions), held)
@@ -68,8 +73,55 @@ def plan(fields: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
         step = "join" if held and request.join else "finish" if unfinished else "nothing"
         problems = _upgraded(request, nodes, held)
     began = [n["plan"]["from_version"] for n in nodes.values() if n["plan"] and step != "upgrade"]
-    finishes = step != "nothing" and not request.check_only
-    return asdict(Plan(step, min([*versions, *began]), primary, held, finishes, [*map(str, problems)]))
+    finishes = step not in ("nothing", "copy") and not request.check_only
+    found = [*map(str, _other_part(request, nodes))] or [*map(str, problems)]
+    return asdict(Plan(step, min([*versions, *began]), primary, held, finishes, found))
+
+
+def _other_part(request: Request, nodes: Nodes) -> Iterator[Failure]:
+    states = {(node["status"].get("partner") or {}).get("state") for node in nodes.values()}
+    fitting = {None, "standby"} if request.pair_part == "standby" else {None, "writer", "detached"}
+    if request.pair_part and (others := states - fitting):
+        yield Failure(
+            "UpgradeOutOfTurn",
+            f"{request.cluster} is {min(others)} in its pair, not {request.pair_part}.",
+            "run `primacy upgrade` again.",
+        )
+
+
+def _of_standby_cluster(request: Request, nodes: Nodes) -> tuple[str, Iterator[Failure]]:
+    """A standby cluster is not upgraded. It sets its data aside, and copies the writer's again."""
+    wanted = request.pair_copies
+    other_version = {name: node for name, node in nodes.items() if node["version"] != request.version}
+    other_data = {name: n for name, n in nodes.items() if wanted and n["identifier"] not in ("", wanted)}
+    named = {(node["status"].get("lease") or {}).get("system_identifier") for node in nodes.values()}
+    if other_version or other_data or (wanted and named != {wanted}):
+        return "copy", _copying(request, nodes, other_version, {**other_version, **other_data})
+    return "finish" if not wanted and any(node["plan"] for node in nodes.values()) else "nothing", iter(())
+
+
+def _copying(request: Request, nodes: Nodes, other_version: Nodes, outdated: Nodes) -> Iterator[Failure]:
+    old = min(node["version"] for node in nodes.values())
+    yield from _outdated_agents(request, nodes, old)
+    yield from _missing(request, nodes)
+    yield from _directories(request, other_version)
+    if old != request.version:
+        yield from _packages(request, old)
+    if other_version and not (request.pair_copies or request.check_only):
+        yield Failure(
+            "UpgradeOutOfTurn",
+            f"the nodes of {request.cluster} run {_versions(nodes)}, and its writer has not changed its version.",
+            "use the writer's postgresql_version. If one of them is held back, switch over to this cluster.",
+        )
+    cramped = sorted(name for name, node in outdated.items() if node["identifier"] and not node["has_room"])
+    if cramped and not request.discard_standby:
+        yield Failure(
+            "NoRoomForClone",
+            f"the data volumes of {', '.join(cramped)} in {request.cluster} are more than half full, and would"
+            " hold both the present data and a new copy.",
+            "raise primacy_data_volume_gib there and run site.yml with the present postgresql_version, or"
+            " let these nodes delete their data with -e upgrade_discard_standby=true.",
+        )
 
 
 def _is_held(node: Mapping[str, Any], versions: set[int], request: Request) -> bool:
@@ -96,15 +148,8 @@ def _downgrade(request: Request, version: int, held: str) -> Iterator[Failure]:
 
 def _upgrading(request: Request, nodes: Nodes, primary: str, held: str) -> Iterator[Failure]:
     old = min(node["version"] for node in nodes.values())
-    if outdated := sorted(
-        name for name, node in nodes.items() if node["release"] not in ("", request.release)
-    ):
-        yield Failure(
-            "AgentsOutdated",
-            f"the agents on {', '.join(outdated)} are not of this controller's release {request.release},"
-            " and may not know the upgrade.",
-            f"first run `{PLAYBOOK.format('upgrade_agent.yml')} -e postgresql_version={old}`.",
-        )
+    if outdated := list(_outdated_agents(request, nodes, old)):
+        yield from outdated
         return
     yield from _missing(request, nodes)
     if held or len({node["version"] for node in nodes.values()}) > 1 or request.join or request.remove_old:
@@ -115,13 +160,29 @@ def _upgrading(request: Request, nodes: Nodes, primary: str, held: str) -> Itera
             " new upgrade needs the same version on all nodes.",
         )
     yield from _directories(request, nodes)
+    yield from _packages(request, old)
+    yield from _fallbacks(request, nodes, primary, old)
+
+
+def _outdated_agents(request: Request, nodes: Nodes, old: int) -> Iterator[Failure]:
+    if outdated := sorted(
+        name for name, node in nodes.items() if node["release"] not in ("", request.release)
+    ):
+        yield Failure(
+            "AgentsOutdated",
+            f"the agents on {', '.join(outdated)} are not of this controller's release {request.release},"
+            " and may not know the upgrade.",
+            f"first run `{PLAYBOOK.format('upgrade_agent.yml')} -e postgresql_version={old}`.",
+        )
+
+
+def _packages(request: Request, old: int) -> Iterator[Failure]:
     if packages := [name for name in request.extension_packages if name.startswith(f"postgresql-{old}-")]:
         yield Failure(
             "ExtensionPackagesOutdated",
             f"postgresql_extension_packages has {', '.join(packages)}, built for PostgreSQL {old}.",
             f"write {packages[0].replace(str(old), '{{ postgresql_version }}', 1)}.",
         )
-    yield from _fallbacks(request, nodes, primary, old)
 
 
 def _directories(request: Request, nodes: Nodes) -> Iterator[Failure]:

@@ -53,10 +53,6 @@ WITH: dict[str, dict[str, Any]] = {
     "postgresql-13": {"postgresql_version": 13},
 }
 EVERYTHING = ("partner", "witness", "writer-dns", "replicas", "balancer", "rotation", "iam-logins")
-# These are being lifted. No cell may be added.
-UNSUPPORTED = {
-    *((operation, "partner") for operation in ("major-upgrade", "restore-in-place", "rotate-authority")),
-}
 
 
 def each(cells: list[Cell]) -> pytest.MarkDecorator:
@@ -122,7 +118,7 @@ def test_with_every_feature_on_all_refusals_come_at_once_and_their_steps_can_be_
 
 @each([cell for cell in CELLS if "pacemaker" not in (cell.subject, cell.feature)])
 def test_the_default_stack_is_refused_only_by_design_or_for_a_precondition(cell: Cell) -> None:
-    assert cell.basis is not Basis.UNSUPPORTED or (cell.subject, cell.feature) in UNSUPPORTED
+    assert cell.basis is not Basis.UNSUPPORTED
 
 
 @each(list(CELLS))

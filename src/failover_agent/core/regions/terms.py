@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from failover_agent.core.lease.lease_writes import may_claim_after
 from failover_agent.core.model import Fork, LeaseItem, Mode, Pairing, PairState, SyncSet
-from failover_agent.core.regions.partner import FRESH_S, PartnerView
+from failover_agent.core.regions.partner import FRESH_S, PartnerLease, PartnerView
 from failover_agent.core.timings import CLOCK_RATE_ERROR
 
 PERMISSION_S = 20.0  # how long a read permits writing (X1)
@@ -75,6 +75,17 @@ def term_to_note(own: Pairing, view: PartnerView) -> int:
     if is_handed:
         term -= 1
     return term if term > own.term else 0
+
+
+def why_not_again(own: LeaseItem, theirs: PartnerLease, parity: int) -> str:
+    """Return why a detached cluster may not attach its former partner again, or "" (X8)."""
+    if own.pairing is None or theirs.pairing is None:
+        return "was never paired with this cluster"
+    if theirs.pairing.state != "standby" or theirs.pairing.term % 2 != parity:
+        return "has written on its own, or is about to"
+    if theirs.system_identifier != own.system_identifier:
+        return f"has the system identifier {theirs.system_identifier}, not {own.system_identifier}"
+    return ""
 
 
 def attached(old: LeaseItem, partner: str, term: int) -> LeaseItem:

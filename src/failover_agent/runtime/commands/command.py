@@ -39,6 +39,7 @@ class Command(ABC):
     again = False  # True: idempotent, so it can be resent
     nobody: type[AgentError] = PeerRefused  # raised if no node can execute it at present
     silent: type[AgentError] = PeerSilent  # raised if the executing node does not respond
+    in_a_pair = "See `failoverctl explain NotInAPair`."  # the hint, unless `works_in_a_pair`
 
     @abstractmethod
     def does(self, order: OperatorRequest) -> str:
@@ -98,7 +99,7 @@ class Command(ABC):
                 asked.order,
                 f"this cluster is paired with {item.pairing.partner}",
                 expected="a cluster without a partner",
-                hint="Nothing was changed. End the pair first: `failoverctl region detach`.",
+                hint=f"Nothing was changed. {self.in_a_pair}",
             )
 
     def _pass_on(self, asked: CommandContext) -> dict[str, object]:

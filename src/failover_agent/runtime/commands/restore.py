@@ -28,9 +28,6 @@ class Restore(Command):
     def does(self, order: OperatorRequest) -> str:
         return f"restore the cluster to {order.text('until')}"
 
-    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
-        return False
-
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         by_whom = member(order, "by", members) if order.text("by") else ""
         for word in WORDS if by_whom else (*WORDS, "backup"):

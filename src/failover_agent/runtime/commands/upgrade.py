@@ -26,6 +26,7 @@ class Upgrade(Command):
     kind = "upgrade"
     within_s = 100.0
     nobody = UpgradeRefused
+    in_a_pair = "Run `primacy upgrade --partner INVENTORY` on the controller."
 
     def __init__(self) -> None:
         self._ordering = threading.Lock()

@@ -20,17 +20,25 @@ PROMOTE_S = 60.0
 
 
 def attach(step: Step) -> dict[str, object]:
-    """Make this cluster the writer of a new pair. In an existing pair, only restore a deleted witness."""
+    """Make this cluster the writer of a new pair, or with `again` of the standby cluster that it left (X8).
+
+    In an existing pair, only restore a deleted witness.
+    """
     item, parity = step.held().item, step.regions.view().parity
     if item.is_paired:
         return {"changed": _restore_witness(step, step.attached()), "term": step.attached().term}
     _check_this_cluster(step, item)
-    if _ask_partner(step).lease is not None:
+    theirs = _ask_partner(step).lease
+    if theirs is not None and step.asked.order.words.get("again") is True:
+        if why := terms.why_not_again(item, theirs, parity):
+            hint = "Nothing was changed. After a major upgrade, run `primacy upgrade --partner INVENTORY`."
+            raise step.refused(f"{step.partner} {why}", "a standby cluster with this cluster's data", hint)
+    elif theirs is not None:
         raise step.refused(
             f"{step.partner} already has a lease, and so data of its own",
             "a partner without data",
-            f"Attach on the cluster whose data is to stay. To replace that of {step.partner}, remove it with"
-            " teardown.yml and build it again.",
+            f"Attach on the cluster whose data is to stay. If {step.partner} is still a standby cluster, add"
+            " --again. To replace its data, remove it with teardown.yml and build it again.",
         )
     before = step.read_witness() if step.regions.partner.witness else None
     ended = max(item.pairing.term if item.pairing else 0, before.term if before and before.ended else 0)
@@ -99,6 +107,9 @@ def detach(step: Step) -> dict[str, object]:
     if item.pairing is None or not item.is_paired:
         return {"changed": False, "promoted": False, "primary": step.primary()}
     own = step.attached()
+    if item.follows and step.asked.order.words.get("as_writer") is True:
+        hint = f"Nothing was changed. Run the command in {step.partner}."
+        raise step.refused("this is the standby cluster", "the writer, for --as-writer", hint)
     told: dict[str, object] = {}
     wants_copy = step.asked.order.words.get("independent_copy") is True
     if wants_copy and (not item.follows or step.asked.order.words.get("partner_is_gone")):

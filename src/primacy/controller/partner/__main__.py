@@ -19,7 +19,7 @@ from primacy.inventory.partner import SEPARATE
 
 def record(request: Request, root: Path, *, writes: bool) -> dict[str, Any]:
     ours, partner = shared_secrets.of_directory(root), pairing.read_partner(request)
-    plan = pairing.plan(pairing.describe(request, ours), request["partner"], request["state"], ours, partner)
+    plan = pairing.plan(pairing.describe(request, ours), request, ours, partner)
     _check_surroundings(request, shared_secrets.record(ours), shared_secrets.record(partner.files))
     changed = writes and shared_secrets.write(root, plan.files)
     found = {"changed": changed, "silence": partner.silence, "is_behind": plan.is_behind}

@@ -17,6 +17,7 @@ EQUAL = (
     "failover_agent_peer_port",
     "primacy_witness_region",
 )
+PAIRED = ("writer", "standby", "detached")
 # A hot standby does not start with a lower value than its primary has. These are the defaults.
 LIMITS = {
     "max_connections": 200,
@@ -68,8 +69,12 @@ def limits(settings: Mapping[str, Any]) -> dict[str, int]:
     return {name: int(float(given.get(name, default))) for name, default in LIMITS.items()}
 
 
-def problems(own: Description, other: Description, state: str) -> Iterator[Refused]:
-    """Yield the reasons against the pair. `state` is this cluster's: writer, standby, or anything else."""
+def problems(own: Description, other: Description, state: str, upgrade: str = "") -> Iterator[Refused]:
+    """Yield the reasons against the pair. `state` is this cluster's: writer, standby, or anything else.
+
+    `upgrade` is its part in `primacy upgrade`, which has the standby cluster record its version first. Other
+    playbooks compare the version with the running nodes: the record may be of an upgrade that was only checked.
+    """
     name = other["cluster"]
     if other["partner"] != own["cluster"]:
         yield Refused(
@@ -78,7 +83,10 @@ def problems(own: Description, other: Description, state: str) -> Iterator[Refus
         )
         return
     yield from _addresses(own, other)
+    has_own_version = upgrade == "standby" if upgrade else bool(own["members"]) and state in PAIRED
     for setting in EQUAL:
+        if setting == "postgresql_version" and has_own_version:
+            continue
         if own["equal"][setting] != other["equal"][setting]:
             yield Refused(
                 f"{setting} is '{own['equal'][setting]}', but '{other['equal'][setting]}' in {name}",

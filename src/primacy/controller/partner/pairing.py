@@ -75,8 +75,9 @@ def _built(ec2: Any, cluster: str) -> dict[str, Any]:
     return network.nodes(ec2, cluster) | dict(zip(description.SIZES, (max(sizes), min(sizes)), strict=True))
 
 
-def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, partner: Partner) -> Plan:
+def plan(own: Description, request: Request, ours: Files, partner: Partner) -> Plan:
     """Decide what to record and to copy. Raises an ExceptionGroup or a single Refused."""
+    named, state, upgrade = request["partner"], request["state"], request.get("upgrade", "")
     before, their_record = shared_secrets.record(ours), shared_secrets.record(partner.files)
     recorded, is_new = before.get("partner"), "ca.crt" not in ours
     if recorded and (recorded["cluster"], recorded["region"]) != (named["cluster"], named["region"]):
@@ -90,11 +91,11 @@ def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, pa
         _check_name(other, named)
         # A partner without instances may be rebuilt, and an agent must not lose its partner meanwhile.
         other = other | (partner.nodes if partner.nodes["members"] else _nodes_of(recorded or other))
-        if found := list(description.problems(own, other, "standby" if is_new else state)):
+        if found := list(description.problems(own, other, "standby" if is_new else state, upgrade)):
             raise ExceptionGroup("refused", found)
     first = _first_files(own, other, named["cluster"], partner) if is_new else {}
     if not is_new and "ca.crt" in partner.files and (other or not recorded):
-        _check_related(own, other, named["cluster"], ours, partner.files)
+        _check_related(own, other, named["cluster"], ours, partner.files, is_upgrade=bool(upgrade))
     theirs = partner.files if other else {}
     taken, serials = shared_secrets.merged(ours, theirs, named["cluster"], is_standby=state == "standby")
     # Until the partner has nodes, this is an ordinary cluster.
@@ -173,25 +174,26 @@ def _first_files(
 
 
 def _check_related(
-    own: Description, other: Description | None, name: str, ours: Files, theirs: Files
+    own: Description, other: Description | None, name: str, ours: Files, theirs: Files, *, is_upgrade: bool
 ) -> None:
     """Refuse unless one of the two was built as the other's standby cluster."""
-    is_related = (
-        other
-        and (
-            shared_secrets.record(ours).get("partner")
-            or (own["members"] and shared_secrets.record(theirs)["partner"])
-        )
-        and ours["ca.crt"] == theirs["ca.crt"]
-        and shared_secrets.identifier(ours, own["generation"])
-        == shared_secrets.identifier(theirs, other["generation"])
+    ours_knows, theirs_knows = (shared_secrets.record(files).get("partner") for files in (ours, theirs))
+    fewer, more = sorted((files["ca.crt"].strip() for files in (ours, theirs)), key=len)  # during a rotation
+    if other and (ours_knows or (own["members"] and theirs_knows)) and fewer in more:
+        identifier = shared_secrets.identifier(ours, own["generation"])
+        if is_upgrade or identifier == shared_secrets.identifier(theirs, other["generation"]):
+            return
+        if ours_knows and theirs_knows:
+            raise Refused(
+                f"a major upgrade has reached only one of {own['cluster']} and {name}",
+                "complete it with `primacy upgrade --partner INVENTORY --yes`. If the standby cluster is lost,"
+                " remove primacy_partner from the writer's inventory",
+            )
+    raise Refused(
+        f"{own['cluster']} and {name} were built separately, so each has its own database",
+        "tear down the one whose data you do not need, delete its secrets, and build it again with"
+        " primacy_partner",
     )
-    if not is_related:
-        raise Refused(
-            f"{own['cluster']} and {name} were built separately, so each has its own database",
-            "tear down the one whose data you do not need, delete its secrets, and build it again with"
-            " primacy_partner",
-        )
 
 
 def forget(root: Path, *, was_shared: bool) -> None:

@@ -98,6 +98,7 @@ def evaluate_test(settings: Settings) -> None:
 INSTEAD: Mapping[str, tuple[Callable[[Settings], None], str]] = {
     "prepare": (prepare, "only create the cluster's stanza in the repository, and check WAL archiving"),
     "after-upgrade": (after_upgrade, "only upgrade the stanza to the running major version, and back it up"),
+    "after-copy": (stanza.follow_copy, "only upgrade a standby cluster's stanza to the writer's version"),
     "verify": (verify, "only verify all files in the repository, and report any damage"),
     "ledger": (insert_marker, "only record a restore marker; a separate timer runs this"),
     "drop-ledger": (drop_markers, "only drop the restore markers"),

@@ -74,6 +74,16 @@ def upgrade(settings: Settings, *, or_back: bool = False) -> None:
         log("stanza-upgraded", from_version=catalog.major_version)
 
 
+def follow_copy(settings: Settings) -> None:
+    """Bind a standby cluster's stanza, if it has one, to the data that it has copied again (X8).
+
+    `upgrade` cannot: the stanza may be several versions behind, or ahead. Raises AgentError and OSError.
+    """
+    if (systems := Repository(settings).systems()) and systems[0] != own_system(settings):
+        _pgbackrest(settings, "--no-online", "stanza-upgrade")
+        log("stanza-upgraded")
+
+
 def _archive_rest(settings: Settings, catalog: Catalog, origin: dict[str, str]) -> None:
     wal_dir, checkpoint = Path(origin["data_dir"]) / "pg_wal", int(origin["checkpoint"])
     last = _last_segment(wal_dir, checkpoint)

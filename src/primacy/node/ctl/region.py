@@ -32,10 +32,15 @@ def region() -> None:
 
 
 @region.command()
+@click.option(
+    "--again",
+    is_flag=True,
+    help="Attach the standby cluster that this cluster has left. It catches up, rewinds or clones.",
+)
 @node_command
-def attach(path: Path, as_json: bool) -> None:
+def attach(path: Path, again: bool, as_json: bool) -> None:
     """Make this cluster the writer of a new pair. site.yml runs this; the partner then copies the data."""
-    outcome = control_client(path).order("region", step="attach")
+    outcome = control_client(path).order("region", step="attach", again=again)
     respond(as_json, outcome, f"attached, in term {outcome['term']}")
 
 
@@ -107,24 +112,22 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
     help="Promote this standby cluster although its writer is down, unreachable or no longer followed."
     " That still accepts writes too, whenever it runs.",
 )
+@click.option("--as-writer", is_flag=True, help="Refuse in the standby cluster, so that none is promoted.")
 @reason_option
 @yes_option
 @node_command
-def detach(
-    path: Path, partner_is_gone: bool, independent_copy: bool, reason: str, yes: bool, as_json: bool
-) -> None:
-    """End the pair for good. A standby cluster is promoted, with its subscriptions disabled.
+def detach(path: Path, reason: str, yes: bool, as_json: bool, **flags: bool) -> None:
+    """End the pair. A standby cluster is promoted, with its subscriptions disabled.
 
     Both clusters then accept writes, independently, so a standby cluster refuses unless it sees its writer
     serve. With --partner-is-gone only this one does, and loses the commits that have not arrived.
     """
     if not yes:
-        question = GONE if partner_is_gone else "End the pair, and let both clusters accept writes?"
-        confirm(f"{question} Only a new full copy can pair the clusters again.", "detaching")
-    flags = {"partner_is_gone": partner_is_gone, "independent_copy": independent_copy}
+        question = GONE if flags["partner_is_gone"] else "End the pair, and let both clusters accept writes?"
+        confirm(f"{question} Once both have written, only a new full copy can pair them again.", "detaching")
     outcome = control_client(path).order("region", step="detach", **flags, by=operator(), reason=reason)
     text = "detached; remove primacy_partner from both inventories, and run playbooks/site.yml with each"
-    if partner_is_gone:
+    if flags["partner_is_gone"]:
         text = AFTER_GONE[outcome.get("witnessed")]
     respond(as_json, outcome, text if outcome["changed"] else "this cluster is not attached")
 

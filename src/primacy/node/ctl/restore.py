@@ -88,6 +88,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     if "backup" in order:
         in_place.refuse_foreign_files(configuration.load(path).postgres.data_dir, settings.user)
     summary = _summary(plan, now_us) | {"warnings": [*plan.warnings(), *in_place.warnings(settings)]}
+    summary["warnings"] += _of_the_partner(cluster, summary)
     if dry_run or not as_json:
         _show(summary, as_json)
     if dry_run:
@@ -102,6 +103,17 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
         summary["warnings"] = []  # they were shown with the plan
     summary["warnings"] += in_place.prepared_transactions(settings)
     _finish(ended, summary, as_json)
+
+
+def _of_the_partner(cluster: Mapping[str, Any], summary: Mapping[str, Any]) -> list[str]:
+    if not (partner := cluster.get("partner")) or partner["state"] != "writer":
+        return []
+    takes_s = summary["takes_about_s"]
+    return [
+        f"the standby cluster {partner['cluster']} is rolled back too. A takeover there brings back the old data"
+        f" for about {_minutes(takes_s)}, and is then impossible while it rewinds or clones, which can take as"
+        " long again"
+    ]
 
 
 def _unfinished(cluster: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -188,6 +200,13 @@ def _settings(path: Path, cluster: Mapping[str, Any], arguments: str) -> Setting
     from primacy.node.backup import settings as settings_file
 
     settings, me = settings_file.load(), configuration.load(path).node
+    if (partner := cluster.get("partner")) and partner["state"] == "standby":
+        raise BackupElsewhere.about(
+            "in-place restore",
+            value="this is a standby cluster",
+            expected="the writer, whose restore this cluster follows",
+            hint=f"On the primary of {partner['cluster']}, as root, type: failoverctl restore {arguments}",
+        )
     if cluster.get("holder") not in (me, "", None):
         raise BackupElsewhere.about(
             "in-place restore",

@@ -1,6 +1,7 @@
 """Hand the lease of an upgraded cluster to the standby that was held back. All later writes are lost.
 
-upgrade_postgresql.yml runs this on that standby, once it has stopped every agent.
+upgrade_postgresql.yml runs this on that standby, once it has stopped every agent. In a standby cluster it
+passes the writer's system identifier instead, which that cluster then copies.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ import sys
 import time
 import uuid
 from collections.abc import Callable
+from dataclasses import replace
 
 from failover_agent import config, plans
 from failover_agent.adapters.aws.lease_store import open_store
@@ -32,19 +34,38 @@ def go_back(store: LeaseStore, node: str, identifier: str, sleep: Callable[[floa
         raise _refused("the lease cannot be read", "an answer from DynamoDB")
     if item.system_identifier == identifier:
         return
+    if item.follows:
+        raise _refused("this is a standby cluster", "the writer")
     before = item.upgrade.from_identifier if item.upgrade else "none, as the cluster was never upgraded"
     if before != identifier:
         raise _refused(f"{node} has the system identifier {identifier}", f"the previous one: {before}")
+    handed = item.but(system_identifier=identifier, released_by=node, offered_to=node, may_claim=(node,))
+    _write_released(store, item, handed, sleep)
+
+
+def await_copy(store: LeaseStore, identifier: str, sleep: Callable[[float], None]) -> None:
+    """Make a standby cluster's lease name the writer's new data (X8). Raises UpgradeRefused."""
+    item = store.read()
+    if not isinstance(item, LeaseItem):
+        raise _refused("the lease cannot be read", "an answer from DynamoDB")
+    if item.pairing is None or item.pairing.state != "standby":
+        raise _refused("this cluster has become a writer", "a standby cluster")
+    if item.system_identifier != identifier:
+        pairing = replace(item.pairing, streamed=False)
+        named = item.but(system_identifier=identifier, pairing=pairing, released_by=item.last_holder)
+        _write_released(store, item, named.but(offered_to=""), sleep)
+
+
+def _write_released(
+    store: LeaseStore, item: LeaseItem, new: LeaseItem, sleep: Callable[[float], None]
+) -> None:
+    """Write `new` without a holder and a WAL position, if `item` is not renewed for its TTL."""
     sleep(item.ttl_s * CLOCK_MARGIN)
-    handed = item.but(
+    handed = new.but(
         upgrade=None,
-        system_identifier=identifier,
         holder=None,
-        released_by=node,
-        offered_to=node,
         token=uuid.uuid4().hex,
         sync=SyncSet(version=item.sync.version + 1),
-        may_claim=(node,),
         unfenced=(),
         timeline=0,
         history=(),
@@ -57,10 +78,10 @@ def go_back(store: LeaseStore, node: str, identifier: str, sleep: Callable[[floa
 
 def _refused(value: str, expected: str) -> UpgradeRefused:
     return UpgradeRefused.about(
-        "going back to the old version",
+        "the lease's change to another version",
         value=value,
         expected=expected,
-        hint="Run the playbook again. No data was changed: to stay on the new version instead, run"
+        hint="Run the playbook again. No data was changed: to keep the present version instead, run"
         " `systemctl start failover-agent` on every node.",
     )
 
@@ -68,7 +89,6 @@ def _refused(value: str, expected: str) -> UpgradeRefused:
 def main() -> None:
     try:
         settings = config.load(config.DEFAULT_PATH)
-        identifier = read_control(plans.postgres_plan(settings)).system_identifier
         store = open_store(
             cluster=settings.partition,
             table=settings.store.table,
@@ -76,7 +96,11 @@ def main() -> None:
             endpoint_url=settings.store.endpoint_url,
             timeout_s=TIMEOUT_S,
         )
-        go_back(store, settings.node, identifier, time.sleep)
+        if len(sys.argv) > 1:
+            await_copy(store, sys.argv[1], time.sleep)
+        else:
+            identifier = read_control(plans.postgres_plan(settings)).system_identifier
+            go_back(store, settings.node, identifier, time.sleep)
     except AgentError as error:
         sys.exit(str(error))
 

@@ -1,0 +1,108 @@
+"""`primacy upgrade`: a major upgrade in place, of one cluster or of a pair.
+
+Each step follows from the clusters' state, so the same command continues after an interruption.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import shlex
+from collections.abc import Sequence
+
+import click
+
+from primacy.cli import pair
+from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary
+from primacy.cli.connection import Cluster
+from primacy.cli.ctl import AS_POSTGRES
+from primacy.cli.errors import Failure
+from primacy.cli.run_ansible import play, playbook_argv
+from primacy.cli.text import printable
+from primacy.common.wait import poll
+
+PLAYBOOK = "upgrade_postgresql"
+CHECK_ONLY = ("-e", "upgrade_check_only=true")
+SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
+PLAYBOOKS_S = 600.0
+BYTES_PER_S = 50 << 20  # assumed for the backup and the copy; the default of upgrade_verify_max_rate
+ORDER_S = 120.0
+SEE_STATUS = "See `primacy ctl status`, then run this again."
+
+
+@click.command()
+@pair.partner_option
+@pair.extra_vars_option
+@click.option("--check", is_flag=True, help="Only install the new version and run the checks.")
+@click.option("--yes", is_flag=True, help="Upgrade. Without it, only show what would be done.")
+@click.pass_obj
+def upgrade(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], check: bool, yes: bool) -> None:
+    """Upgrade PostgreSQL to the inventory's postgresql_version, with upgrade_postgresql.yml.
+
+    In a pair, the writer is upgraded, and the standby cluster copies it again. If the command is interrupted,
+    run it again.
+    """
+    if other := pair.partner_of(cluster, partner):
+        writer, standby = pair.writer_first(cluster, other)
+        click.echo(printable(_announcement(writer, standby)))
+        if check or yes:
+            _upgrade_pair(writer, standby, extra, check)
+    elif check or yes:
+        play(PLAYBOOK, cluster.inventory, *extra, *(CHECK_ONLY if check else ()), as_typed=True)
+    else:
+        click.echo(printable(f"Would run: {shlex.join(playbook_argv(PLAYBOOK, cluster.inventory, *extra))}"))
+    if not (check or yes):
+        click.echo("Nothing was changed. Add --check to run the checks, or --yes to upgrade.")
+
+
+def _announcement(writer: Cluster, standby: Cluster) -> str:
+    port = str(writer.nodes[0].postgres_port)
+    done = writer.on_any_node([*AS_POSTGRES, "psql", "-h", "/run/postgresql", "-p", port, "-XAtqc", SIZE])
+    how_long = "as long as a full backup, a comparison and a copy of the database take"
+    if done.ok:
+        size, passes = int(done.stdout), 3 if len(writer.nodes) > 1 else 2
+        minutes = math.ceil((PLAYBOOKS_S + passes * size / BYTES_PER_S) / 60)
+        how_long = f"about {minutes} minutes, for {size / 2**30:.1f} GiB at {BYTES_PER_S >> 20} MiB/s"
+    return (
+        f"To change its version, the writer {writer.name} detaches from {standby.name}, which then sets its data"
+        f" aside and copies the database again. Until it has, it serves no current data and cannot take over:"
+        f" {how_long}."
+    )
+
+
+def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check: bool) -> None:
+    def run(cluster: Cluster, *options: str, **variables: str) -> None:
+        variables["upgrade_pair_part"] = "writer" if cluster is writer else "standby"
+        play(PLAYBOOK, cluster.inventory, *extra, *options, "-e", json.dumps(variables), as_typed=True)
+
+    run(standby, *CHECK_ONLY)
+    if check:
+        run(writer, *CHECK_ONLY)
+        return
+    try:
+        run(writer)  # it detaches just before the version changes
+        identifier = pair.status_of(writer).get("system_identifier")
+        if not identifier:
+            raise Failure("PrimaryMissing", f"no server of {writer.name} answers", SEE_STATUS)
+        if (pair.status_of(standby).get("lease") or {}).get("system_identifier") != identifier:
+            _order(writer, "detach", "--as-writer", "--yes")  # it may have gone back without a primary
+        if pair.state_of(writer) == "detached":
+            run(standby, upgrade_pair_copies=identifier)
+            _order(writer, "attach", "--again")
+    except Failure as failure:
+        if pair.state_of(writer) != "detached":
+            raise
+        hint = f"{writer.name} has no second region meanwhile. To attach it without an upgrade that has not"
+        raise failure.with_hint(f"{failure.hint} {hint} happened, set postgresql_version back first.") from None
+    run(standby)  # it waits for the copy
+    click.echo(printable(f"{writer.name} is the writer, and {standby.name} is attached to it."))
+
+
+def _order(writer: Cluster, *words: str) -> None:
+    """Run `failoverctl region`. It is refused until agents that have just started answer each other."""
+    for _ in poll(ORDER_S, 2):
+        primary = require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S)
+        if (done := writer.run(primary, ["failoverctl", "region", *words], ORDER_S)).ok:
+            return
+    message = f"`failoverctl region {words[0]}` failed on {done.host}: {done.stderr.strip()}"
+    raise Failure("RemoteCommandFailed", message, SEE_STATUS)
