@@ -71,6 +71,14 @@ BLUE_GREEN = ClusterSpec(
         "primacy_replicas": {"max": 1},
     },
 )
+UPGRADABLE_PAIR = ClusterSpec(
+    nodes=1,
+    stack="agents",
+    pooler="pgbouncer",
+    backup=True,
+    upgradable_to=18,
+    variables={**OF_A_PAIR.variables, "primacy_secrets": "secrets-manager"},
+)
 
 # Only tests/long uses this one.
 WITH_POOL_VIP = ClusterSpec(nodes=3, stack="agents", pooler="pgbouncer", pool_vip=resets.POOL_VIP)

@@ -261,3 +261,32 @@ def test_a_rewind_counts_only_within_an_undisturbed_switchover() -> None:
 
     history.replaced.append(Replaced(15, "a.db1", "rewind"))
     assert len(a_region_switchover_rewinds_nothing(history)) == 1
+
+
+def test_a_standby_cluster_refuses_the_writers_detach(healthy) -> None:
+    """X8."""
+    writer, standby = healthy.clusters
+
+    assert not answer(standby, "detach", as_writer=True)["ok"]
+    assert (writer.item().pairing.state, standby.item().pairing.state) == ("writer", "standby")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_promoted", [False, True])
+def test_a_standby_cluster_is_attached_again_unless_it_was_promoted(healthy, is_promoted: bool) -> None:
+    """X8."""
+    writer, standby = healthy.clusters
+    term = writer.item().pairing.term
+    assert answer(writer, "detach", as_writer=True)["changed"]
+    healthy.run(10)
+    assert not answer(standby, "takeover", accept_loss=True)["ok"]
+    if is_promoted:
+        assert answer(standby, "detach", independent_copy=True)["promoted"]
+
+    assert not answer(writer, "attach")["ok"]
+    assert answer(writer, "attach", again=True)["ok"] != is_promoted
+
+    if not is_promoted:
+        assert healthy.scheduler.run(healthy.scheduler.now + 120, lambda: run.is_whole(healthy))
+        assert writer.item().pairing.term == standby.item().pairing.term == term + 2
+        assert answer(writer, "switchover")["writer"] == standby.name

@@ -69,9 +69,9 @@ def writer_first(one: Cluster, other: Cluster) -> tuple[Cluster, Cluster]:
     """Return the writer, which may have detached, and the standby cluster. One may have no running agent."""
     states = {cluster: state_of(cluster) for cluster in (one, other)}
     for writer, standby in ((one, other), (other, one)):
-        if any(states.values()) and states[writer] in ("writer", "detached", ""):
-            if states[standby] in ("standby", ""):
-                return writer, standby
+        fits = states[writer] in ("writer", "detached", "") and states[standby] in ("standby", "")
+        if fits and any(states.values()):
+            return writer, standby
     found = " and ".join(f"{c.name} is {state or 'without an agent'}" for c, state in states.items())
     hint = "See `primacy ctl status` in both. If both are detached, remove primacy_partner and run site.yml."
     raise Failure("PartnerRefused", f"{found}, so they are no writer and its standby cluster", hint)

@@ -64,9 +64,9 @@ def _announcement(writer: Cluster, standby: Cluster) -> str:
         minutes = math.ceil((PLAYBOOKS_S + passes * size / BYTES_PER_S) / 60)
         how_long = f"about {minutes} minutes, for {size / 2**30:.1f} GiB at {BYTES_PER_S >> 20} MiB/s"
     return (
-        f"To change its version, the writer {writer.name} detaches from {standby.name}, which then sets its data"
-        f" aside and copies the database again. Until it has, it serves no current data and cannot take over:"
-        f" {how_long}."
+        f"To change its version, the writer {writer.name} detaches from {standby.name}, which sets its"
+        " data aside and copies the database again. Until then it serves no current data, and cannot take"
+        f" over: {how_long}."
     )
 
 
@@ -93,7 +93,9 @@ def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check
         if pair.state_of(writer) != "detached":
             raise
         hint = f"{writer.name} has no second region meanwhile. To attach it without an upgrade that has not"
-        raise failure.with_hint(f"{failure.hint} {hint} happened, set postgresql_version back first.") from None
+        raise failure.with_hint(
+            f"{failure.hint} {hint} happened, set postgresql_version back first."
+        ) from None
     run(standby)  # it waits for the copy
     click.echo(printable(f"{writer.name} is the writer, and {standby.name} is attached to it."))
 

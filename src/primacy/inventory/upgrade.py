@@ -110,15 +110,15 @@ def _copying(request: Request, nodes: Nodes, other_version: Nodes, outdated: Nod
     if other_version and not (request.pair_copies or request.check_only):
         yield Failure(
             "UpgradeOutOfTurn",
-            f"the nodes of {request.cluster} run {_versions(nodes)}, and its writer has not changed its version.",
-            "use the writer's postgresql_version. If one of them is held back, switch over to this cluster.",
+            f"the nodes of {request.cluster} run {_versions(nodes)}, and its writer has kept its version.",
+            "if one of them is held back, make this cluster the writer: `failoverctl region switchover`.",
         )
     cramped = sorted(name for name, node in outdated.items() if node["identifier"] and not node["has_room"])
     if cramped and not request.discard_standby:
         yield Failure(
             "NoRoomForClone",
-            f"the data volumes of {', '.join(cramped)} in {request.cluster} are more than half full, and would"
-            " hold both the present data and a new copy.",
+            f"the data volumes of {', '.join(cramped)} in {request.cluster} are more than half full, and"
+            " would hold both the present data and a new copy.",
             "raise primacy_data_volume_gib there and run site.yml with the present postgresql_version, or"
             " let these nodes delete their data with -e upgrade_discard_standby=true.",
         )

@@ -30,6 +30,13 @@ def three(version: int = 17, **changes: object) -> dict[str, Any]:
 
 
 HELD = three(18, plan=UP) | {"db3": node(plan=UP | {"hold_back": True})}
+STANDBY = {"pair_part": "standby"}
+COPIES = STANDBY | {"pair_copies": "new"}
+
+
+def following(version: int = 17, data: str = "old", lease: str = "old", **changes: object) -> dict[str, Any]:
+    status = {"holder": "db1", "partner": {"state": "standby"}, "lease": {"system_identifier": lease}}
+    return three(version, **{"identifier": data, "has_room": True, "status": status} | changes)
 
 
 def planned(nodes: dict[str, Any], version: int = 18, **changes: object) -> dict[str, Any]:
@@ -65,6 +72,19 @@ def planned(nodes: dict[str, Any], version: int = 18, **changes: object) -> dict
         (HELD, {"version": 17, "go_back": "shop"}, "go_back", "db3"),
         (three(plan=DOWN | {"is_fallback": True}), {"version": 17}, "finish", ""),
         (three(), {"version": 17, "go_back": "shop"}, "nothing", ""),
+        (following(), STANDBY | {"check_only": True, "hold_back": "db3"}, "copy", ""),
+        (following(has_room=False), COPIES | {"discard_standby": True}, "copy", ""),
+        (following(18, "", status={}, plan=UP), COPIES, "copy", ""),  # killed before the agents started
+        (following(18, "", "new", plan=UP), COPIES, "nothing", ""),  # killed before the attach
+        (following(18, "", "new", plan=UP), STANDBY, "finish", ""),
+        (
+            following(18, "new", "new"),
+            STANDBY | {"version": 17, "pair_copies": "old", "go_back": "a"},
+            "copy",
+            "",
+        ),
+        (following(), STANDBY | {"version": 17, "pair_copies": "old"}, "nothing", ""),  # it was undone
+        (following(lease="new"), STANDBY | {"version": 17, "pair_copies": "old"}, "copy", ""),
     ],
 )
 def test_the_step_follows_from_the_nodes(nodes: Any, arguments: Any, step: str, held: str) -> None:
@@ -108,6 +128,10 @@ def test_the_step_follows_from_the_nodes(nodes: Any, arguments: Any, step: str, 
         (HELD, {"version": 17, "go_back": "true"}, "NotConfirmed"),
         (HELD, {"go_back": "shop"}, "InventoryDiffers"),
         (three(18), {"version": 17, "go_back": "shop"}, "NoFallback"),
+        (following(), {"pair_part": "writer"}, "UpgradeOutOfTurn"),
+        (following(status={"partner": {"state": "detached"}}), COPIES, "UpgradeOutOfTurn"),
+        (following(), STANDBY, "UpgradeOutOfTurn"),
+        (following(has_room=False), STANDBY | {"check_only": True}, "NoRoomForClone"),
     ],
 )
 def test_what_cannot_work_is_refused(nodes: Any, arguments: Any, refusal: str) -> None:

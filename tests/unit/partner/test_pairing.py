@@ -216,3 +216,30 @@ def test_a_new_cluster_does_not_continue_the_backups_of_an_earlier_one(shop, new
     )
 
     assert "backups of an earlier cluster" in new.refusal()
+
+
+def test_an_upgrade_needs_one_version_in_both_inventories_and_a_check_blocks_nothing(shop, standby):
+    newer = EQUAL | {"postgresql_version": "18"}
+    shop.own["equal"] = newer
+    assert "postgresql_version is '18'" in shop.refusal(upgrade="writer")
+
+    standby.own["equal"] = newer
+    standby.step("record", upgrade="standby")
+    shop.step("record", upgrade="writer")
+
+    shop.own["equal"] = standby.own["equal"] = EQUAL
+    assert all(cluster.step("record")["changed"] for cluster in (shop, standby))
+
+
+def test_only_the_upgrade_continues_while_the_system_identifiers_differ(shop, standby):
+    shop.write("system-identifier", "upgraded")
+
+    assert all("primacy upgrade" in cluster.refusal() for cluster in (shop, standby))
+    shop.step("record", upgrade="writer")
+    standby.step("record", upgrade="standby")
+
+
+def test_a_pair_stays_related_while_one_cluster_trusts_two_authorities(shop, standby):
+    shop.write("ca.crt", shop.files()["ca.crt"] + "\nthe next one")
+
+    assert [cluster.step("check")["silence"] for cluster in (shop, standby)] == ["", ""]

@@ -13,6 +13,7 @@ import yaml
 from tests.support.certificates import certify
 from tests.unit.roles.programs import ROLES
 
+from primacy.common.errors import Failure
 from primacy.controller import authority
 from primacy.inventory import outdated_secrets
 
@@ -141,3 +142,38 @@ def test_a_copy_is_outdated_if_it_names_a_key_that_the_node_has_deleted(folder, 
 def test_postgresqls_certificates_are_valid_only_for_their_own_purpose(folder, kind, purpose):
     assert accepts(folder / "ca.crt", folder / kind / "db1.crt")
     assert not accepts(folder / "ca.crt", folder / kind / "db1.crt", "-purpose", purpose)
+
+
+@pytest.fixture
+def pair(folder, tmp_path_factory):
+    """Each cluster's secrets directory, and a function that takes a step in one of them."""
+    other = shutil.copytree(folder, tmp_path_factory.mktemp("partner") / "secrets")
+
+    def step(ours, name):
+        authority.main(name, str(ours), 30, {"secrets_dir": str(other if ours == folder else folder)})
+
+    return folder, other, step
+
+
+def test_a_pair_trusts_each_other_at_every_step_and_ends_with_one_new_authority(pair):
+    one, other, step = pair
+    order = [(one, "trust"), (other, "trust"), (other, "sign"), *((one, name) for name in STEPS[1:])]
+    for ours, name in [*order, *((other, name) for name in STEPS[2:])]:
+        step(ours, name)
+        issued(ours)
+        assert accepts(one / "ca.crt", other / "nodes/db1.crt")
+        assert accepts(other / "ca.crt", one / "nodes/db1.crt")
+
+    assert (one / "ca.crt").read_text() == (other / "ca.crt").read_text() != (one / "client.pem").read_text()
+    assert accepts(other / "client.pem", other / "servers/db1.crt")
+
+
+def test_no_cluster_of_a_pair_gets_two_steps_ahead(pair):
+    one, other, step = pair
+    step(one, "trust")
+    with pytest.raises(Failure):
+        step(one, "sign")
+    step(other, "trust")
+    step(one, "sign")
+    with pytest.raises(Failure):
+        step(one, "drop")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ import pytest
 from failover_agent.adapters.postgres.data_dir import tablespaces
 from primacy.common.errors import Failure
 from primacy.common.programs import Finished
+from primacy.hosts import switch_version
 from primacy.hosts.switch_version import AGENT, AGENT_CONFIG, KEPT, OLD, Node
 
 FOLDER = "var/lib/failover-agent/upgrade"
@@ -165,3 +167,69 @@ def test_a_rollback_keeps_the_upgraded_data_and_never_moves_the_new_clone(host: 
     assert {host.version_of(name) for name in FILES} == {17}
     assert [path.read_text() for path in host.root.glob("srv/18/main.abandoned-*/PG_VERSION")] == ["18"]
     assert (host.node.remove_old()["removed"], (host.root / "srv/17/main").exists()) == ([], True)
+
+
+def standby_with_a_tablespace(root: Path) -> Host:
+    host, data = Host(root), root / "srv/17/main"
+    for directory in (data / "global", data / "pg_tblspc", root / "space/PG_17_1"):
+        directory.mkdir(parents=True)
+    (data / "global/pg_control").write_bytes((17).to_bytes(8, sys.byteorder))
+    (data / "PG_VERSION").write_text("17")
+    (data / "pg_tblspc/9").symlink_to(root / "space")
+    return host
+
+
+def kept(host: Host) -> list[str]:
+    return [path.name for path in host.root.glob("srv/17/main.abandoned-*/pg_tblspc/9/*")]
+
+
+def test_a_standby_clusters_node_keeps_its_old_data_through_a_crash_at_any_write(
+    tmp_path, monkeypatch
+) -> None:
+    for survived in itertools.count():
+        host, left, has_crashed = standby_with_a_tablespace(tmp_path / str(survived)), [survived], False
+        host.stage(18)
+
+        def fsync(_handle: int, left: list[int] = left) -> None:
+            left[0] -= 1
+            if left[0] < 0:
+                raise Crash
+
+        with monkeypatch.context() as disk:
+            disk.setattr(os, "fsync", fsync)
+            try:
+                host.node.start_over("18", discard=False)
+            except Crash:
+                has_crashed = True
+        host.node.start_over("18", discard=False)
+
+        assert ({host.version_of(name) for name in FILES}, kept(host)) == ({18}, ["PG_17_1"])
+        assert not (host.root / "space/PG_17_1").exists()
+        host.node.remove_old()
+        assert [*host.root.glob("srv/17/*"), *host.root.glob("space/*")] == []
+        if not has_crashed:
+            break
+    assert survived > 2 * len(FILES)
+
+
+@pytest.mark.parametrize("has_room", [True, False])
+@pytest.mark.parametrize("discard", [True, False])
+def test_its_data_is_deleted_only_if_permitted_and_necessary(
+    tmp_path, monkeypatch, has_room, discard
+) -> None:
+    host = standby_with_a_tablespace(tmp_path)
+    host.stage(18)
+    monkeypatch.setattr(switch_version, "_has_room", lambda _: has_room)
+
+    host.node.start_over("18", discard)
+
+    assert bool(kept(host)) == (has_room or not discard)
+
+
+def test_data_that_the_writer_still_has_stays_in_place(tmp_path: Path) -> None:
+    host = standby_with_a_tablespace(tmp_path)
+    host.stage(17)
+
+    host.node.start_over("17", discard=True)
+
+    assert host.node.inspect("/srv/17/main")["identifier"] == "17"

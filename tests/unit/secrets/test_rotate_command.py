@@ -32,3 +32,33 @@ def test_the_playbook_decides_the_exit_status(tmp_path: Path, monkeypatch, words
     done = CliRunner().invoke(copy(rotate), words, obj=cluster)
 
     assert (done.exit_code, called.read_text().split() if called.exists() else None) == expected
+
+
+ALL_RUNS = [("a", "trust"), ("b", "trust,sign"), ("a", "sign,drop"), ("b", "drop")]
+
+
+@pytest.mark.parametrize(
+    ("a", "b", "expected"),
+    [
+        (("old", ""), ("old", ""), ALL_RUNS),
+        (("old", "new"), ("old", ""), ALL_RUNS),
+        (("new", "new"), ("new", "new"), ALL_RUNS),
+        (("new", ""), ("new", "new"), [("b", "drop")]),
+        (("new", "new"), ("new", ""), [("a", "drop")]),
+    ],
+)
+def test_a_pairs_rotation_continues_without_a_third_authority(tmp_path, monkeypatch, a, b, expected) -> None:
+    clusters, runs = [], []
+    for name, keys in (("a", a), ("b", b)):
+        (folder := tmp_path / name).mkdir()
+        for file, key in zip(("ca.key", "next-ca.key"), keys, strict=True):
+            (folder / file).write_text(key)
+        clusters.append(SimpleNamespace(name=name, inventory=name, secrets_dir=folder))
+    monkeypatch.setattr("primacy.cli.pair.partner_of", lambda *_: clusters[1])
+    monkeypatch.setattr(
+        "primacy.cli.rotate.play", lambda _, at, *words, **__: runs.append((at, words[-1].partition("=")[2]))
+    )
+
+    CliRunner().invoke(copy(rotate), ["authority", "--yes"], obj=clusters[0], catch_exceptions=False)
+
+    assert runs == expected

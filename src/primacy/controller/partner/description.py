@@ -73,7 +73,7 @@ def problems(own: Description, other: Description, state: str, upgrade: str = ""
     """Yield the reasons against the pair. `state` is this cluster's: writer, standby, or anything else.
 
     `upgrade` is its part in `primacy upgrade`, which has the standby cluster record its version first. Other
-    playbooks compare the version with the running nodes: the record may be of an upgrade that was only checked.
+    playbooks compare the version with the running nodes: the record may be of a mere check.
     """
     name = other["cluster"]
     if other["partner"] != own["cluster"]:

@@ -108,11 +108,10 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
 def _of_the_partner(cluster: Mapping[str, Any], summary: Mapping[str, Any]) -> list[str]:
     if not (partner := cluster.get("partner")) or partner["state"] != "writer":
         return []
-    takes_s = summary["takes_about_s"]
     return [
-        f"the standby cluster {partner['cluster']} is rolled back too. A takeover there brings back the old data"
-        f" for about {_minutes(takes_s)}, and is then impossible while it rewinds or clones, which can take as"
-        " long again"
+        f"the standby cluster {partner['cluster']} follows: it has the old data for about"
+        f" {_minutes(summary['takes_about_s'])}, and then cannot take over while it rewinds or clones, which"
+        " can take as long again"
     ]
 
 
