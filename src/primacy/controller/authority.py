@@ -23,8 +23,6 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from primacy.common.errors import Failure
 from primacy.common.files import write_durably
 from primacy.controller import program
-from primacy.controller.partner import shared_secrets
-from primacy.controller.partner.shared_secrets import Files
 
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
 PEM = serialization.Encoding.PEM
@@ -129,8 +127,11 @@ def finish(folder: Path, _days: int) -> None:
     (folder / "next-ca.key").unlink(missing_ok=True)
 
 
-def keep_pace(step: str, folder: Path, theirs: Files) -> None:
+def keep_pace(step: str, folder: Path, partner: Mapping[str, str]) -> None:
     """Copy the partner's new CA, and refuse a step after which the two clusters would distrust each other."""
+    from primacy.controller.partner import shared_secrets  # slow to import
+
+    theirs = shared_secrets.of_partner(partner)
     if step == "trust":
         if _trusts(theirs, theirs.get("next-ca.key")) and find_authority(folder, "next-ca.key") is None:
             names = ("next-ca.key", "ca-chain.crt", "ca.crt")
@@ -143,7 +144,7 @@ def keep_pace(step: str, folder: Path, theirs: Files) -> None:
         raise Failure("RotationRefused", "the partner still signs with another authority.", hint)
 
 
-def _trusts(files: Files, key: bytes | None) -> bool:
+def _trusts(files: Mapping[str, bytes], key: bytes | None) -> bool:
     if not key or "ca.crt" not in files:
         return False
     public = serialization.load_pem_private_key(key, None).public_key()
@@ -159,7 +160,7 @@ def main(step: str, directory: str, days: int, partner: Mapping[str, str] | None
 
     before = files()
     if partner:
-        keep_pace(step, folder, shared_secrets.of_partner(partner))
+        keep_pace(step, folder, partner)
     {"trust": trust, "sign": sign, "drop": drop, "finish": finish}[step](folder, days)
     newest = find_authority(folder, "next-ca.key") or read_authority(folder)
     return {"changed": files() != before, "chained": bool(newest.chain)}

@@ -3,8 +3,6 @@
 The tests build on each other.
 """
 
-# ruff: noqa: S608  # the values are our own
-
 import json
 import shutil
 import subprocess

@@ -81,9 +81,9 @@ def test_a_rotation_that_starts_over_keeps_the_same_new_authority(folder, done):
 
 @pytest.mark.parametrize("name", ["next-ca.key", "ca-chain.crt", "ca.crt"])
 def test_a_crash_at_any_write_of_the_first_step_locks_out_no_client(folder, monkeypatch, name):
-    write = authority.write
+    write = authority.write_durably
     monkeypatch.setattr(
-        authority, "write", lambda path, text: sys.exit() if path.name == name else write(path, text)
+        authority, "write_durably", lambda path, text: sys.exit() if path.name == name else write(path, text)
     )
     with pytest.raises(SystemExit):
         authority.trust(folder, 30)
