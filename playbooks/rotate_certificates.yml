@@ -22,7 +22,7 @@
           drop: "{{ 'drop' in rotate__steps }}"
           new_keys: "{{ 'sign' in rotate__steps or rotate__steps is falsy }}"
       vars:
-        rotate__steps: "{{ (rotate_pair_steps | default('trust,sign,drop')).split(',') if rotate_authority | default(false) | bool else [] }}"
+        rotate__steps: "{{ rotate_pair_steps | default('trust,sign,drop') if rotate_authority | default(false) | bool else '' }}"
 
     - name: Refuse check mode
       ansible.builtin.assert:
@@ -62,7 +62,7 @@
         name: cluster_secrets
         tasks_from: authority_step
       vars: {cluster_secrets__authority_step: trust}
-      when: hostvars['localhost'].rotate__takes.trust
+      when: rotate__takes.trust or rotate__takes.sign # which needs its result
 
 - name: Have every host trust both authorities
   ansible.builtin.import_playbook: internal/install_certificates.yml

@@ -21,6 +21,8 @@ COMMANDS: tuple[tuple[str, dict[str, object]], ...] = (
     *(("detach", words) for words in ({}, GONE, GONE)),
 )
 RARER = (*COMMANDS, *(("detach", words) for words in ({}, {}, COPY, GONE | COPY)))
+AND_AGAIN = (("detach", {"as_writer": True}), ("attach", {"again": True}))
+AGAIN_SEED = 3_600_000  # from here on; earlier seeds keep their stories
 STATES = get_args(PairState)
 
 
@@ -43,6 +45,8 @@ class Outages:
             give = partial(order, dice.choice(pair.clusters), dice, step, **words)
             pair.scheduler.after(dice.uniform(0, seconds), give)
         self._type_at_any_moment(seconds)
+        if pair.seed >= AGAIN_SEED:
+            self._detach_and_attach_again(seconds)
         return seconds
 
     def _type_at_any_moment(self, seconds: float) -> None:
@@ -61,6 +65,15 @@ class Outages:
             for state in STATES:
                 if dice.random() < 0.25:
                     self._faults.local[cluster.name].trigger_at(state, partial(give, cluster))
+
+    def _detach_and_attach_again(self, seconds: float) -> None:
+        """Give the orders of `primacy upgrade`, in both clusters (X8)."""
+        pair, (detach, attach) = self._pair, AND_AGAIN
+        dice = pair.dice_for(f"again {pair.scheduler.now}")
+        for cluster in pair.clusters:
+            times = sorted(dice.uniform(0, seconds) * dice.random() for _ in range(4))
+            for after_s, (step, words) in zip(times, (detach, attach, attach, attach), strict=True):
+                pair.scheduler.after(after_s, partial(order, cluster, dice, step, **words))
 
     def _two_are_lost(self) -> None:
         """One cluster is left, and is told that its partner is gone. The others return in any order."""

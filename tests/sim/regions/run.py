@@ -27,7 +27,7 @@ from tests.sim.regions.postgres import postgres_of
 from tests.sim.regions.stories import Stories
 
 FIRST_SEED = 3_000_000
-ANY_COMMAND_SEED = 3_500_000  # from here on, the operator uses every command and flag
+ANY_COMMAND_SEED = 3_500_000  # from here on, the operator uses every command, and the flags of RARER
 HEALS_S = 100.0  # and 6 ttl: a takeover's wait, and one rewind after another
 AGAIN_S = 2.0  # between two of the operator's attempts
 DETACH_S = 55.0  # twice a takeover's wait, and a promotion

@@ -109,5 +109,6 @@ def test_status_shows_the_version_of_every_agent_and_of_the_leases_writer() -> N
             "may_claim": [],
             "carried_by": [],
             "renewed_through": "",
+            "system_identifier": world.lease().system_identifier,
             "turn": 0,
         }
