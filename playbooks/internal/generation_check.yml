@@ -43,6 +43,7 @@
           wal_level: "{{ postgresql_wal_level | default('replica') }}"
           wal_commands: "{{ generation_wal_commands }}"
           next_wal_commands: "{{ generation_next_wal_commands }}"
+          working_copy: "{{ primacy_secrets_dir if primacy_secrets | default('') == 'secrets-manager' else '' }}"
           nodes: "{{ groups['db'] }}"
           surplus: "{{ primacy_surplus }}"
           stopped: "{{ primacy_node_hosts | difference(groups['up']) }}"

@@ -14,6 +14,7 @@
   ansible.builtin.command: failoverctl status --json
   register: update__slots
   changed_when: false
+  check_mode: false
   failed_when: false
   when: update__found.primary and update__found.due and not update_lose_logical_slots | bool
 

@@ -62,7 +62,7 @@
 
     - name: Refuse an outage that was not accepted
       ansible.builtin.include_tasks: consent.yml
-      when: update__is_node and not ansible_check_mode
+      when: update__is_node
 
     # A node that has become the primary since then waits for its turn.
     - name: Group the hosts

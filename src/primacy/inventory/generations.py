@@ -10,11 +10,12 @@ from typing import Any
 from .derived import successor
 
 IN_DEBIAN = {"11": 13, "12": 15, "13": 17}  # the PostgreSQL of each release
+CERTIFIED_MAX = 20  # nodes whose certificates fit into one secret of Secrets Manager, with all features
 
 
 def problems(request: Mapping[str, Any]) -> list[str]:
     """Return one message per refusal. playbooks/internal/generation_check.yml lists the keys of `request`."""
-    found = (*_versions(request), *_archive(request), *_nodes(request))
+    found = (*_versions(request), *_archive(request), *_secret(request), *_nodes(request))
     return [f"{what}. HINT: {remedy}" for what, remedy in found]
 
 
@@ -42,6 +43,19 @@ def _archive(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
                 f"{name} is the same for both generations, whose WAL files have the same names",
                 "let the archive's location depend on primacy_generation (docs/how-to/blue-green.md).",
             )
+
+
+def _secret(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    if not (directory := request["working_copy"]):
+        return
+    certified = {path.stem for path in Path(directory).expanduser().glob("nodes/*.crt")}
+    count = len(certified | {successor(node, request["number"]) for node in request["nodes"]})
+    if count > CERTIFIED_MAX:
+        yield (
+            f"the cluster's secret would hold the certificates of {count} nodes, and fits {CERTIFIED_MAX}",
+            f"delete those of hosts that no longer exist from {directory}, or lower the maximum of"
+            " primacy_replicas and run playbooks/shrink.yml first.",
+        )
 
 
 def _nodes(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

@@ -24,6 +24,7 @@ FINE: dict[str, Any] = {
     "wal_level": "logical",
     "wal_commands": {"postgresql_archive_command": "cp %p /wal/%f", "postgresql_restore_command": ""},
     "next_wal_commands": {"postgresql_archive_command": "cp %p /wal2/%f", "postgresql_restore_command": ""},
+    "working_copy": "",
     "nodes": ["db1", "db2"],
     "surplus": [],
     "stopped": [],
@@ -71,6 +72,16 @@ def test_a_nodes_own_variables_are_not_dropped_silently(
 
     (tmp_path / f"host_vars/{successor}.yml").touch()
     assert problems(request) == []
+
+
+@pytest.mark.parametrize(("count", "refusals"), [(10, 0), (11, 1)])
+def test_two_generations_must_fit_into_the_clusters_secret(tmp_path: Path, count: int, refusals: int) -> None:
+    nodes = [f"db{number + 1}" for number in range(count)]
+    (tmp_path / "nodes").mkdir()
+    for node in nodes:
+        (tmp_path / f"nodes/{node}.crt").touch()
+
+    assert len(problems(FINE | {"nodes": nodes, "working_copy": str(tmp_path)})) == refusals
 
 
 @pytest.mark.parametrize("group", ["db_next", "db"], ids=["during the upgrade", "after half of finish"])
