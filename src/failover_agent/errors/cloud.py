@@ -95,7 +95,7 @@ class RenewedThroughPeer(StoreUnreachable):
 class StoreTableMissing(AgentError):
     """The DynamoDB table does not exist. The primary stops when its lease expires, and no node takes over."""
 
-    remedy = "The table was deleted. Follow the steps in `failoverctl explain LeaseMissing`."
+    remedy = "Run `provision.yml` to create the table. Then see `failoverctl explain LeaseMissing`."
 
 
 class StoreSchemaWrong(AgentError):
@@ -114,12 +114,9 @@ class LeaseMissing(LeaseMoved):
     """This cluster has data, but DynamoDB has no lease for it. The primary stops when its lease expires."""
 
     remedy = (
-        "1. Stop every agent: `systemctl stop failover-agent`. 2. Restore the table under the same name with"
-        " DynamoDB's point-in-time recovery. 3. Start the last primary's agent first, then the others."
-        " Without a backup, write the item by hand, with the data's system identifier, the highest timeline"
-        " and WAL position of all nodes (see `pg_controldata`), no holder, and an epoch higher than any in"
-        " the journals. Then start the node with the most WAL first. Never put a bootstrap token on a node:"
-        " an empty node would create a second cluster."
+        "Start every node, and run `failoverctl recreate-lease` on one of them. When a node serves,"
+        " run `failoverctl resume`. Never delete the table, which has the leases of other clusters too."
+        " Never put a bootstrap token on a node: an empty node would create a second cluster."
     )
 
 
@@ -132,7 +129,10 @@ class LeaseTooNew(LeaseMoved):
 class LeaseUnreadable(LeaseMoved):
     """The lease item is corrupt. It counts as neither held nor free."""
 
-    remedy = "It was edited by hand. Restore or rewrite it: see `failoverctl explain LeaseMissing`."
+    remedy = (
+        "It was edited by hand. Delete that one item, whose sort key is `lease`, with `aws dynamodb"
+        " delete-item`. Then see `failoverctl explain LeaseMissing`."
+    )
 
 
 class ClusterNameTaken(LeaseMoved):

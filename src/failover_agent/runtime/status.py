@@ -167,6 +167,12 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
         "upstream": server.upstream,
         "reads_open": report.reads_open,
         "replay_delay_min": report.replay_delay_min,
+        "data": {  # for `failoverctl recreate-lease`
+            "system_identifier": server.system_identifier,
+            "received_lsn": server.received_lsn,
+            "nofailover": report.nofailover,
+            "sealed_epoch": report.sealed[0],
+        },
     }
 
 

@@ -205,8 +205,7 @@ def _refused(error: ClientError, about: str, action: str) -> AgentError:
             about,
             value="there is no such table",
             expected="the table named under `store` in agent.yml",
-            hint="Restore it under the same name; a new, empty table is not enough. `failoverctl explain"
-            " LeaseMissing` has the steps.",
+            hint="Run playbooks/provision.yml to create it. Then see `failoverctl explain LeaseMissing`.",
         )
     if code == "ValidationException" and "key" in text.lower():
         return StoreSchemaWrong.about(

@@ -32,6 +32,7 @@ from primacy.node.ctl.output import (
     stdout_console,
     yes_option,
 )
+from primacy.node.ctl.recreate_lease import recreate_lease
 from primacy.node.ctl.region import region
 from primacy.node.ctl.reinit import reinit
 from primacy.node.ctl.replicas import replicas
@@ -234,7 +235,7 @@ def explain(path: Path, name: tuple[str, ...], snapshot: Path | None, as_json: b
 
 
 _ROUTINE = (status, switchover, failover, drain, undrain, history, reinit, replicas, top, wait)
-for _command in (*_ROUTINE, backup, restore, upgrade, verify, region, take_clients):
+for _command in (*_ROUTINE, backup, restore, upgrade, verify, region, take_clients, recreate_lease):
     main.add_command(_command)
 
 

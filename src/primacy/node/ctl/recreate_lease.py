@@ -1,0 +1,179 @@
+"""`failoverctl recreate-lease`: writes a deleted lease again, from what the nodes say about their data (L6).
+
+It takes two writes. The first lease is paused and has no last holder, so no node claims it, but all start as
+standbys and report where their WAL ends. The second names the most advanced node as the last holder.
+"""
+
+from __future__ import annotations
+
+import time
+import uuid
+from collections.abc import Callable, Collection, Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+import click
+
+from failover_agent import config as configuration
+from failover_agent.core.lease.lease_writes import may_claim_after, schema_version, with_stack
+from failover_agent.core.model import Absent, LeaseItem, Pairing, Unknown, Version, WriteAccepted
+from failover_agent.core.regions.terms import following, parity_of
+from failover_agent.ports import LeaseStore
+from primacy.common.errors import Failure
+from primacy.common.wait import poll
+from primacy.node.ctl.control import control_client, lease_store
+from primacy.node.ctl.output import confirm, node_command, respond, yes_option
+
+Json = Mapping[str, Any]
+EPOCH_MARGIN = 1000  # an agent forgets the epoch when it restarts, and a missing node may know a later one
+START_S = 300.0
+UNFINISHED = "recreate-lease"  # as the first lease's `agent`
+AGAIN = "Check `failoverctl status`, and run this again."
+
+
+@click.command("recreate-lease")
+@click.option("--without", multiple=True, metavar="NODE", help="NODE is off for good; repeatable.")
+@click.option(
+    "--term", type=click.IntRange(min=1), help="In a pair: the term in the partner's `failoverctl status`."
+)
+@yes_option
+@node_command
+def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: bool, as_json: bool) -> None:
+    """Write the lease again after it was deleted from DynamoDB. Run it on any node, with all agents running.
+
+    The node with the most WAL becomes the primary, so no commit is lost. Failover is paused until `resume`.
+    It never overwrites a lease of the agents. If it is interrupted, run it again.
+    """
+    from failover_agent.adapters.linux.systemd import unit_states
+
+    config, store, control = configuration.load(path), lease_store(path), control_client(path)
+    if (item := _unfinished(store)) is None:
+        item = unclaimable(control.cluster(), config.partition, config.timing().ttl_s, without)
+        item = item.but(clients=config.other_generation is None)  # T1
+        if config.partner:
+            item = paired(item, config.cluster, config.partner.cluster, term)
+        if "active" in unit_states(("pacemaker.service",)).values():
+            item = with_stack(item, "pacemaker")
+        if not yes:
+            confirm(f"Write a new lease for {config.cluster}, in mode {item.mode}?", "recreating the lease")
+        _write(store, item, Absent())
+    item = finish(store, item, control.cluster, without, poll(START_S, every_s=1.0))
+    result = {"epoch": item.epoch, "timeline": item.timeline, "mode": item.mode, "node": item.released_by}
+    respond(as_json, result, f"the lease is written, in epoch {item.epoch}\n{_next_step(item)}")
+
+
+def unclaimable(status: Json, partition: str, ttl_s: float, without: Collection[str]) -> LeaseItem:
+    """Build the first lease from `failoverctl status`. Raises Failure."""
+    nodes = _nodes(status)
+    if unknown := set(without) - set(nodes):
+        raise _refused(f"{', '.join(sorted(unknown))} is no node of this cluster", "Correct --without.")
+    if running := [name for name, node in nodes.items() if node["role"] == "primary"]:
+        raise _refused(
+            f"{running[0]} still runs as a primary", "Run this again when its agent has stopped it."
+        )
+    if silent := [name for name, node in nodes.items() if "data" not in node and name not in without]:
+        raise _refused(
+            f"the data of {', '.join(silent)} is unknown, and may be the newest",
+            "Start each instance and its agent. If one is lost for good, make sure that it is off, and name"
+            " it with --without.",
+        )
+    if not (having := _with_data(status, without)):
+        raise _refused("no node has data", "See `failoverctl explain lost-data`.")
+    systems = {node["name"]: node["data"]["system_identifier"] for node in having}
+    if len(set(systems.values())) > 1:
+        hint = "Stop each node whose data is not this cluster's, and name it with --without."
+        raise _refused(f"the system identifiers differ: {systems}", hint)
+    mode, paused = status["mode"], time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    return LeaseItem(
+        partition,
+        systems.popitem()[1],
+        holder=None,
+        epoch=max(status["epoch"], *(node["data"]["sealed_epoch"] for node in having)) + EPOCH_MARGIN,
+        token=uuid.uuid4().hex,
+        ttl_s=ttl_s,
+        timeline=max(node["timeline"] or 1 for node in having),
+        lsn=0,
+        schema_version=schema_version(mode, paused),
+        agent=UNFINISHED,
+        mode=mode,
+        paused=paused,
+    )
+
+
+def finish(
+    store: LeaseStore,
+    first: LeaseItem,
+    read_status: Callable[[], Json],
+    without: Collection[str],
+    attempts: Iterable[object],
+) -> LeaseItem:
+    """Name the node with the most WAL, unless a node's data is missing. Raises Failure."""
+    for _ in attempts:
+        status = read_status()
+        nodes = [node for name, node in _nodes(status).items() if name not in without]
+        if not (waits := [node["name"] for node in nodes if not _is_measured(node)]):
+            break
+    else:
+        raise _refused(f"the lease is written, but {', '.join(waits)} did not start as a standby", AGAIN)
+    having = _with_data(status, without)
+    best = max(having, key=lambda n: (n["timeline"], n["data"]["received_lsn"], not n["data"]["nofailover"]))
+    item = first.but(token=uuid.uuid4().hex, timeline=best["timeline"], lsn=best["data"]["received_lsn"])
+    if len(having) == len(_nodes(status)):
+        may_claim = may_claim_after(item.mode, best["name"])
+        item = item.but(released_by=best["name"], may_claim=may_claim, agent="")
+    _write(store, item, Version(first.epoch, first.token))
+    return item
+
+
+def paired(item: LeaseItem, cluster: str, partner: str, term: int | None) -> LeaseItem:
+    """Add the cluster's part in its pair, which follows from whose term it is (X1). Raises Failure."""
+    if term is None:
+        hint = f"Add --term with the term that `failoverctl status` shows in {partner}."
+        raise _refused(f"without its term, {cluster} would write whatever {partner} does", hint)
+    parity, writer = parity_of(cluster, partner), item.but(pairing=Pairing(partner, term, "writer"))
+    return writer if term % 2 == parity else following(writer, term, parity)
+
+
+def _nodes(status: Json) -> dict[str, Json]:
+    return {member["name"]: member for member in status["members"] if not member.get("replica")}
+
+
+def _with_data(status: Json, without: Collection[str]) -> list[Json]:
+    nodes = (node for name, node in _nodes(status).items() if name not in without)
+    return [node for node in nodes if node["data"]["system_identifier"]]
+
+
+def _is_measured(node: Json) -> bool:
+    """True if the node has no data, or says where its WAL ends. A stopped server does not."""
+    return node["role"] == "absent" or (node["role"] == "standby" and node["data"]["received_lsn"] > 0)
+
+
+def _unfinished(store: LeaseStore) -> LeaseItem | None:
+    """Return the first lease of an earlier run, or None if there is no lease. Raises AgentError."""
+    found = store.read()
+    if isinstance(found, Unknown):
+        raise found.cause or _refused(found.why, AGAIN)
+    if found is not None and (found.agent != UNFINISHED or found.last_holder):
+        raise _refused("the cluster has a lease", "See `failoverctl status`.")
+    return found
+
+
+def _write(store: LeaseStore, item: LeaseItem, only_if: Absent | Version) -> None:
+    outcome = store.write(item, only_if=only_if)
+    if not isinstance(outcome, WriteAccepted):
+        raise _refused(outcome.why if isinstance(outcome, Unknown) else "the lease changed meanwhile", AGAIN)
+
+
+def _next_step(item: LeaseItem) -> str:
+    step = f"{item.released_by} takes over. Then run `failoverctl resume`."
+    if not item.released_by:
+        step = (
+            "No node is known to have every commit. Compare them with `failoverctl failover --to NODE`,"
+            " promote the best with --accept-loss, and run `failoverctl resume`."
+        )
+    other = " If the other generation does not serve the clients, see `failoverctl take-clients --help`."
+    return step if item.clients else step + other
+
+
+def _refused(what: str, hint: str) -> Failure:
+    return Failure("LeaseNotRecreated", f"{what}.", hint)

@@ -1,0 +1,108 @@
+"""A deleted lease is written again so that the agents lose no commit, or wait for an operator."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from tests.support.one_agent import OneAgent
+from tests.support.requests import give
+from tests.support.safety import assert_safe, serving
+from tests.support.world import World
+
+from failover_agent.core.model import Absent, LeaseItem, Mode
+from primacy.common.errors import Failure
+from primacy.node.ctl import recreate_lease
+from primacy.node.ctl.recreate_lease import finish, paired, unclaimable
+
+
+def without_lease(mode: Mode = "quorum") -> World:
+    """db1 was the primary, and db3 lacks its last commits. In async mode db2 does too."""
+    world = World("db1", "db2", "db3", mode=mode)
+    world.bring_up()
+    world.run(1)
+    world.lagging |= {"db2", "db3"} if mode == "async" else {"db3"}
+    world.run(0.5)
+    world.store.delete()
+    world.run_until(lambda: "lease-missing" in world.rules_of("db1"))
+    world.run(1)
+    world.lagging.clear()
+    return world
+
+
+def status(world: World) -> dict[str, Any]:
+    return json.loads(json.dumps(world.nodes["db3"].agent.cluster()))
+
+
+def seconds(world: World) -> Iterator[None]:
+    return (world.run(1) for _ in range(5))
+
+
+def recreate(world: World, *without: str) -> None:
+    first = unclaimable(status(world), "c", world.timings.ttl_s, without)
+    world.store.write(first, only_if=Absent())
+    finish(world.store, first, lambda: status(world), without, seconds(world))
+
+
+@pytest.mark.parametrize(("mode", "reboot"), [("async", False), ("quorum", False), ("async", True)])
+def test_the_new_primary_has_every_commit(mode: Mode, reboot: bool) -> None:
+    world = without_lease(mode)
+    for name in world.nodes if reboot else ():
+        world.power_off(name)
+        world.power_on(name)
+    world.run(1)
+    acknowledged = world.acknowledged["db1"]
+
+    recreate(world)
+
+    assert world.postgres(world.bring_up()).disk.history[-1].lsn >= acknowledged
+    assert world.lease().mode == mode
+    assert_safe(world)
+
+
+def test_without_the_last_primary_no_node_serves_until_the_loss_is_accepted() -> None:
+    world = without_lease()
+    world.power_off("db1")
+    world.run(3)
+    with pytest.raises(Failure, match="the data of db1 is unknown"):
+        recreate(world)
+
+    recreate(world, "db1")
+    world.run(8)
+    assert serving(world) == []
+
+    assert give(world.nodes["db2"].agent, "failover", to="db2", accept_loss=True)["ok"]
+    assert world.bring_up() == "db2"
+
+
+@pytest.mark.parametrize(("term", "state", "mode"), [(3, "writer", "quorum"), (4, "standby", "async")])
+def test_in_a_pair_the_term_says_whether_the_cluster_writes(term: int, state: str, mode: str) -> None:
+    item = LeaseItem("east", "1", None, 1, "t", 6.0, 1, 0, mode="quorum")
+
+    written = paired(item, "east", "west", term)
+
+    assert (written.pairing.state, written.pairing.term, written.mode) == (state, term, mode)
+    with pytest.raises(Failure, match="--term"):
+        paired(item, "east", "west", None)
+
+
+def test_the_command_asks_continues_after_an_interruption_and_overwrites_nothing(
+    agent: OneAgent, monkeypatch
+) -> None:
+    world = without_lease("async")
+    agent.answers["/cluster"] = lambda _: status(world)
+    monkeypatch.setattr(recreate_lease, "lease_store", lambda _: world.store)
+    monkeypatch.setattr(recreate_lease, "START_S", 0.0)
+    assert (agent.run("recreate-lease").exit_code, world.store.read()) == (1, None)
+
+    assert agent.run("recreate-lease", "--yes").exit_code == 1, "db1 has not started yet"
+    world.run(8)
+    assert serving(world) == []
+    done = agent.run("recreate-lease", "--yes", "--json")
+    written = world.lease()
+    again = agent.run("recreate-lease", "--yes", "--json")
+
+    assert json.loads(done.stdout)["node"] == written.released_by == "db1"
+    assert (json.loads(again.stdout)["error"], world.lease()) == ("LeaseNotRecreated", written)
