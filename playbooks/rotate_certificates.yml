@@ -38,9 +38,10 @@
           RotationRefused: {{ rotate_stopped | join(', ') }} must be running, or would keep the old keys and distrust a new authority.
           Nothing was changed. HINT: start the instances in EC2, and run this again.
       vars:
+        # A retired generation never returns. A read replica that did not start keeps its valid certificate.
         rotate_stopped: >-
-          {{ groups['all'] | difference(groups['up'] + groups['mon'] | default([]) + groups['db_retired'] | default([]) + ['localhost'])
-          | sort }}
+          {{ groups['all'] | difference(groups['up'] + groups['mon'] | default([]) + groups['db_retired'] | default([]) + ['localhost']
+          + ([] if rotate_authority | default(false) | bool else primacy_replica_hosts)) | sort }}
 
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml

@@ -79,8 +79,8 @@
         check_validated: "{{ groups['all'] | union(['localhost']) }}"
 
 # An unreachable node is passed over, because provisioning may be what repairs it. hosts.yml compares it before configuring it.
-- name: Compare the inventory with the database nodes
-  hosts: "{{ 'db:&up' if 'db' in groups and 'up' in groups else '!all' }}" # no warning about the groups that a new cluster lacks
+- name: Compare the inventory with the database nodes and poolers
+  hosts: "{{ '~^(db|pool)$:&up' if 'db' in groups and 'up' in groups else '!all' }}" # no warning about a new cluster's missing groups
   become: true
   gather_facts: false
   ignore_unreachable: true
@@ -89,9 +89,15 @@
       ansible.builtin.include_role:
         name: primacy
         tasks_from: compare_node
-      when: not hostvars['localhost'].check_is_repeated | default(false)
+      when: not hostvars['localhost'].check_is_repeated | default(false) and 'db' in group_names
       vars:
         primacy__may_fail: true
+
+    - name: Refuse features that the hosts' software rules out
+      ansible.builtin.include_role:
+        name: primacy
+        tasks_from: compare_software
+      when: not hostvars['localhost'].check_is_repeated | default(false) and (primacy_has_pacemaker or primacy_rotated_roles is truthy)
 
 - name: Compare the cluster with its partner
   hosts: localhost

@@ -64,6 +64,12 @@ def operation_problems(hostvars: Variables, operation: str, secrets_dir: str) ->
     return [str(refused) for refused in matrix.refusals(operation, found)]
 
 
+def software_problems(hostvars: Variables, host: str, versions: str, **duties: bool) -> list[str]:
+    """Return one message for each declared feature that the host's software rules out."""
+    declared = features.declared(_values(hostvars[host], features.VARIABLES))
+    return [str(one) for one in matrix.conflicts(declared | features.installed(host, versions, **duties))]
+
+
 def unknown_settings(hostvars: Variables, hosts: Iterable[str]) -> list[str]:
     """Return one sentence per variable, key or file that has no effect on these hosts."""
     return _unread(list(_scopes({host: hostvars[host] for host in hosts}, hostvars)))
@@ -272,6 +278,7 @@ class FilterModule:
         return {
             "inventory_problems": inventory_problems,
             "operation_problems": operation_problems,
+            "software_problems": software_problems,
             "unknown_settings": unknown_settings,
             "aws_changes": aws_changes,
             "node_changes": node_changes,

@@ -183,12 +183,14 @@ class Objects:
                     self._apply(f"role {name}", SQL("ALTER ROLE {} PASSWORD NULL").format(role))
                     self.warnings.append(
                         f"PasswordRemoved: the role '{name}' loses a password that is not in the inventory."
-                        " HINT: give it a password_file if it needs one."
+                        " HINT: if clients use it, put it into a file in the secrets' passwords/, and name"
+                        " that as password_file."
                     )
                 elif declared and can_log_in:
                     self.warnings.append(
                         f"UndeclaredPassword: the role '{name}' has a password that is not in the inventory."
-                        " HINT: give it a password_file, or remove it with `attributes: LOGIN PASSWORD NULL`."
+                        " HINT: put it into a file in the secrets' passwords/ and name that as password_file"
+                        " (a missing file gets a new one), or use `attributes: LOGIN PASSWORD NULL`."
                     )
             if is_iam != was_iam:  # last, so that an interrupted run still removes the password
                 block = SQL(MARK).format(role=name, is_iam=is_iam, mark=IAM_MARK).as_string(self._connection)

@@ -12,7 +12,7 @@
     quiet: true
     fail_msg: >-
       ReleaseTooOld: {{ inventory_hostname }} runs {{ pacemaker__release.stdout }}, but ha_stack pacemaker needs Pacemaker 3, which
-      requires Debian 13 or later. Nothing was changed on this host. HINT: set ha_stack to agents, or replace the hosts one at a time with
+      requires Debian 13 or later. Nothing was changed on this host. HINT: revert ha_stack, and replace the hosts one at a time with
       Debian 13 instances (docs/how-to/maintenance.md, "Replace a node").
 
 - name: Check that a two-node cluster has a quorum host
@@ -22,4 +22,4 @@
     fail_msg: >-
       QuorumHostMissing: ha_stack is pacemaker with 2 nodes ({{ pacemaker__names | join(' and ') }}), but the group quorum is empty;
       expected a host in a third zone. Without it, the surviving node cannot tell whether it may continue. Nothing was changed. HINT: run
-      playbooks/provision.yml to create the host, or set primacy_node_count to 3, or set ha_stack to agents.
+      playbooks/provision.yml to create the host, or set primacy_node_count to 3, or revert ha_stack.

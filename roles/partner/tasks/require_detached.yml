@@ -18,7 +18,8 @@
     quiet: true
     fail_msg: >-
       StillAttached: {{ primacy_cluster }} is attached to {{ partner__status.partner.cluster | default('') }}, as
-      {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: end the pair with `failoverctl region detach`.
+      {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: if this is the writer and its partner is to remain,
+      run `failoverctl region switchover` first. Then run `failoverctl region detach` in the cluster that remains.
   vars:
     partner__pair: "{{ partner__status.partner | default({}, true) }}"
   when: partner__read.rc | default(1) == 0

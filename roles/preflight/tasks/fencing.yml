@@ -33,7 +33,7 @@
     fail_msg: >-
       PacemakerNeedsFencing: primacy_fencing is {{ preflight_fencing }} and ha_stack is pacemaker; expected method stop-instance,
       when_unanswered wait and undo automatic. Pacemaker promotes no node until the failed instance has stopped, and expects that instance
-      to return. HINT: remove primacy_fencing, or set ha_stack to agents.
+      to return. HINT: remove primacy_fencing, or revert ha_stack.
   when: preflight_stack == 'pacemaker'
 
 - name: Check that a two-node Pacemaker cluster has a zone for its quorum host
@@ -43,5 +43,5 @@
     fail_msg: >-
       QuorumHostMissing: ha_stack is pacemaker with 2 nodes, but primacy_azs has {{ preflight_azs | unique | length }} zones
       ({{ preflight_azs | join(', ') }}), expected 3. If one node fails, the other needs the vote of a small host in a third zone.
-      HINT: add a third zone and its subnets, or set primacy_node_count to 3, or set ha_stack to agents.
+      HINT: add a third zone and its subnets, or set primacy_node_count to 3, or revert ha_stack.
   when: preflight_stack == 'pacemaker' and preflight_node_count | int == 2

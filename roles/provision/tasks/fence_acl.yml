@@ -23,6 +23,6 @@
     fail_msg: >-
       FenceLetsPass: the network ACL {{ item.nacl_id }} ({{ provision_cluster }}-fence) has rules that allow traffic:
       {{ item.ingress + item.egress }}. A node isolated with it could still write. HINT: aws ec2 delete-network-acl-entry --network-acl-id
-      {{ item.nacl_id }} --rule-number NUMBER --ingress (or --egress).
+      {{ item.nacl_id }} --region {{ provision_region }} --rule-number NUMBER --ingress (or --egress).
   loop: "{{ provision_fence_acls.nacls }}"
   loop_control: {label: "{{ item.nacl_id }}"}

@@ -15,7 +15,8 @@
     fail_msg: >-
       RestoreRefused: the inventory already has the cluster {{ primacy_cluster }}. Nothing was changed. HINT: this playbook creates a new
       cluster, which needs its own inventory. To recover this cluster in place, run `failoverctl restore --to TIME` on the primary. If it
-      is permanently lost, run playbooks/teardown.yml with teardown_data_volumes, and delete {{ primacy_secrets_dir }}/system-identifier.
+      is permanently lost, run playbooks/teardown.yml with teardown_data_volumes and -e teardown_final_snapshot=false, and delete
+      {{ primacy_secrets_dir }}/system-identifier. With Secrets Manager, add -e teardown_secrets=true instead.
 
 # There may be no table yet, or no permission to read it. Any other failure says nothing about the name.
 - name: Look for the lease of an earlier cluster of this name

@@ -142,8 +142,9 @@ class ClusterNameTaken(LeaseMoved):
     """
 
     remedy = (
-        "Change `primacy_cluster` for one of them. If a node's instance was replaced, run `site.yml` so that"
-        " every node learns the new instance ID."
+        "If a node's instance was replaced, run `site.yml` so that every node learns the new instance ID."
+        " Otherwise stop the later cluster's instances, and build it again under another `primacy_cluster`:"
+        " a name cannot change. Do not use `teardown.yml`, which finds instances by the name that both have."
     )
 
 

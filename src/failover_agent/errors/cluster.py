@@ -107,7 +107,10 @@ class ReinitFailed(AgentError):
 class DataDiffers(AgentError):
     """`failoverctl verify` found that a node's data differs. The node is the last choice for a primary."""
 
-    remedy = "Rebuild it with `failoverctl reinit NODE`. If it is the primary, switch over first."
+    remedy = (
+        "Rebuild it with `failoverctl reinit NODE`, and --accept-single-copy if no other standby is"
+        " streaming. If it is the primary, switch over first."
+    )
 
 
 class VerifyRefused(AgentError):
@@ -176,7 +179,8 @@ class CommitsWait(AgentError):
 
     remedy = (
         "Bring one of the standbys back. In `quorum` mode, the primary stops waiting for an unreachable"
-        " standby within `leave_after_s`. To commit without a standby, run `failoverctl config --mode async`."
+        " standby within `leave_after_s`. In `strict` mode, run `failoverctl config --mode quorum`. The"
+        " last resort is `--mode async`, in which a failover can lose commits."
     )
 
 

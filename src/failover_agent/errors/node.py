@@ -183,7 +183,10 @@ class HalfRewoundDirectory(DataDirectoryRefused):
 class DataDirectoryDamaged(DataDirectoryRefused):
     """PostgreSQL's control file cannot be read, or its checksum is wrong."""
 
-    remedy = "If another node is the primary, run `failoverctl reinit NODE`. It keeps the damaged directory."
+    remedy = (
+        "If another node is the primary, run `failoverctl reinit NODE`, with --accept-single-copy if no other"
+        " standby is streaming. It keeps the damaged directory."
+    )
 
 
 # The host.

@@ -113,7 +113,7 @@ def trust(folder: Path, days: int) -> None:
 def sign(folder: Path, _days: int) -> None:
     """Sign with the new key from now on, and discard the old one."""
     if find_authority(folder, "next-ca.key") is None:
-        hint = "run `primacy rotate authority` again."
+        hint = "run `primacy rotate authority --yes` again."
         raise Failure("AuthorityKeyLost", f"{folder}/next-ca.key is missing.", hint)
     write_durably(folder / "ca.key", (folder / "next-ca.key").read_bytes())
 

@@ -4,7 +4,7 @@
 no cell works. A playbook names its operation in `check_operation`.
 
 tests/unit/inventory/test_matrix.py follows the steps. It understands set `name: value`, remove `name`, and
-run `playbooks/NAME.yml`.
+run with a playbook's path in backticks.
 """
 
 from __future__ import annotations
@@ -159,7 +159,7 @@ _FEATURES = (
         "rotation", "secrets-directory", "RotationRefused", Basis.PRECONDITION,
         "there is no secret to publish the passwords in",
         ("set `primacy_secrets: secrets-manager`",
-         "on a running cluster, run `playbooks/move_secrets.yml`"),
+         "if the secrets were in a directory until now, run `playbooks/move_secrets.yml`"),
     ),
     Cell(
         "rotation", "parameter", "ParameterRefused", Basis.PRECONDITION,
@@ -170,7 +170,8 @@ _FEATURES = (
     Cell(
         "rotation", "old-pgbouncer", "RotationRefused", Basis.PRECONDITION,
         "it has no auth_dbname, and would not learn the new passwords",
-        ("replace the pooler's hosts with Debian 13 instances, or use pgpool-II", "then add rotate_days"),
+        ("take the new rotate_days out again", "replace the pooler's hosts with Debian 13 instances",
+         "add rotate_days"),
         ("roles/pgbouncer/tasks/passwords.yml", "RotationRefused"),
     ),
     Cell(

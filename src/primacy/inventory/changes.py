@@ -25,7 +25,10 @@ _RESTORE = "restore the backups into a new cluster (`restore.yml`)"
 _NETWORK = f"To move the database to another network, {_RESTORE}."
 _ZONES = "Zones and their subnets can only be appended."
 _LAYOUT = f"For another value, {_RESTORE}."
-_BUCKET = "switch backups off with `backup.yml`, then on again with another `primacy_backup_bucket`"
+_BUCKET = (
+    "remove any read replicas, switch backups off with `backup.yml`, then on again with another"
+    " `primacy_backup_bucket`"
+)
 _GROW = (
     "EBS volumes cannot shrink. To grow them, run `aws ec2 modify-volume` and `growpart`, `resize2fs` for"
     " each, then raise the setting. To use another size for new instances only, add"

@@ -91,7 +91,7 @@ FEATURES = {
     "postgresql-13": Feature("PostgreSQL 13", _when("postgresql_version", lambda is_: str(is_) == "13")),
     "old-pgbouncer": Feature("PgBouncer before 1.20"),
     "archive-command": Feature("one WAL archive of your own for all generations"),
-    "debian-12": Feature("Debian 12"),
+    "debian-12": Feature("Debian 12 or older"),
     "parameter": Feature("the role in Parameter Store"),
     "pooled-login": Feature("a login through a pooler"),
 }
@@ -109,3 +109,17 @@ def built(secrets_dir: Path, db_hosts: Iterable[str]) -> dict[str, str]:
     found = {name: f"recorded in {file}" for name, file in records.items() if file.is_file()}
     replicas = sorted(host for host in db_hosts if re.fullmatch(r"read\d+", host))
     return found | ({"replicas": ", ".join(replicas)} if replicas else {})
+
+
+def installed(
+    host: str, versions: str, *, is_node: bool, has_pgbouncer: bool, has_pgdg: bool
+) -> dict[str, str]:
+    """Return the features of a host's software. `versions` has lines such as `debian 12`."""
+    debian = re.search(r"(?m)^debian (\d+)", versions)
+    is_old = bool(debian and int(debian[1]) < 13)
+    pgbouncer = re.search(r"(?m)^PgBouncer (\d+)\.(\d+)", versions)
+    lacks_auth_dbname = (
+        tuple(map(int, pgbouncer.groups())) < (1, 20) if pgbouncer else is_old and not has_pgdg
+    )
+    found = {"debian-12": is_node and is_old, "old-pgbouncer": has_pgbouncer and lacks_auth_dbname}
+    return {name: f"on {host}" for name, has in found.items() if has}

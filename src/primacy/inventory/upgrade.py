@@ -230,8 +230,9 @@ def _fallbacks(request: Request, nodes: Nodes, primary: str, old: int) -> Iterat
         yield Failure(
             "NoFallback",
             "the cluster has no backups, and an upgrade cannot be undone once the new version has started.",
-            "set primacy_backup and run backup.yml, or keep a standby on the old version with -e"
-            " upgrade_hold_back=NODE, or accept the risk with -e upgrade_without_backup=true.",
+            "set primacy_backup and run backup.yml with the old postgresql_version, or keep a standby on the"
+            " old version with -e upgrade_hold_back=NODE, or accept the risk with -e"
+            " upgrade_without_backup=true.",
         )
 
 

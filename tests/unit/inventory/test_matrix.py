@@ -160,3 +160,22 @@ def test_what_is_built_is_refused_although_the_inventory_no_longer_has_it(tmp_pa
 def test_malformed_values_do_not_keep_an_operation_from_being_checked() -> None:
     for value in (None, "text", 7, ["text"], {"a": None}):
         assert "partner" not in features.declared(dict.fromkeys(features.VARIABLES, value))
+
+
+@pytest.mark.parametrize(
+    ("versions", "duties", "expected"),
+    [
+        ("debian 13\nPgBouncer 1.24.1\nlibevent 2.1", {}, []),
+        ("debian 12\nPgBouncer 1.18.0", {}, ["RotationRefused", "ReleaseTooOld"]),
+        ("debian 12", {"is_node": False}, ["RotationRefused"]),
+        ("debian 12", {"is_node": False, "has_pgdg": True}, []),
+        ("debian 12\nPgBouncer 1.18.0", {"has_pgbouncer": False}, ["ReleaseTooOld"]),
+    ],
+)
+def test_software_that_is_too_old_is_refused_on_the_hosts_that_need_it(versions, duties, expected) -> None:
+    duties = {"is_node": True, "has_pgbouncer": True, "has_pgdg": False} | duties
+    found = features.declared(inventory("rotation", "pacemaker")) | features.installed(
+        "db1", versions, **duties
+    )
+
+    assert [one.name for one in matrix.conflicts(found)] == expected

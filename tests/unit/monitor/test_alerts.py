@@ -350,6 +350,13 @@ def test_a_silent_monitors_alerts_stay_unless_the_others_can_check_them() -> Non
     assert merge([], last) == [alert("disk-full", "db3", 1, stale=True)]
 
 
+def test_a_section_that_lists_many_symptoms_names_each_alert_that_links_to_it() -> None:
+    section = (Path(__file__).parents[3] / RUNBOOK).read_text().partition("## Other symptoms")[2]
+
+    linked = [alert.name for alert in ALERTS.values() if alert.anchor == "other-symptoms"]
+    assert [name for name in linked if f"`{name}`" not in section] == []
+
+
 def test_every_anchor_is_a_heading_of_the_runbook() -> None:
     headings = re.findall(r"^#+ (.+)", (Path(__file__).parents[3] / RUNBOOK).read_text(), re.MULTILINE)
     anchors = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}

@@ -167,8 +167,8 @@ def holder_is_ours(item: LeaseItem, members: Iterable[Member]) -> Errors:
             value=f"{', '.join(strangers)} at epoch {item.epoch}, system"
             f" {item.system_identifier or 'not initialized'}",
             expected="one of " + ", ".join(f"{name} ({machine})" for name, machine in sorted(ours.items())),
-            hint="Two clusters share this name and table: change primacy_cluster for one of them. If a"
-            " node's instance was replaced, run playbooks/site.yml so that every node learns its ID.",
+            hint="If a node's instance was replaced, run playbooks/site.yml so that every node learns its ID."
+            " Otherwise two clusters share this name and table: `failoverctl explain ClusterNameTaken`.",
         ),
     )
 

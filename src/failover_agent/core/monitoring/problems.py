@@ -15,6 +15,7 @@ from failover_agent.core.lease.suspicion import expires_at
 from failover_agent.core.model import LeaseItem, LeaseSeen, Server, SyncProgress, Unknown
 from failover_agent.core.monitoring import diagnostics, liveness
 from failover_agent.core.regions import problems as regions
+from failover_agent.core.replication.reinit import SINGLE_COPY
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import (
@@ -57,7 +58,7 @@ def _of_differing_data(s: Snapshot) -> tuple[AgentError, ...]:
             f"data of {name}",
             value=why,
             expected="the same data on every node",
-            hint=f"{first if name == holder else 'Run'} `failoverctl reinit {name}`.",
+            hint=f"{first if name == holder else 'Run'} `failoverctl reinit {name}`. {SINGLE_COPY}",
         )
         for name, why in sorted(marks.items())
         if why
@@ -192,11 +193,12 @@ def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
 def _commits_hang(item: LeaseItem, sync: SyncProgress) -> CommitsWait:
     told = f"; {sync.waiting} sessions waiting, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
     leaves = "; commits stop waiting for it within leave_after_s" if item.mode == "quorum" else ""
+    less = "async" if item.mode == "quorum" else "quorum"
     return CommitsWait.about(
         f"commits, which wait for any {item.sync.k} of {', '.join(item.sync.members)}",
         value=f"blocked: {', '.join(sync.away)} not streaming{told}",
         expected=f"{item.sync.k} streaming",
-        hint=f"Bring one back{leaves}. To commit without a standby, run `failoverctl config --mode async`.",
+        hint=f"Bring one back{leaves}. To commit without a standby, run `failoverctl config --mode {less}`.",
     )
 
 

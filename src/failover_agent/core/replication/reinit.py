@@ -14,6 +14,7 @@ from failover_agent.core.failover.pacemaker import it_has_me_stopped
 from failover_agent.core.model import LeaseItem, NodeReport, Server
 from failover_agent.core.snapshot import Snapshot
 
+SINGLE_COPY = "If no other standby is streaming, add --accept-single-copy."  # for hints that name `reinit`
 _AGAIN = "then run the command again."
 
 

@@ -9,6 +9,7 @@ from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
 from failover_agent.core.failover import pausing as u
 from failover_agent.core.replication import reinit
+from failover_agent.core.replication.reinit import SINGLE_COPY
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.regions import HOLDING
 from failover_agent.core.rules.rule import Rule, do
@@ -89,7 +90,7 @@ SAFETY = (
         when=(f.the_lease_is_not_mine, f.my_control_file_is_damaged),
         because="PostgreSQL cannot start, because its control file is damaged or missing",
         detail=lambda s: f"if another node is the primary, run `failoverctl reinit {s.me.name}`",
-        do="If another node is the primary, run `failoverctl reinit NODE`.",
+        do=f"If another node is the primary, run `failoverctl reinit NODE`. {SINGLE_COPY}",
     ),
     Rule(
         "blind",

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from failover_agent import config as configuration
+from failover_agent.core.replication.reinit import SINGLE_COPY
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import node_command, print_json
 from primacy.node.ctl.table import in_bytes
@@ -114,6 +115,6 @@ def _of_node(node: Node, is_primary: bool) -> Iterator[str]:
             if is_primary
             else "Run"
         )
-        yield f"HINT: {first} `failoverctl reinit {node.name}`."
+        yield f"HINT: {first} `failoverctl reinit {node.name}`. {SINGLE_COPY}"
     if node.not_recorded:
         yield f"{node.name}: the result is not recorded for alerts and elections: {node.not_recorded}"

@@ -44,9 +44,7 @@ def refuse_pair(settings: config.Config) -> None:
     """Raise MigrationFailed in a pair: logical replication would not survive a change of region."""
     if settings.partner:
         message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
-        hint = (
-            "Run `failoverctl region detach`, remove primacy_partner, and run site.yml. Nothing was changed."
-        )
+        hint = "Nothing was changed. `failoverctl explain NotInAPair` has the steps."
         raise MigrationFailed("HasPartner", message, hint)
 
 

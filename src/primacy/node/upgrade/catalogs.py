@@ -174,5 +174,8 @@ def room_for_clone(plan: PostgresPlan) -> Iterator[Finding]:
     try:
         space.refuse_too_little(plan.node, sizes)
     except ReinitRefused as error:
-        remedy = "Grow the volumes, or remove the replicas with shrink.yml and add them again afterwards."
+        remedy = (
+            f"With -e postgresql_version={plan.version}, grow the volumes with site.yml, or remove the"
+            " replicas with shrink.yml and add them again afterwards."
+        )
         yield refusal("replica", f"replica {plan.node}", f"no room for a clone: {error.args[0]}", remedy)

@@ -20,6 +20,7 @@ from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Fork, Unknown
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.history import parse_history as parse_history
+from failover_agent.core.replication.reinit import SINGLE_COPY
 from failover_agent.errors import DataDirectoryDamaged, DataDirectoryRefused, HalfClonedDirectory
 from primacy.common import programs
 
@@ -130,7 +131,7 @@ def _by_pg_controldata(plan: PostgresPlan, where: Path) -> ControlFile:
             f"the control file of {where}",
             value=f"damaged: {done.error_line()}",
             expected="a valid checksum",
-            hint=f"If another node is the primary, run `failoverctl reinit {plan.node}`.",
+            hint=f"If another node is the primary, run `failoverctl reinit {plan.node}`. {SINGLE_COPY}",
         )
     return parse_control(done.out)
 

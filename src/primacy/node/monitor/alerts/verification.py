@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from failover_agent.core.replication.reinit import SINGLE_COPY
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
 
@@ -20,7 +21,8 @@ ALERTS = (
         "data-differs",
         "critical",
         "A node's data differs from that of the other nodes",
-        "Rebuild the node with `failoverctl reinit NODE`. If it is the primary, switch over first.",
+        "Rebuild the node with `failoverctl reinit NODE`. If it is the primary, switch over first."
+        f" {SINGLE_COPY}",
         "data-differs",
         data_differs,
     ),

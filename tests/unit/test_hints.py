@@ -1,0 +1,100 @@
+"""Every command, option, playbook and variable that a message tells people to type exists."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+import click
+import pytest
+
+from primacy.cli.main import main as primacy
+from primacy.node.ctl.main import main as failoverctl
+from primacy.node.ctl.topics import all_topics
+
+ROOT = Path(__file__).parents[2]
+PLACEHOLDER = re.compile(r"[{…]|^[A-Z]+$")
+
+
+@cache
+def sources() -> dict[str, str]:
+    """The product's files, each on one line, with adjacent string literals joined."""
+    tops = ("src/failover_agent", "src/primacy", "plugins", "roles", "playbooks")
+    paths = (path for top in tops for path in (ROOT / top).rglob("*"))
+    return {
+        str(path.relative_to(ROOT)): " ".join(re.sub(r'"\n\s*f?"', "", path.read_text()).split())
+        for path in paths
+        if path.suffix in (".py", ".yml", ".toml") and not {"collections", "module_utils"} & set(path.parts)
+    }
+
+
+def named(pattern: str) -> Iterator[tuple[str, str]]:
+    return ((path, found) for path, text in sources().items() for found in re.findall(pattern, text))
+
+
+@cache
+def topics() -> set[str]:
+    return {topic.name for topic in all_topics()}
+
+
+def complaint(typed: str) -> str:
+    """Return the first word that the command would refuse, or an empty string."""
+    program, *words = re.sub(r"^primacy ctl (?!-)", "failoverctl ", typed).split()
+    command: click.Command = failoverctl if program == "failoverctl" else primacy
+    while isinstance(command, click.Group) and words and re.fullmatch("[a-z][a-z-]*", words[0]):
+        if (inner := command.get_command(click.Context(command), words[0])) is None:
+            return words[0]
+        command, words = inner, words[1:]
+    options = {name: option for option in command.params for name in (*option.opts, *option.secondary_opts)}
+    expected = next((one for one in command.params if isinstance(one, click.Argument)), None)
+    for word in words:
+        if word.startswith("--") and word != "--help":
+            if (expected := options.get(word.partition("=")[0])) is None:
+                return word
+        elif expected and not PLACEHOLDER.search(word):
+            choices = topics() if command.name == "explain" else getattr(expected.type, "choices", [word])
+            if word not in choices:
+                return word
+    return ""
+
+
+@pytest.mark.parametrize(
+    ("typed", "wrong"),
+    [
+        ("failoverctl region detach --partner-is-gone", ""),
+        ("failoverctl region attack", "attack"),
+        ("primacy ctl reinit db2 --single-copy", "--single-copy"),
+        ("failoverctl config --mode sync", "sync"),
+        ("failoverctl explain LeaseLost", "LeaseLost"),
+        ("primacy rotate keys", "keys"),
+    ],
+)
+def test_a_wrong_word_is_noticed(typed: str, wrong: str) -> None:
+    assert complaint(typed) == wrong
+
+
+def test_every_command_exists_with_its_options() -> None:
+    commands = list(named(r"`((?:failoverctl|primacy) [^`]+)`"))
+
+    assert len(commands) > 300
+    assert [(path, typed) for path, typed in commands if complaint(typed)] == []
+
+
+def test_every_playbook_exists() -> None:
+    playbooks = list(named(r"(?:playbooks/|\b[Rr]un `?)([\w/]+\.yml)"))
+
+    assert len(playbooks) > 200
+    missing = (
+        one for one in playbooks if not (ROOT / "playbooks" / one[1].removeprefix("playbooks/")).exists()
+    )
+    assert list(missing) == []
+
+
+def test_every_variable_to_pass_with_e_is_read() -> None:
+    passed = r"[ `]-e ([a-z]+_\w+)="
+    ansible = " ".join(text for path, text in sources().items() if path.endswith(".yml"))
+    read = set(re.findall(r"\w+", re.sub(passed, " ", ansible)))
+
+    assert [(path, name) for path, name in named(passed) if name not in read] == []
