@@ -10,9 +10,9 @@ from primacy.inventory.matrix import hint
 PAGE = """\
 # Which operations and features go together
 
-Everything works together unless it is listed here. What is listed is refused before anything changes, with
-the same reason and steps. While a [blue/green upgrade](../how-to/blue-green.md) is under way, playbooks that
-change the nodes are refused too (`TwoGenerations`).
+What is listed here is refused before anything changes, with the same reason and steps; "yes" means that
+nothing refuses it. While a [blue/green upgrade](../how-to/blue-green.md) is under way, playbooks that change
+the nodes are refused too (`TwoGenerations`). [Errors](errors.md) has the limits of single features.
 
 ## Operations
 

@@ -145,7 +145,7 @@ def _with_data(status: Json, without: Collection[str]) -> list[Json]:
 
 def _is_measured(node: Json) -> bool:
     """True if the node has no data, or says where its WAL ends. A stopped server does not."""
-    return node["role"] == "absent" or (node["role"] == "standby" and node["data"]["received_lsn"] > 0)
+    return bool(node["role"] == "absent" or (node["role"] == "standby" and node["data"]["received_lsn"]))
 
 
 def _unfinished(store: LeaseStore) -> LeaseItem | None:
