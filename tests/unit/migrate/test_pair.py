@@ -26,4 +26,4 @@ def test_the_refusal_names_the_partner(tmp_path, args):
     answer = json.loads(done.stdout)
     refusal = answer.get("findings", [answer])[0]
     assert (done.returncode, "has the partner far" in refusal["message"]) == (1, True)
-    assert "explain NotInAPair" in refusal["hint"]
+    assert "region detach" in refusal["hint"]

@@ -44,7 +44,7 @@ def refuse_pair(settings: config.Config) -> None:
     """Raise MigrationFailed in a pair: logical replication would not survive a change of region."""
     if settings.partner:
         message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
-        hint = "Nothing was changed. `failoverctl explain NotInAPair` has the steps."
+        hint = "Nothing was changed. Read `failoverctl explain NotInAPair` before you run `region detach`."
         raise MigrationFailed("HasPartner", message, hint)
 
 
