@@ -41,12 +41,15 @@ def topics() -> set[str]:
 
 def complaint(typed: str) -> str:
     """Return the first word that the command would refuse, or an empty string."""
+    typed = re.sub(r"^primacy -i \S+", "primacy", typed)
     program, *words = re.sub(r"^primacy ctl (?!-)", "failoverctl ", typed).split()
     command: click.Command = failoverctl if program == "failoverctl" else primacy
     while isinstance(command, click.Group) and words and re.fullmatch("[a-z][a-z-]*", words[0]):
         if (inner := command.get_command(click.Context(command), words[0])) is None:
             return words[0]
         command, words = inner, words[1:]
+    if isinstance(command, click.Group) and words and PLACEHOLDER.search(words[0]):
+        return ""  # the command is known only at run time
     options = {name: option for option in command.params for name in (*option.opts, *option.secondary_opts)}
     expected = next((one for one in command.params if isinstance(one, click.Argument)), None)
     for word in words:
