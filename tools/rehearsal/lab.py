@@ -28,7 +28,7 @@ class Lab:
 
     @property
     def own_inventory(self) -> Path:
-        """Where a lab may keep an inventory, which is frozen and removed with it."""
+        """The path of an optional inventory that is frozen and removed with the lab."""
         return LabPaths(self.name).disks / f"inventory-{self.region}"
 
     @property
