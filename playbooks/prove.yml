@@ -103,6 +103,14 @@
   gather_facts: false
   roles:
     - role: rotation
+  tasks:
+    - name: Record the declared logins for the doctor
+      ansible.builtin.include_role:
+        name: postgresql
+        tasks_from: logins
+      vars:
+        postgresql__has_objects: >-
+          {{ hostvars[groups['prove_primary'][0]].prove_migration.rowcount == 0 and not primacy_builds_next_generation }}
 
 - name: Apply the replication mode
   hosts: prove_primary

@@ -79,5 +79,16 @@
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
 
+- name: Report what is left to do
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Name the logins and subscriptions that are those of the target time
+      ansible.builtin.include_role:
+        name: restore
+        tasks_from: report
+      when: not ansible_check_mode
+
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -29,11 +30,13 @@ WHEN_IT_SERVES = (
     "claimed-before-bind",
     "intended-before-promote",
     "promoted-before-publish",
+    "carried-before-done",
     "published-before-open",
     "opened-before-record",
 )
 # Only a person's order leads to them; test_restoring.py and test_restoring_late.py die there.
 IN_A_RESTORE = {*BY_A_BACKUP, *BY_A_DELAYED_STANDBY, "failed-before-undo", "abandoned-before-removal"}
+IN_A_RESTORE |= {"carried-before-done"}
 
 
 @dataclass
@@ -64,9 +67,26 @@ class MemoryInPlaceRestore:
             assert order.by == self.name, "its own data is of an earlier moment"
             return
         postgres.starts.append("restore")
+        self.world.carried.pop(self.name, None)
         postgres.disk = replace(self.moments[order.until], end=0, half_restored=True)
         progress("restore 50 %")
         postgres.disk.half_restored = False
+
+    def current_roles(self) -> Mapping[str, object]:
+        assert not self.world.nodes[self.name].gate.is_open(), "clients may change them"
+        return {"roles": f"of {self.name}"}
+
+    def carry_over(
+        self, before: Mapping[str, object], with_roles: bool, save: Callable[[Sequence[str]], None]
+    ) -> None:
+        assert self.world.postgres(self.name).is_primary(), "a standby cannot write"
+        assert not self.world.nodes[self.name].gate.is_open(), "replaced passwords were admitted"
+        save(
+            []
+            if self.world.carried.get(self.name) == before.get("roles")
+            else [f"roles {before.get('roles')}"]
+        )
+        self.world.carried[self.name] = before.get("roles") if with_roles else None
 
     def replayed(self) -> Replayed:
         return Replayed(self.replayed_until, 0)

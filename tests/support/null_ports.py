@@ -71,6 +71,12 @@ class NoInPlaceRestore:
     def replay(self, order: Restoring, progress: Progress) -> None:
         _refuse()
 
+    def current_roles(self) -> NoReturn:
+        _refuse()
+
+    def carry_over(self, before: object, with_roles: bool, save: object) -> None:
+        _refuse()
+
     def replayed(self) -> Replayed:
         _refuse()
 

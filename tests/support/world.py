@@ -63,7 +63,7 @@ class World:
     ) -> None:
         self.endpoints, self.lag_limit_bytes = (WRITER, *endpoints), lag_limit_bytes
         self.heartbeats, self.deaf = heartbeats, set[str]()  # who answers none, as an agent of a42a8e5
-        self.cloud, self.moments = Cloud(), dict[str, Disk]()  # that a node can be put back to
+        self.cloud, self.moments, self.carried = Cloud(), dict[str, Disk](), dict[str, object]()  # restores
         self.checked: set[str] = set()  # interfaces whose source/destination check is on
         self.failsafe, self.relay, self.timings, self.fencing = failsafe, relay, timings, fencing
         self.given: dict[str, Timings] = {}  # to these nodes since; from the next life of their agents on

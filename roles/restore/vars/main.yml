@@ -28,5 +28,12 @@ restore__request:
   target: "{{ restore__plan.target }}"
   allow_invalid: "{{ restore_allow_invalid_databases | bool }}"
   base_backup: "{{ restore_base_backup }}"
+  replaced_passwords: >-
+    {%- set names = [] -%}
+    {%- for role in (postgresql_roles | default([], true) + primacy_pool_watch_roles) | primacy.primacy.roles_declared
+    if role.password_file is not none or role.password_null -%}
+    {{- names.append(role.name) -}}
+    {%- endfor -%}
+    {{ names }}
   options: "{{ restore__options | default([]) }}"
   proof: "{{ restore__proof | default({}) }}" # extra checks for playbooks/prove_backup.yml

@@ -4,12 +4,19 @@
   ansible.builtin.include_tasks: verify_data.yml
   when: upgrade__plan.finishes and inventory_hostname in upgrade__serving and upgrade__is_primary and not upgrade__follows
 
+- name: Read what became of the roles and subscriptions
+  ansible.builtin.command: "{{ upgrade__carry_over }} findings"
+  register: upgrade__findings
+  changed_when: false
+  failed_when: false
+  when: upgrade__plan.finishes and upgrade__plan.step == 'go_back' and inventory_hostname == upgrade__plan.held
+
 - name: Remove what is no longer needed
   ansible.builtin.import_tasks: clean_up.yml
 
 - name: Report the result
   ansible.builtin.debug:
-    msg: "{{ upgrade__lines | select }}"
+    msg: "{{ upgrade__lines | flatten | select }}"
   run_once: true
   when: not upgrade__request.check_only and not upgrade__follows
   vars:
@@ -18,6 +25,10 @@
     upgrade__slots: >-
       {{ ansible_play_hosts | map('extract', hostvars, ['upgrade__dropped', 'result']) | flatten | unique | sort
       if upgrade__plan.step == 'go_back' else [] }}
+    upgrade__found: "{{ hostvars[upgrade__plan.held].upgrade__findings }}"
+    upgrade__not_carried: >-
+      Roles and passwords are those of the time of the upgrade, so replaced passwords work again: run playbooks/site.yml now. If this
+      cluster has subscriptions, they lack what they applied since. Create them again, and copy the data.
     upgrade__lines:
       - "The cluster runs PostgreSQL {{ upgrade__version }}."
       - "{{ 'Writes stopped for %.1f s.' % upgrade__outcome.downtime_s if upgrade__outcome.downtime_s | default(none) else '' }}"
@@ -32,7 +43,10 @@
         {{ 'These logical slots are gone: ' ~ upgrade__slots | join(', ') ~ '. Set up their consumers again, with a new copy of the data.'
         if upgrade__slots else '' }}
       - >-
-        {{ 'If this cluster has subscriptions, they lack what they applied since the upgrade. Create them again, and copy the data.'
+        {{ '' if upgrade__plan.step != 'go_back' or not upgrade__plan.finishes
+        else upgrade__found.stdout_lines if upgrade__found.rc == 0 else upgrade__not_carried }}
+      - >-
+        {{ 'Privileges are those of the time of the upgrade: run playbooks/site.yml, and repeat later GRANTs and REVOKEs.'
         if upgrade__plan.step == 'go_back' else '' }}
       - >-
         {{ 'The old data directories keep the space of tables that you drop or rewrite. To delete them and the old packages, run this'

@@ -6,6 +6,17 @@
 - name: End the pair
   ansible.builtin.import_tasks: detach.yml
 
+# The new version may be too broken to answer, and a node's release may lack this program. end.yml then says so.
+- name: Read the current roles
+  ansible.builtin.command: "{{ upgrade__carry_over }} read"
+  register: upgrade__roles
+  changed_when: false
+  failed_when: false
+  no_log: true
+  when:
+    - upgrade__node.version != upgrade__version
+    - inventory_hostname == upgrade__plan.primary or postgresql_replay_delay_min | default(0) | int == 0
+
 - name: Stop all agents and servers
   primacy.primacy.host_program:
     name: switch_version
@@ -14,6 +25,25 @@
   when: upgrade__node.version != upgrade__version or not upgrade__has_gone_back
   vars:
     upgrade__has_gone_back: "{{ upgrade__plan.primary == upgrade__plan.held }}" # in an interrupted run
+
+- name: Give the roles to the standby that was held back
+  ansible.builtin.command:
+    cmd: "{{ upgrade__carry_over }} store"
+    stdin: >-
+      {{ (ansible_play_hosts | intersect([upgrade__plan.primary]) + ansible_play_hosts) | map('extract', hostvars, 'upgrade__roles')
+      | selectattr('rc', 'defined') | rejectattr('rc') | map(attribute='stdout') | first | default('') | b64encode }}
+  register: upgrade__stored
+  changed_when: true
+  failed_when: false
+  no_log: true
+  when: inventory_hostname == upgrade__plan.held
+
+- name: Check that the standby has the roles
+  ansible.builtin.assert:
+    that: upgrade__stored.rc == 0 or 'No module named' in upgrade__stored.stderr
+    quiet: true
+    fail_msg: "{{ upgrade__stored.stderr }}"
+  when: inventory_hostname == upgrade__plan.held
 
 - name: Drop the logical slots, whose consumers would skip commits
   primacy.primacy.host_program:

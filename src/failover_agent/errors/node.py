@@ -138,6 +138,12 @@ class PasswordRefused(LoginRefused):
     )
 
 
+class PublishedLoginRefused(AgentError):
+    """A login that applications were given is missing, has NOLOGIN, has expired, or has another password."""
+
+    remedy = "Run `site.yml`. For a rotated role, run `systemctl start failover-rotation` on the primary."
+
+
 class TablespaceFolderMissing(PostgresFailed):
     """The primary has a tablespace whose directory does not exist on this node.
 

@@ -40,6 +40,17 @@ class InPlaceRestore(Protocol):
         Raises RestoreFailed if retrying cannot help, and AgentError otherwise.
         """
 
+    def current_roles(self) -> Mapping[str, object]:
+        """Return the roles with their verifiers, the subscriptions and logical slots. Raises AgentError."""
+
+    def carry_over(
+        self, before: Mapping[str, object], with_roles: bool, save: Callable[[Sequence[str]], None]
+    ) -> None:
+        """Give the promoted server the roles of `before`, disable its subscriptions, drop its logical slots.
+
+        `save` gets the findings for the operator before the roles change. Raises AgentError.
+        """
+
     def replayed(self) -> Replayed:
         """Return the running standby's replay position. Raises AgentError."""
 

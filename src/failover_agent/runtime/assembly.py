@@ -92,7 +92,7 @@ def build_context(
         unfencer=unfencer,
         slots=SlotKeeper(ports.postgres, ports.clock, workers, journal),
         role_maintenance=RoleMaintenance(ports.postgres, ports.clock, workers, journal),
-        restores=Restores(ports.state_notes, keeper, ports.clock, journal),
+        restores=Restores(ports.state_notes, ports.in_place_restore, keeper, ports.clock, journal),
         upgrades=Upgrades(me, ports.upgrade, ports.state_notes, ports.clock, journal),
         reinit=Reinit(ports.state_notes, journal),
         verification=Verification(ports.state_notes, journal),

@@ -7,14 +7,18 @@ import threading
 from failover_agent.core.backup.restoring import Restoring, from_plain
 from failover_agent.errors import RestoreRefused
 from failover_agent.journal import Journal
-from failover_agent.ports import Clock, StateFiles
+from failover_agent.ports import Clock, InPlaceRestore, StateFiles
+from failover_agent.runtime.carry_over import CarryOver
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 NOTE = "restoring"
 
 
 class Restores:
-    def __init__(self, notes: StateFiles, keeper: LeaseKeeper, clock: Clock, journal: Journal) -> None:
+    def __init__(
+        self, notes: StateFiles, server: InPlaceRestore, keeper: LeaseKeeper, clock: Clock, journal: Journal
+    ) -> None:
+        self.roles = CarryOver(notes, server, journal)
         self._notes, self._keeper, self._clock, self._journal = notes, keeper, clock, journal
         found = notes.load(NOTE)
         self.order: Restoring | None = from_plain(found) if found else None  # the latest, finished or not
@@ -70,14 +74,23 @@ class Restores:
         """Save the restore's state durably. Raises AgentError."""
         self._notes.save(NOTE, order.plain())
         self.order = order
+        self.roles.is_applied = False
+        if order.is_over:
+            self.roles.end()
         self._journal.event("restore", step=order.step, until=order.until, why=order.why)
         return order
+
+    def carry_over(self) -> None:
+        """Give a promoted server the current roles, if its data was restored. Raises AgentError."""
+        item = self._keeper.latest()
+        self.roles.apply(self.order, item.system_identifier if item else "")
 
     def promoted(self) -> None:
         """Mark the restore as done, because the lease names its timeline.
 
         Raises AgentError; no client may then be admitted, since a repeated restore would discard its writes.
         """
+        self.carry_over()
         if self.order is not None and self.order.step == "ready":
             self.note(self.order.but(step="done", ended_at=self._clock.wall()))
 

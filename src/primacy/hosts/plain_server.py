@@ -49,6 +49,7 @@ OURS = (
     Path("/etc/failover-agent"),
     Path("/etc/primacy/secrets"),
     Path("/etc/primacy/backup.json"),
+    Path("/etc/primacy/logins.json"),
     Path("/var/lib/failover-agent"),
     Path("/run/failover-agent"),
     Path("/etc/failover-monitor"),

@@ -102,6 +102,18 @@ def test_the_program_restores_the_latest_and_leaves_subscriptions_to_the_old_clu
     assert query(server, "latest", "select max(n), bool_or(subenabled) from rows, pg_subscription") == "4|f"
 
 
+def test_passwords_that_the_playbook_replaces_never_work_and_the_others_are_named(server, marks):
+    for role in ("declared", "undeclared", "app_a"):
+        server.ask(f"create role {role} login password 'old'")
+    server.ask("comment on role app_a is 'Primacy rotates this login of the role app'")
+    server.pgbackrest("check")
+
+    result = restore(server, "logins", {"time": "latest"}, replaced_passwords=("declared", "absent"))
+
+    assert (result["old_logins"], result["subscriptions"]) == (["undeclared"], ["feed in postgres"])
+    assert query(server, "logins", "select rolname from pg_authid where rolpassword <> ''") == "undeclared"
+
+
 def test_a_time_that_the_archive_does_not_reach_is_refused_and_status_names_one_that_works(server, marks):
     server.ask("insert into rows values (5); delete from rows where n = 5")
     with pytest.raises(RestoreRefused):

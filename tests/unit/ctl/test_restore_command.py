@@ -82,10 +82,13 @@ def test_it_waits_until_clients_are_admitted_and_prints_the_undo_command(agent: 
     agent.answers["/cluster"] = lambda _: next(states)
     agent.answers["/restore"] = lambda _: {"ok": True, "begun": True}
 
+    agent.answers["/go-back"] = lambda _: {"ok": True, "findings": ["billing keeps its password"]}
+
     ended = agent.run(*TO, "--yes")
 
     assert ended.exit_code == 0, ended.stderr
     assert "restore 40 %" in ended.stderr
+    assert "WARNING: billing keeps its password" in ended.stderr
     assert ended.stdout.endswith("failoverctl restore --to 2026-12-24T12:09:59.123Z --timeline 1\n")
     request = next(body for path, body in agent.requests if path == "/restore")
     assert (request["backup"], request["until"], request["timeline"]) == (BACKUP.label, TO[2], 1)

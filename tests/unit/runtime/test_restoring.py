@@ -62,6 +62,14 @@ def is_back(world: World) -> bool:
     return len(lines) == 1 and forks[:1] == [world.moments[EARLIER].end]
 
 
+def has_the_roles_of_db1(world: World, node: str) -> bool:
+    """The node has applied them, reports that, and keeps no verifiers."""
+    agent = world.nodes[node].agent
+    report = give(agent, "go-back", by=node, carry_over=True)
+    expected = {"ok": True, "key": "left", "findings": ["roles of db1"]}
+    return world.carried.get(node) == "of db1" and report == expected
+
+
 def test_all_nodes_go_back_and_the_lease_speaks_for_nothing_older(world: World) -> None:
     before = world.lease()
 
@@ -89,6 +97,7 @@ def test_whatever_dies_the_restore_ends_and_nobody_serves_older_or_half_made_dat
     world.run_until(lambda: bool(world.died) and is_back(world), 200)
 
     assert noted(world).step == "done"
+    assert has_the_roles_of_db1(world, "db1")
     assert world.primary() == "db1"
     assert overlapping_gates(world) == []
     assert world.served_unnamed == []
@@ -146,6 +155,36 @@ def test_a_person_who_resumes_ends_it_and_another_node_serves_all_data(world: Wo
     world.run_until(world.is_healthy, 120)
     assert noted(world).step == "given up"
     assert f"clone {world.primary()}" in world.postgres("db1").starts
+
+
+def test_no_client_is_admitted_until_the_roles_are_carried_over(world, monkeypatch):
+    def refuse(*_):
+        raise PostgresFailed("the session was lost", hint="It is a test.")
+
+    monkeypatch.setattr(world.nodes["db1"].agent.context.ports.in_place_restore, "carry_over", refuse)
+    order(world)
+    world.run(20)
+    assert (noted(world).step, world.postgres("db1").is_primary()) == ("ready", True)
+    assert not any(world.acknowledges(name) for name in world.nodes)
+
+    monkeypatch.undo()
+    world.run_until(lambda: is_back(world), 120)
+    assert has_the_roles_of_db1(world, "db1")
+
+
+@pytest.mark.parametrize("is_for_this_data", [True, False])
+def test_roles_saved_for_going_back_from_an_upgrade_reach_only_that_data(world, is_for_this_data):
+    key = world.lease().system_identifier if is_for_this_data else "of the old version"
+    for name in ("db2", "db3"):
+        roles = world.nodes[name].agent.context.restores.roles
+        roles.save({"key": key, "before": {"roles": "of the new version"}})
+
+    world.power_off("db1")
+    world.run_until(lambda: world.acknowledges("db2") or world.acknowledges("db3"), 60)
+
+    context = world.nodes[world.primary()].agent.context
+    assert world.carried.get(world.primary()) == ("of the new version" if is_for_this_data else None)
+    assert ("before" in context.restores.roles.note) != is_for_this_data
 
 
 def test_without_the_last_wal_nothing_is_changed(world: World) -> None:

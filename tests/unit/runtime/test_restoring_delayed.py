@@ -11,7 +11,7 @@ from tests.support.in_place_restore import BY_A_BACKUP, BY_A_DELAYED_STANDBY, WH
 from tests.support.requests import give
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
-from tests.unit.runtime.test_restoring import EARLIER, is_back, noted, pause
+from tests.unit.runtime.test_restoring import EARLIER, has_the_roles_of_db1, is_back, noted, pause
 
 from failover_agent.core.model import Fork, Mode, NodeReport, Server, ServerState
 from failover_agent.errors import PostgresFailed
@@ -80,6 +80,7 @@ def test_whatever_dies_all_nodes_are_back_or_all_serve_on_with_every_commit(
     world.run(60)
 
     assert is_back(world) != serves_all(world, end), "it stays so"
+    assert has_the_roles_of_db1(world, "db3") == is_back(world)
     assert world.primary() == ("db3" if is_back(world) else "db1")
     assert overlapping_gates(world) == []
     assert world.served_unnamed == []

@@ -11,7 +11,7 @@ from failover_agent.adapters.postgres.access.own_roles import OwnRoles
 from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.data_dir import abandoned_data, on_disk, tablespaces
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
-from failover_agent.adapters.postgres.rebuild import initdb_and_clone, rewind, space
+from failover_agent.adapters.postgres.rebuild import after_restore, initdb_and_clone, rewind, space
 from failover_agent.adapters.postgres.rebuild.backup_copy import BackupCopies
 from failover_agent.adapters.postgres.rebuild.in_place_restore import LocalRestore
 from failover_agent.adapters.postgres.replication.sealing import Sealing
@@ -153,6 +153,14 @@ class LocalPostgres:
 
     def replay(self, order: Restoring, progress: Progress) -> None:
         self._in_place_restore.replay(order, progress)
+
+    def current_roles(self) -> Mapping[str, object]:
+        return after_restore.current(self._sql)
+
+    def carry_over(
+        self, before: Mapping[str, object], with_roles: bool, save: Callable[[Sequence[str]], None]
+    ) -> None:
+        after_restore.carry_over(self._sql, before, with_roles, save)
 
     def replayed(self) -> Replayed:
         return self._in_place_restore.replayed()

@@ -22,7 +22,7 @@ A restore that cannot reach its target has `failed`. A standby with all the old 
 | files, replay                | refused  | an attempt has failed on a delayed standby without the lease     |
 | files, replay, failed        | files    | another request replaces this one                                |
 | ready                        | files    | PostgreSQL has stopped, perhaps after its promotion              |
-| ready                        | done     | the lease names the new timeline                                 |
+| ready                        | done     | the roles are carried over, and the lease names the new timeline |
 | files, replay, ready, failed | given up | this node was cloned, or as a delayed standby follows again      |
 """
 
@@ -36,6 +36,7 @@ Step = Literal[
     "ordered", "waits", "handed", "files", "replay", "ready", "failed", "done", "refused", "given up"
 ]
 OVER = ("done", "refused", "given up", "handed")
+CARRY_OVER = "carry-over"  # the state file with the roles from before a restore
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +64,7 @@ class Restoring:
     repository: str = ""  # the path of a named backup
     highest_timeline: int = 0  # in the archive
     allow_invalid: bool = False  # databases that were being dropped at the target
+    restores_roles: bool = False  # roles return to the target too, instead of staying as they are
     left_lsn: int = 0  # a standby that has received this much has all the old data
     failures: int = 0  # attempts that failed
 

@@ -1,4 +1,4 @@
-"""The primary's side of point-in-time recovery through a delayed standby (B1).
+"""The exchange between the primary and the delayed standby that performs a point-in-time recovery (B1).
 
 The primary keeps its lease and its data, with the gate closed, until the standby is ready, so it can resume
 service after any earlier failure. Then it stops and releases the lease to that standby only.
@@ -40,6 +40,19 @@ def give_way_when_ready(context: AgentContext, order: Restoring) -> None:
     context.keeper.release(order.by)
     context.ports.peers.wake(order.by)
     context.journal.event("handed-over", to=order.by, because=f"it has recovered to {order.until}")
+
+
+def fetch_roles(context: AgentContext, order: Restoring) -> None:
+    """On the standby: fetch the roles that the waiting primary saved, if it did. Raises AgentError."""
+    item, roles = context.keeper.latest(), context.restores.roles
+    if roles.note.get("key") == order.left or not (item and item.holder) or item.holder.name == context.me:
+        return
+    request = OperatorRequest("go-back", {"by": item.holder.name, "carry_over": True})
+    answer = context.ports.peers.forward(item.holder.name, request, ASK_S, again=True)
+    if isinstance(answer, Unknown):
+        raise _refused(order, f"{item.holder.name} does not send its roles ({answer.why})", "an answer")
+    if answer.get("key") == order.left and "before" in answer:
+        roles.save({"key": order.left, "before": answer["before"]})
 
 
 def _refuse_what_changed(order: Restoring, mine: HeldLease) -> None:

@@ -166,6 +166,7 @@ class Executor:
         keeper, server = self._context.keeper, self._context.ports.postgres.observe()
         if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
             return None
+        self._context.restores.carry_over()
         keeper.know(server)
         for _ in range(2):  # the first try may only complete an earlier renewal, which lacks the timeline
             keeper.renew_now()

@@ -12,7 +12,7 @@ from failover_agent.core.model import ServerState, Unknown
 from failover_agent.errors import AgentError, RestoreFailed, RestoreRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
-from failover_agent.runtime.actions.delayed_standby import give_way_when_ready
+from failover_agent.runtime.actions.delayed_standby import fetch_roles, give_way_when_ready
 from failover_agent.runtime.actions.handover import STOP_S, pause_poolers
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.lease.state import SyncSetChange
@@ -79,6 +79,8 @@ def _recover(context: AgentContext, order: Restoring, progress: Progress) -> Non
     back = context.ports.in_place_restore
     if order.step == "files":
         progress("restore")
+        if order.by:
+            fetch_roles(context, order)
         crash_point("left-before-stop")
         context.ports.postgres.stop(STOP_S)
         crash_point("stopped-before-restore")
@@ -137,6 +139,7 @@ def _leave(context: AgentContext, order: Restoring) -> Restoring:
         context.keeper.dismiss()
         context.unbind_vips()
         left, left_lsn = context.ports.in_place_restore.archive_all(ARCHIVE_S)
+        context.restores.roles.read(left)
     except AgentError as error:
         context.restores.note(order.but(step="refused", why=str(error.args[0])))
         raise

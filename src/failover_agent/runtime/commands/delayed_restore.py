@@ -1,6 +1,7 @@
 """Start point-in-time recovery on a delayed standby, or report its replay position (B1).
 
-The primary repeats the request until the standby is ready; the standby's own rules drive the recovery.
+The primary repeats the request until the standby is ready; the standby's own rules drive the recovery. With
+`carry_over`, any node returns the roles that it saved, or what became of them.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class DelayedRestore(Command):
 
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         member(order, "by", members)
-        if order.words.get("look") is not True:
+        if True not in (order.words.get("look"), order.words.get("carry_over")):
             _wanted(order)
 
     def acts_here(self, asked: CommandContext) -> bool:
@@ -39,6 +40,8 @@ class DelayedRestore(Command):
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Return the current progress without waiting."""
         context, order = asked.context, asked.order
+        if order.words.get("carry_over") is True:
+            return {"ok": True, **context.restores.roles.note}
         if order.words.get("look") is True:
             replayed = context.ports.in_place_restore.replayed()
             left = max(replayed.left_bytes, _behind_the_primary(context))

@@ -15,7 +15,7 @@ WORDS = ("stanza", "config", "until")
 PLAN: dict[str, type] = {
     **dict.fromkeys((*WORDS, "backup", "by", "recovery_timeline", "wal", "repository"), str),
     **dict.fromkeys(("timeline", "last_lsn", "end_lsn", "highest_timeline"), int),
-    "allow_invalid": bool,
+    **dict.fromkeys(("allow_invalid", "restores_roles"), bool),
 }
 
 

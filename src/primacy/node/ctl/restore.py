@@ -34,6 +34,9 @@ UNREACHABLE_S = 120.0  # how long a restarting agent may be unreachable
 UNDO_S = 15.0  # until the agent has resumed failover after a failure, if a standby has the old data
 TRIES, AGAIN_S = 5, 0.3
 RESUMED = "given up: failover was resumed"
+ROLES_STAY = "roles, passwords and memberships stay current; privileges and owners return to the target"
+ROLES_RETURN = "roles and privileges return to the target: replaced passwords and ended logins work again"
+PRIVILEGES = "privileges are those of that time: run playbooks/site.yml, and repeat later GRANTs and REVOKEs"
 
 
 @click.command()
@@ -54,6 +57,9 @@ RESUMED = "given up: failover was resumed"
 @click.option("--from-backup", is_flag=True, help="Use a backup even if a delayed standby is faster.")
 @click.option(
     "--allow-invalid-databases", is_flag=True, help="Accept databases that were being dropped at the target."
+)
+@click.option(
+    "--restore-roles", is_flag=True, help="Roll roles and passwords back too. By default they stay current."
 )
 @click.option("--dry-run", is_flag=True, help="Only show what would be done and discarded.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -85,10 +91,12 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
         settings, cluster["system_identifier"], target, standbys, options["base_backup"]
     )
     order["allow_invalid"] = options["allow_invalid_databases"]
+    order["restores_roles"] = options["restore_roles"]
     if "backup" in order:
         in_place.refuse_foreign_files(configuration.load(path).postgres.data_dir, settings.user)
     summary = _summary(plan, now_us) | {"warnings": [*plan.warnings(), *in_place.warnings(settings)]}
     summary["warnings"] += _of_the_partner(cluster, summary)
+    summary["restores_roles"] = options["restore_roles"]
     if dry_run or not as_json:
         _show(summary, as_json)
     if dry_run:
@@ -101,6 +109,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     ended = _follow(control, quiet=as_json)
     if not as_json:
         summary["warnings"] = []  # they were shown with the plan
+    summary["warnings"] += _carried_over(control, ended, configuration.load(path).node)
     summary["warnings"] += in_place.prepared_transactions(settings)
     _finish(ended, summary, as_json)
 
@@ -167,9 +176,22 @@ def _position_of(control: ControlClient, name: str) -> Mapping[str, Any]:
     return control.order("go-back", by=name, look=True)
 
 
+def _carried_over(control: ControlClient, ended: Mapping[str, Any], me: str) -> list[str]:
+    """Return what the node that restored the data did to its roles and its logical replication."""
+    node = ended.get("by") or me
+    try:
+        return list(control.order("go-back", by=node, carry_over=True)["findings"])
+    except (AgentError, KeyError):
+        return [
+            f"{node} does not report the roles and subscriptions. Unless `journalctl -u failover-agent` there"
+            " shows event=after-restore, run playbooks/site.yml, and create the subscriptions again"
+        ]
+
+
 def _is_under_way(order: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
     """True if this restore is already running, so we only wait. Any other replaces an unverified restore."""
     same = all(order.get(key) == wanted[key] for key in ("end_lsn", "timeline", "allow_invalid"))
+    same &= bool(order.get("restores_roles")) == wanted["restores_roles"]
     same_base = bool(order.get("by")) or order.get("backup") == wanted.get("backup")
     return same and same_base and order["step"] != "failed"
 
@@ -185,6 +207,7 @@ def _finish(ended: Mapping[str, Any], summary: Mapping[str, Any], as_json: bool)
         return
     _warn(summary)
     click.echo(f"the cluster is restored to {summary['to']} and serves clients")
+    click.echo(PRIVILEGES)
     if by:
         click.echo(
             f"{by} is the primary now. Once the other nodes are streaming, run `failoverctl switchover`"
@@ -233,6 +256,7 @@ def _show(summary: Mapping[str, Any], as_json: bool) -> None:
     for line in (
         f"{source}; recovery ends at {summary['end_lsn']}",
         f"discarded: all commits of the last {_minutes(summary['thrown_away_s'])}",
+        ROLES_RETURN if summary["restores_roles"] else ROLES_STAY,
         "the other nodes then rewind, with WAL from the archive if needed, or are cloned over their old data",
     ):
         click.echo(f"  {line}", err=True)

@@ -86,16 +86,20 @@ def _refused(value: str, expected: str) -> UpgradeRefused:
     )
 
 
+def lease_store(settings: config.Config) -> LeaseStore:
+    return open_store(
+        cluster=settings.partition,
+        table=settings.store.table,
+        region=settings.store.region,
+        endpoint_url=settings.store.endpoint_url,
+        timeout_s=TIMEOUT_S,
+    )
+
+
 def main() -> None:
     try:
         settings = config.load(config.DEFAULT_PATH)
-        store = open_store(
-            cluster=settings.partition,
-            table=settings.store.table,
-            region=settings.store.region,
-            endpoint_url=settings.store.endpoint_url,
-            timeout_s=TIMEOUT_S,
-        )
+        store = lease_store(settings)
         if len(sys.argv) > 1:
             await_copy(store, sys.argv[1], time.sleep)
         else:

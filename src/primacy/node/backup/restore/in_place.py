@@ -23,6 +23,7 @@ from primacy.node.backup.settings import Settings
 PROGRESS_EVERY_S, FIND_S = 5.0, 3600.0
 SHOWN = 10
 DATABASES = "SELECT datname FROM pg_database WHERE datallowconn"
+LOGICAL_SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"
 UNLOGGED = "SELECT oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'"
 
 
@@ -99,10 +100,17 @@ def warnings(settings: Settings) -> list[str]:
     """List what a restore of this server loses besides the commits after the target."""
     databases = _names(settings, "postgres", DATABASES)
     unlogged = [f"{db}.{name}" for db in databases for name in _names(settings, db, UNLOGGED)]
-    return _listed("unlogged tables are emptied, and no restore brings their rows back", unlogged) + _listed(
-        "subscriptions lose the changes that they received after the target. Resynchronize them",
-        _names(settings, "postgres", "SELECT subname FROM pg_subscription"),
-    )
+    return [
+        *_listed("unlogged tables are emptied, and no restore brings their rows back", unlogged),
+        *_listed(
+            "subscriptions are disabled, and must copy their tables again",
+            _names(settings, "postgres", "SELECT subname FROM pg_subscription"),
+        ),
+        *_listed(
+            "logical replication slots are dropped, and their consumers need a new copy of the data",
+            _names(settings, "postgres", LOGICAL_SLOTS),
+        ),
+    ]
 
 
 def prepared_transactions(settings: Settings) -> list[str]:

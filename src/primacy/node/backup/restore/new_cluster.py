@@ -6,6 +6,7 @@ restore continues with the files that are there. A directory that something else
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import json
 import os
@@ -48,6 +49,17 @@ SUBSCRIPTIONS = """
 SELECT subname FROM pg_subscription
  WHERE subenabled AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
 """
+# The playbook and the rotation set these passwords only once clients can connect.
+REPLACED = """
+SELECT rolname FROM pg_authid WHERE rolpassword IS NOT NULL AND (rolname = ANY (%s)
+    OR starts_with(shobj_description(oid, 'pg_authid'), 'Primacy rotates this login of the role '))
+"""
+# Names are in base64, because they have the encoding of the database in which they were typed.
+LEFT = """
+SELECT ARRAY(SELECT encode(replace(rolname, chr(92), '')::bytea, 'base64') FROM pg_authid
+              WHERE rolcanlogin AND rolpassword IS NOT NULL AND rolname NOT IN ('replicator', 'rewinder')
+                AND NOT starts_with(rolname, 'primacy_') ORDER BY rolname)
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +74,7 @@ class Request:
     options: tuple[str, ...] = ()  # of `pgbackrest restore`
     proof: Mapping[str, Any] = field(default_factory=dict)  # of a restore test: `ledger`, `limit_s`
     user: str = "postgres"
+    replaced_passwords: tuple[str, ...] = ()  # the roles for which the inventory has a password, or NULL
 
 
 class NewCluster:
@@ -178,15 +191,25 @@ class NewCluster:
         # Archiving is off here. Without this file the archive would not know where the timeline began.
         ready = self._data / f"pg_wal/archive_status/{name[:8]}.history.ready"
         files.write_durably(ready, "", owner=self._request.user)
+        disabled = []
         for database in databases:  # they would consume what the publisher keeps for the old cluster
             with self._connect(database) as connection:
                 for (subscription,) in connection.execute(SUBSCRIPTIONS).fetchall():
                     connection.execute(
                         sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(subscription))
                     )
+                    disabled.append(f"{subscription} in {database}")
         found = {"system_identifier": self._control().system_identifier, "last_commit": position.last_commit}
-        found |= {"prepared": prepared}
+        found |= {"prepared": prepared, "subscriptions": disabled, "old_logins": self._end_replaced_logins()}
         return found | (self._read_all_rows(databases) if self._request.proof else {})
+
+    def _end_replaced_logins(self) -> list[str]:
+        """Remove the passwords that will be replaced. Returns the roles that keep one of the target time."""
+        with self._connect("postgres") as connection:
+            for (role,) in connection.execute(REPLACED, (list(self._request.replaced_passwords),)).fetchall():
+                connection.execute(sql.SQL("ALTER ROLE {} PASSWORD NULL").format(sql.Identifier(role)))
+            ((names,),) = connection.execute(LEFT).fetchall()
+        return [base64.b64decode(name).decode(errors="replace") for name in names]
 
     def _read_all_rows(self, databases: list[str]) -> dict[str, Any]:
         proof, unread = self._request.proof, list(databases)

@@ -13,6 +13,7 @@ from primacy.node.ctl.doctor.cloud import Cloud
 from primacy.node.ctl.doctor.host import Host, pacemaker
 from primacy.node.ctl.doctor.partner import PartnerChecks
 from primacy.node.ctl.doctor.peers import PeerChecks
+from primacy.node.ctl.doctor.published_logins import check_published
 from primacy.node.ctl.doctor.store import Store
 from primacy.node.storage import settings as storage_settings
 
@@ -37,6 +38,7 @@ def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
         Check("postgresql", host.postgresql),
         Check("promise", store.promise),
         Check("logins", neighbours.logins),
+        Check("published logins", lambda: check_published(host.plan)),
         Check("tablespaces", neighbours.tablespaces),
         Check("peers", neighbours.answer),
         Check("clocks", lambda: neighbours.clocks(store.clock_ahead_s)),

@@ -1,0 +1,18 @@
+---
+# Runs on the controller, after the declared roles were applied.
+- name: Report the logins and subscriptions that need attention
+  ansible.builtin.debug:
+    msg: "{{ item.names | join(', ') }}: {{ item.text }}"
+  loop:
+    - names: "{{ restore__found.old_logins | default([]) }}"
+      text: >-
+        the inventory has no password for these roles, so they log in with those of the target time, even if these were replaced since.
+        HINT: give each a password_file and run site.yml, or use ALTER ROLE.
+    - names: "{{ restore__found.subscriptions | default([]) }}"
+      text: >-
+        these subscriptions are disabled, and would skip rows if you enabled them. HINT: run ALTER SUBSCRIPTION … SET (slot_name = NONE) and
+        DROP SUBSCRIPTION, empty their tables, and subscribe again.
+  loop_control: {label: "{{ item.names | length }}"}
+  when: item.names | length > 0
+  vars:
+    restore__found: "{{ hostvars[groups['db'] | sort | first].restore__result.stdout | default('{}') | from_json }}"

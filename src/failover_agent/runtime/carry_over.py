@@ -1,0 +1,64 @@
+"""Keeps the roles from before a restore in a state file, until the restored data has them (B1).
+
+The file is read once, at the start, so that an ordinary promotion does no I/O for it. Its `key` names the
+data that it is meant for: the `left` of an in-place restore, or the system identifier to which a major
+upgrade goes back (`primacy.node.upgrade.carry_over`). Afterwards only its `findings` remain.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from failover_agent.core.backup.restoring import CARRY_OVER, Restoring
+from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
+from failover_agent.killpoints import crash_point
+from failover_agent.ports import InPlaceRestore, StateFiles
+
+
+class CarryOver:
+    def __init__(self, notes: StateFiles, server: InPlaceRestore, journal: Journal) -> None:
+        self._notes, self._server, self._journal = notes, server, journal
+        self.note: Mapping[str, Any] = notes.load(CARRY_OVER) or {}
+        self.is_applied = False  # to the server that runs now
+
+    def read(self, key: str) -> None:
+        """Save this server's roles. Damaged catalogs must not prevent a restore. Raises AgentError."""
+        try:
+            before = self._server.current_roles()
+        except AgentError as error:
+            before = {"why": str(error.args[0])}
+        self.save({"key": key, "before": before})
+
+    def save(self, note: Mapping[str, Any]) -> None:
+        """Raises AgentError."""
+        self._notes.save(CARRY_OVER, note)
+        self.note = note
+
+    def apply(self, order: Restoring | None, system_identifier: str) -> None:
+        """Give the promoted server the saved roles, if its data was restored. Raises AgentError."""
+        if order is not None and order.step == "ready":
+            if self.note.get("key") != order.left:  # an earlier release began this restore
+                self.note = {"key": order.left}
+            if not self.is_applied:
+                self._apply(with_roles=not order.restores_roles)
+                self.is_applied = True
+        elif "before" in self.note and self.note.get("key") == system_identifier:
+            self._apply(with_roles=True)
+            self.end()
+
+    def _apply(self, *, with_roles: bool) -> None:
+        self._server.carry_over(self.note.get("before", {}), with_roles, self._found)
+        crash_point("carried-before-done")
+        for finding in self.note["findings"]:
+            self._journal.event("after-restore", finding=finding)
+
+    def end(self) -> None:
+        """Forget the verifiers. Raises AgentError."""
+        if "before" in self.note:
+            self.save({name: value for name, value in self.note.items() if name != "before"})
+
+    def _found(self, findings: Sequence[str]) -> None:
+        if "findings" not in self.note:  # a repetition would find nothing left to do
+            self.save({**self.note, "findings": findings})

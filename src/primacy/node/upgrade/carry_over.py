@@ -1,0 +1,65 @@
+"""Takes the roles of an upgraded cluster to the standby that was held back, for going back to it.
+
+upgrade_postgresql.yml runs `read` on the upgraded nodes, and passes the output in base64 to `store` on that
+standby, once its agent has stopped. The agent applies the roles before it admits clients
+(`failover_agent.runtime.carry_over`), and `findings` prints what it did.
+"""
+
+from __future__ import annotations
+
+import argparse
+import base64
+import json
+import sys
+
+from failover_agent import config, plans
+from failover_agent.adapters.linux.state_files import JsonStateFiles
+from failover_agent.adapters.postgres.access.sql import LocalSql
+from failover_agent.adapters.postgres.data_dir.on_disk import read_control
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.rebuild import after_restore
+from failover_agent.core.backup.restoring import CARRY_OVER
+from failover_agent.core.model import LeaseItem, Unknown
+from failover_agent.errors import AgentError, UpgradeFailed, UpgradeRefused
+from primacy.node.upgrade.go_back import lease_store
+
+
+def store(plan: PostgresPlan, lease: LeaseItem | Unknown | None, read: bytes) -> None:
+    """Save the output of `read`, which is empty if no server answered. Raises AgentError.
+
+    A repeated run finds their servers stopped, and keeps what the first one saved.
+    """
+    if not isinstance(lease, LeaseItem):
+        raise UpgradeRefused("the lease cannot be read", hint="Run the playbook again.")
+    notes, identifier = JsonStateFiles(plan.state_dir), read_control(plan).system_identifier
+    if lease.system_identifier == identifier:  # it has gone back, and may have served since
+        return
+    saved = notes.load(CARRY_OVER) or {}
+    if read or saved.get("key") != identifier or "before" not in saved:
+        before = json.loads(read) if read else {"why": "no upgraded server answered"}
+        notes.save(CARRY_OVER, {"key": identifier, "before": before})
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("step", choices=("read", "store", "findings"))
+    step = parser.parse_args().step
+    try:
+        settings = config.load(config.DEFAULT_PATH)
+        plan = plans.postgres_plan(settings)
+        if step == "read":
+            before = after_restore.current(LocalSql(plan))
+            print(json.dumps({**before, "slots": []}))  # the playbook names them
+        elif step == "store":
+            store(plan, lease_store(settings).read(), base64.b64decode(sys.stdin.read()))
+        else:
+            findings = (JsonStateFiles(plan.state_dir).load(CARRY_OVER) or {}).get("findings")
+            if not isinstance(findings, list):
+                raise UpgradeFailed("the roles were not carried over", hint="Run playbooks/site.yml.")
+            print(*findings, sep="\n")
+    except AgentError as error:
+        sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main()
