@@ -10,7 +10,7 @@
   environment: "{{ primacy_tag_environment }}"
   register: teardown_bucket
 
-- name: Report the buckets that are kept
+- name: Report a bucket of the same name that is not the cluster's
   ansible.builtin.debug:
     msg: "{{ teardown_bucket.result.notes }}"
   when: teardown_bucket.result.notes | length > 0

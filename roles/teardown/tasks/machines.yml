@@ -42,10 +42,3 @@
       tag:primacy:role: [db, db_next] # a volume keeps the tags of its launch
       status: [creating, available, in-use]
   register: teardown_left
-
-- name: Report the retained data volumes
-  ansible.builtin.debug:
-    msg: >-
-      The data volumes {{ teardown_left.volumes | map(attribute='id') | join(', ') }} were kept, and so was the lease. HINT: to delete
-      them, list them in teardown_data_volumes.
-  when: teardown_left.volumes | length > 0

@@ -41,6 +41,10 @@
     tasks_from: teardown
   when: primacy_pair_file is file
 
+- name: Record what is kept of the peering
+  ansible.builtin.set_fact:
+    teardown__kept: "{{ [partner__done.result.warning | default('')] }}"
+
 - name: Give up the writer's DNS name
   ansible.builtin.include_role:
     name: partner
@@ -69,5 +73,6 @@
     tasks_from: delete
   when: teardown_secrets | bool
 
-- name: Report the KMS keys that are kept
-  ansible.builtin.import_tasks: keys.yml
+- name: Report everything that remains
+  ansible.builtin.include_tasks: remains.yml
+  when: not ansible_check_mode

@@ -4,9 +4,9 @@
   ansible.builtin.import_tasks: network_step.yml
   vars: {teardown__step: remove, teardown__vpc_ids: ["{{ teardown_vpc_id }}"]}
 
-- name: Report the retained parts of the network
-  ansible.builtin.debug:
-    msg: >-
+- name: Record the retained parts of the network
+  ansible.builtin.set_fact:
+    teardown__kept: >-
       {%- set lines = [] -%}
       {%- for one in teardown_outcome.kept -%}
       {{- lines.append('The ' ~ one.kind ~ ' ' ~ one.id ~ ' was kept for ' ~ one.needed_by[:3] | join(', ')
@@ -20,7 +20,7 @@
       {{- lines.append("The inventory names a network that is left of the cluster '" ~ name
       ~ "'. HINT: to delete it, run that cluster's teardown.yml again.") -}}
       {%- endfor -%}
-      {{ lines }}
+      {{ teardown__kept | default([]) + lines }}
   when: (teardown_outcome.kept + teardown_outcome.left_by) | length > 0
   vars:
     teardown_outcome: "{{ teardown_outcomes | first }}"

@@ -14,25 +14,19 @@ def remove(client: Client, owner: Owner, iam_prefix: str) -> dict[str, list[str]
     bucket = backup_bucket.find(s3, name)
     changed: list[str] = []
     notes: list[str] = []
+    copies: list[str] = []
     if is_foreign(bucket, owner):
         notes.append(f"The bucket {name} was left as it is, because it does not belong to this cluster.")
     elif bucket:
-        if copy := backup_copy.destination(s3, name):
-            notes.append(f"The copy of the backups remains in the bucket {copy} and still incurs charges.")
+        copies += filter(None, [backup_copy.destination(s3, name)])
         changed += backup_copy.replicate(client, owner, name, {})
         if unless(lambda: s3.delete_bucket(Bucket=name), "BucketNotEmpty"):  # old versions count too
             changed.append("bucket deleted")
-        else:
-            notes.append(
-                f"The backups remain in the bucket {name} and still incur charges. To delete them"
-                " permanently, including all old versions, open the bucket in the S3 console and choose"
-                " Empty, then Delete."
-            )
     # An interrupted run may have left the role. A controller that uses no copy needs no permission for it.
     role = backup_role.name_of(iam_prefix)
     if unless(lambda: backup_role.find(client("iam"), role), *DENIED):
         changed += backup_role.delete(client("iam"), owner, role)
-    return {"changed": changed, "notes": notes}
+    return {"changed": changed, "notes": notes, "copies": copies}
 
 
 def main(region: str, cluster: str, iam_prefix: str) -> dict[str, list[str]]:

@@ -31,5 +31,5 @@ def test_teardown_names_the_key_that_it_keeps(tmp_path: Path) -> None:
 
         output = region.run(tmp_path / "play.yml", **settings, teardown_confirm="shop")
 
-        assert f"The KMS key {key.alias} was kept" in " ".join(output.split())
+        assert f"The KMS key {key.alias}." in " ".join(output.partition("These remain of shop")[2].split())
         assert kms.describe_key(KeyId=key.alias)["KeyMetadata"]["KeyState"] == "Enabled"
