@@ -39,7 +39,9 @@
         fail_msg: >-
           TwoGenerations: a blue/green upgrade has not ended, and this playbook would change only some of the nodes {{ check_live | sort |
           join(', ') }}. Nothing was changed. HINT: run `primacy migrate finish` or `primacy migrate abort` first.
-      when: not check_allows_two_generations | default(false) | bool and check_only is not defined
+      when:
+        - not check_allows_two_generations | default(false) | bool
+        - check_only is not defined or check_operation | default('') in ['remove', 'remove-standby']
       vars:
         check_live: "{{ groups['db'] | default([]) + groups['db_next'] | default([]) }}"
 

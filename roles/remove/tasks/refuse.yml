@@ -36,6 +36,26 @@
       Primacy from the whole cluster (omit remove_hosts).
   when: remove__with_agent | length > 0 or remove__removed != ''
 
+# By what is installed, because the inventory may have changed since site.yml. Once the removal is recorded, site.yml can change nothing.
+- name: Check that nothing depends on the agents
+  when: remove_hosts | length == 0 and remove__with_agent | length > 0 and (remove_secrets_dir ~ '/removed') is not file
+  block:
+    - name: Check that no role logs in with IAM
+      ansible.builtin.assert:
+        that: remove__seen.values() | selectattr('iam') | list | length == 0
+        quiet: true
+        fail_msg: >-
+          IamLoginsRemain: without their verifier, the roles of postgresql_iam_logins could log in with neither a token nor a password.
+          Nothing was changed. HINT: take them out of postgresql_iam_logins, give each a password_file, and run site.yml first.
+
+    - name: Check that the readers have no load balancer
+      ansible.builtin.assert:
+        that: (remove_secrets_dir ~ '/reader-balancer') is not file
+        quiet: true
+        fail_msg: >-
+          BalancerRemains: without agents the readers' load balancer would send sessions to every node, and site.yml could no longer delete
+          it. Nothing was changed. HINT: move its clients to another endpoint, set primacy_reader_balancer: false, and run site.yml first.
+
 - name: Record the removal on the controller
   ansible.builtin.copy:
     content: "The playbook remove.yml took Primacy away; {{ remove__primary }} was the primary.\n"

@@ -27,6 +27,9 @@ AGENT_CONFIG = Path("/etc/primacy/postgresql/agent.conf")
 OUR_TIMERS = (
     "failover-backup.timer",
     "failover-backup-ledger.timer",
+    "failover-backup.path",
+    "failover-prewarm.timer",
+    "failover-replica-drain.path",
     "failover-schedule.timer",
     "failover-rotation.timer",
     "failover-storage.timer",
@@ -35,7 +38,13 @@ OUR_TIMERS = (
 AGENT_VENV = Path("/opt/failover-agent/current/venv")
 AWS_S3 = Path("/usr/local/lib/primacy-aws-s3")
 IAM_VERIFIER = "failover-iam-login.service"
-SERVICES = ("failover-monitor.service", "failover-drain.service", "failover-migration.service", IAM_VERIFIER)
+SERVICES = (
+    "failover-monitor.service",
+    "failover-drain.service",
+    "failover-migration.service",
+    "failover-upgrade-finish.service",
+    IAM_VERIFIER,
+)
 OURS = (
     SYSTEMD / "failover-gate.service",
     SYSTEMD / "failover-drain.service",
@@ -55,6 +64,7 @@ OURS = (
     Path("/etc/failover-monitor"),
     Path("/var/lib/failover-monitor"),
     Path("/var/lib/failover-monitor.started-with"),
+    Path("/etc/primacy-prometheus-address"),
     Path("/etc/failover-iam-login.json"),
     Path("/var/lib/failover-iam-login"),
     Path("/var/lib/failover-iam-login.started-with"),
@@ -65,6 +75,10 @@ OURS = (
     SYSTEMD / "failover-schedule.service",
     SYSTEMD / "failover-schedule.service.d",
     SYSTEMD / "failover-verify.service",
+    SYSTEMD / "failover-prewarm.service",
+    SYSTEMD / "failover-replica-drain.service",
+    SYSTEMD / "failover-upgrade.service",
+    SYSTEMD / "failover-upgrade-finish.service",
     SYSTEMD / "failover-rotation.service",
     Path("/etc/primacy/rotation.json"),
     Path("/var/lib/primacy-rotation"),

@@ -141,6 +141,18 @@ _OPERATIONS = (
         for operation in ("remove-standby", "remove")
     ),
     Cell(
+        "remove", "iam-logins", "IamLoginsRemain", Basis.PRECONDITION,
+        "without their verifier, these roles could not log in",
+        ("remove `postgresql_iam_logins`, and give each of its roles a password_file", _SITE),
+        ("roles/remove/tasks/refuse.yml", "IamLoginsRemain"),
+    ),
+    Cell(
+        "remove", "balancer", "BalancerRemains", Basis.PRECONDITION,
+        "without agents, it would send sessions to every node",
+        ("move its clients to another endpoint", "set `primacy_reader_balancer: false`", _SITE),
+        ("roles/remove/tasks/refuse.yml", "BalancerRemains"),
+    ),
+    Cell(
         "remove", "partner", "NotInAPair", Basis.PRECONDITION,
         "without agents, nothing would keep the two clusters from both accepting writes",
         _DETACH,

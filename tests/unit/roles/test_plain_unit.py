@@ -122,3 +122,11 @@ def test_only_the_primary_is_backed_up_and_fully_when_needed(
     assert done.returncode == 0
     calls = (tmp_path / "made").read_text().splitlines() if (tmp_path / "made").exists() else []
     assert calls == [f"--stanza=blue --type={kind} backup" for kind in made]
+
+
+def test_no_unit_is_left_that_runs_the_deleted_agents_code() -> None:
+    names = {path.name.removesuffix(".j2") for path in ROLES.glob("*/*/failover-*")}
+    units = {name for name in names if name.endswith((".service", ".timer", ".path"))}
+
+    assert len(units) > 15
+    assert units - {path.name for path in plain.OURS} == set()
