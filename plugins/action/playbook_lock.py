@@ -1,7 +1,7 @@
 """Takes or releases the playbook lock, through the process src/primacy/controller/lock_keeper.py.
 
 `state: held` needs `region`, `table` and `cluster`, and takes `is_optional` and `deletes_lock`. It returns
-the keeper's `state`. `state: released` needs nothing else. Neither counts as a change.
+the keeper's `state` and the run's `playbook`. `state: released` needs nothing else. Neither is a change.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class ActionModule(ActionBase):
             _release(previous["keeper"])
             return {"changed": False}
         if processes.is_running(previous["keeper"]) or previous["state"] in ("denied", "unavailable"):
-            return {"changed": False, "state": previous["state"]}
+            return {"changed": False, "state": previous["state"], "playbook": _playbook()}
         found = _take(self._task.args)
         state, message = found["state"], found["message"]
         if state == "unavailable" and self._task.args.get("is_optional"):
@@ -54,13 +54,17 @@ class ActionModule(ActionBase):
         if message:
             Display().warning(message)
         record.write_text(json.dumps(found))
-        return {"changed": False, "state": state}
+        return {"changed": False, "state": state, "playbook": _playbook()}
+
+
+def _playbook() -> str:
+    return " ".join(Path(playbook).name for playbook in context.CLIARGS["args"])
 
 
 def _take(args: dict[str, Any]) -> dict[str, str]:
     request = {
         **{name: str(args[name]) for name in ("region", "table", "cluster")},
-        "playbook": " ".join(Path(playbook).name for playbook in context.CLIARGS["args"]),
+        "playbook": _playbook(),
         "process": processes.name(os.getppid()),
         "deletes_lock": bool(args.get("deletes_lock")),
     }

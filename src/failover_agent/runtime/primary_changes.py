@@ -10,6 +10,7 @@ import math
 from collections.abc import Callable
 
 from failover_agent.core import snapshot as s
+from failover_agent.core.facts.upgrading import no_epoch_has_begun_since
 from failover_agent.core.failover.election import on_the_line
 from failover_agent.core.model import LeaseSeen, Server
 from failover_agent.core.rules.rule import Decision
@@ -28,6 +29,20 @@ def step_of(decision: Decision) -> str:
     if any(isinstance(action, GIVING_UP) for action in decision.actions):
         return "give-up"
     return "stop" if decision.rule == "fence" else ""
+
+
+def _operation(seen: s.Snapshot) -> dict[str, object]:
+    """Describe the major upgrade or the restore that a claim completes. `stopped_at` is on our own clock."""
+    item, part, order = seen.item(), seen.upgrading, seen.restoring
+    if item and (plan := item.upgrade) and no_epoch_has_begun_since(seen):
+        stopped_at = dict(part.times).get("stop") if part and part.plan == plan else None
+        return {"from_version": plan.from_version, "to_version": plan.to_version, "stopped_at": stopped_at}
+    if order and order.is_half_made:
+        return {
+            "restore_to": order.until,
+            "stopped_at": None if order.by else round(order.ordered_at, 4) or None,
+        }
+    return {}
 
 
 class PrimaryChanges:
@@ -81,6 +96,7 @@ class PrimaryChanges:
             else None,
             "last_seen_at": self._wall(last_seen) if math.isfinite(last_seen) else None,
             **({"term": item.pairing.term, "follows": item.follows} if item.pairing else {}),
+            **_operation(seen),
         }
 
     def _last_seen(self, lease: LeaseSeen, beat_s: float) -> float:

@@ -244,7 +244,9 @@ def _take_what_is_given(context: AgentContext) -> None:
         crash_point("taken-before-bind")
     if generations.lacked_in == mine.epoch and context.keeper.clients.are_ours():
         generations.lacked_in = 0
-        context.journal.event("clients-taken", epoch=mine.epoch)
+        turn, old = (context.keeper.mine() or mine).item.turn, offer.last_holder if offer else ""
+        facts = {"turn": turn, "generation": generations.number, "old": old}
+        context.journal.event("clients-taken", epoch=mine.epoch, **facts)
         _serve(context)
 
 

@@ -33,6 +33,7 @@ def _reason(_context: click.Context, _option: click.Parameter, text: str) -> str
 reason_option = click.option(
     "--reason",
     default="",
+    envvar="PRIMACY_REASON",  # for the playbooks: an older release would refuse the option
     callback=_reason,
     help="Why, for `history`. It is logged with your name: $PRIMACY_OPERATOR, $SUDO_USER or the user name.",
 )

@@ -16,12 +16,14 @@ from primacy.common.records import from_json
 from primacy.node.drill.plan import Plan, refused
 from primacy.node.drill.report import Report
 from primacy.node.items import Attributes, Item
+from primacy.node.monitor.history.records import announcement
 from primacy.node.schedule import DRILL_REPORTS
 
 LIVE = "drill#live#"  # then a host's name
 LOCK = Item(LIVE + "#lock", "the drill's lock", DrillFailed)  # no host has this name
 WINDOW = Item("drill#window", "the drills' window", DrillFailed)
 LOCK_S = 180.0
+FAILOVER_S = 120.0  # a change of primary that ends later after the fault has another cause
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +37,11 @@ class Drill:
     verifier: str = ""  # of the writer's password, which never leaves the observer
     fault_by: float = 0.0  # no fault may begin later
     log: list[str] = field(default_factory=list)
+
+    @property
+    def reason(self) -> str:
+        """What the history says of the changes of primary that it causes."""
+        return f"drill {self.id}"
 
     def is_running(self, now: float) -> bool:
         return self.step != "ended" and now < self.until
@@ -55,6 +62,14 @@ class DrillItems:
 
     def __init__(self, store: LeaseStore, now: Callable[[], float]) -> None:
         self._store, self._now = store, now
+
+    def announce(self, drill: Drill) -> None:
+        """Tell the history that a fault may now end the epoch. The drill goes on even if that fails."""
+        plan = drill.plan
+        if plan.victim == plan.primary:
+            facts = {"fault": plan.kind, "by": drill.by, "reason": drill.reason}
+            until = self._now() + plan.hold_s + FAILOVER_S
+            self._store.note(*announcement(plan.epoch, what="drill", until=until, **facts))
 
     def read(self) -> tuple[Drill | None, dict[str, Part]]:
         """Return the latest drill, and the progress of the hosts in it."""

@@ -66,11 +66,12 @@ def _cause(node: Node, drill: Drill) -> tuple[str, str]:
     plan = drill.plan
     try:
         if plan.kind == "switchover":
-            node.control.order("switchover", to=plan.successor, by=drill.by, reason=f"drill {drill.id}")
+            node.control.order("switchover", to=plan.successor, by=drill.by, reason=drill.reason)
             return "done", ""
         if plan.kind == "region":
-            region.there_and_back(node, plan)
+            region.there_and_back(node, plan, drill.reason)
             return "done", ""
+        node.items.announce(drill)
         script = faults.script(plan.kind, plan.hold_s, drill.fault_by)
         done = programs.run(("sh", "-c", script), timeout_s=plan.hold_s + COMMAND_S)
     except (AgentError, programs.TookTooLong) as error:

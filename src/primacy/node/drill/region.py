@@ -15,19 +15,20 @@ LEG_S = 300.0  # for the former writer to follow, and for each switchover
 AGAIN_S = 2.0
 
 
-def there_and_back(node: Node, plan: Plan) -> None:
+def there_and_back(node: Node, plan: Plan, reason: str) -> None:
     """Switch over, wait until this cluster follows, and switch back. Raises DrillFailed."""
     here, partner = node.config.cluster, plan.successor.partition(".")[0]
-    if refusal := _switch(node, partner):
+    if refusal := _switch(node, partner, reason):
         raise DrillFailed(f"the switchover to {partner} failed: {refusal}", hint=DrillFailed.remedy)
     _wait(lambda: _not_following(node.status()), f"{partner} stays the writer")
     time.sleep(plan.hold_s)  # the observer writes there meanwhile
-    _wait(lambda: _switch(node, here), f"the switchover back from {partner} failed")
+    _wait(lambda: _switch(node, here, reason), f"the switchover back from {partner} failed")
 
 
-def _switch(node: Node, to: str) -> str:
+def _switch(node: Node, to: str, reason: str) -> str:
     """Return why the switchover failed; empty if `to` is the writer."""
-    return str(node.ctl("region", "switchover", "--to", to, "--yes", timeout_s=LEG_S).get("message", ""))
+    answer = node.ctl("region", "switchover", "--to", to, "--reason", reason, "--yes", timeout_s=LEG_S)
+    return str(answer.get("message", ""))
 
 
 def _not_following(status: Json | None) -> str:

@@ -18,6 +18,7 @@ from failover_agent.adapters.postgres.data_dir.on_disk import read_control
 from failover_agent.core.model import LeaseItem, SyncSet, Version, WriteAccepted
 from failover_agent.errors import AgentError, UpgradeRefused
 from failover_agent.ports import LeaseStore
+from primacy.node.monitor.history.records import announcement
 
 CLOCK_MARGIN = 1.1
 TIMEOUT_S = 10.0
@@ -37,8 +38,10 @@ def go_back(store: LeaseStore, node: str, identifier: str, sleep: Callable[[floa
     if item.follows:
         raise _refused("this is a standby cluster", "the writer")
     before = item.upgrade.from_identifier if item.upgrade else "none, as the cluster was never upgraded"
-    if before != identifier:
+    if item.upgrade is None or before != identifier:
         raise _refused(f"{node} has the system identifier {identifier}", f"the previous one: {before}")
+    versions = {"from_version": item.upgrade.to_version, "to_version": item.upgrade.from_version}
+    store.note(*announcement(item.epoch, what="go-back", node=node, old=item.last_holder, **versions))
     handed = item.but(system_identifier=identifier, released_by=node, offered_to=node, may_claim=(node,))
     _write_released(store, item, handed, sleep)
 

@@ -129,7 +129,7 @@ function phases(all) {
   return el(".phases", rows.map((lane) => [el(".lane"), lane]));
 }
 
-const unfolded = new Map(); // the reader's choice, by epoch; otherwise only the newest change is open
+const unfolded = new Map(); // the reader's choice, by epoch and turn; otherwise only the newest change is open
 
 function changeOfPrimary(change, position) {
   const tone = change.kind.includes("failover") ? "warning" : change.kind === "switchover" ? "accent" : "plain";
@@ -147,8 +147,8 @@ function changeOfPrimary(change, position) {
   );
   const story = [el("p.muted", `${change.cause}${ordered}`), change.phases.length > 0 && phases(change.phases), change.kind !== "created" && lost];
   const made = el("details.change-of-primary", summary, el(".story", story));
-  made.open = unfolded.get(change.epoch) ?? position === 0;
-  summary.addEventListener("click", () => unfolded.set(change.epoch, !made.open));
+  made.open = unfolded.get(`${change.epoch} ${change.turn}`) ?? position === 0;
+  summary.addEventListener("click", () => unfolded.set(`${change.epoch} ${change.turn}`, !made.open));
   return made;
 }
 

@@ -18,6 +18,7 @@ from primacy.node.monitor.events.targets import Events, Rejected, Target, config
 
 EVERY_S = 5.0
 TURN_S = 15.0  # longer than one monitor may learn of an alert before another
+SWITCH_RECORDED_S = 120.0  # a blue/green switch begins no epoch, and is looked for this long
 DELIVERED = "/events/delivered"
 
 
@@ -47,7 +48,11 @@ def notice_changes(monitor: Monitor, outbox: Outbox) -> None:
     """Queue changes of writer and primary. The history shares the lease's partition, so it is read seldom."""
     status = monitor.status()
     outbox.notice_writer(status and status.get("partner"), time.time())
-    if status is None or status["epoch"] > outbox.epoch:
+    has_clients = status is not None and status.get("clients") is not False
+    if status is not None and not has_clients:
+        outbox.lacked_clients_at = time.monotonic()
+    took_clients = has_clients and time.monotonic() - outbox.lacked_clients_at < SWITCH_RECORDED_S
+    if status is None or status["epoch"] > outbox.epoch or took_clients:
         outbox.notice(None, monitor.get("/history"), time.time())
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -17,6 +18,13 @@ RESOLVED_AFTER_S = 30.0  # a restarted monitor needs this long to hear the other
 RECORDED_WITHIN_S = 30.0  # after this, a change that no monitor has recorded is sent without its details
 _ALERT = ("name", "severity", "summary", "node", "subject", "since", "detail", "action", "runbook")
 _CHANGE = ("epoch", "old", "new", "kind", "cause", "by", "reason", "without_primary_s", "lost")
+_OF_SOME_CHANGES = ("from_version", "to_version", "turn")
+
+
+def _is_incomplete(change: Json) -> bool:
+    """True if a monitor may yet record the cause, or the end of a planned downtime."""
+    is_untimed = change["kind"] in ("upgrade", "restore") and change["without_primary_s"] is None
+    return change["at"] is None or change["kind"] == "unknown" or is_untimed
 
 
 class Outbox:
@@ -27,6 +35,7 @@ class Outbox:
         self._lock = threading.Lock()
         self._absent_since: dict[str, float] = {}
         self._saved = ""
+        self.lacked_clients_at = -math.inf  # when this generation was last seen without the clients
         self._state: dict[str, Any] = {"since": now, "epoch": 0, "firing": {}, "targets": {}}
         with contextlib.suppress(OSError, ValueError, TypeError):
             self._state |= json.loads(file.read_text())
@@ -88,18 +97,20 @@ class Outbox:
     def _of_history(self, answer: Json | None, now: float) -> Iterator[Json]:
         is_first = not self.epoch
         for change in reversed(answer["changes"] if answer else []):
-            if change["epoch"] <= self.epoch:
+            counter = "turn" if "turn" in change else "epoch"
+            if change[counter] <= self._state.get(counter, 0):
                 continue
-            key, at = f"epoch/{change['epoch']}", change["at"]
-            if at is None and not is_first:
+            key, at = f"{counter}/{change[counter]}", change["at"]
+            if _is_incomplete(change) and not is_first:
                 if abs(now - self._absent_since.setdefault(key, now)) < RECORDED_WITHIN_S:
                     return
-                at = now
+                at = at or now
             self._absent_since.pop(key, None)
-            self._state["epoch"] = change["epoch"]
+            self._state[counter] = change[counter]
             if (at or 0) >= self._state["since"] and change["kind"] != "created":
                 state = "leader-changed" if change.get("standby_leader") else "primary-changed"
-                yield self._event(key, state, at, now, {name: change[name] for name in _CHANGE})
+                names = (*_CHANGE, *(name for name in _OF_SOME_CHANGES if name in change))
+                yield self._event(key, state, at, now, {name: change[name] for name in names})
 
     @property
     def epoch(self) -> int:

@@ -72,6 +72,8 @@ def text(event: Json) -> str:
     if role := {"primary-changed": "primary", "leader-changed": "standby leader"}.get(state):
         lines = [f"[{cluster}] {event['kind']}: {event['new']} is the {role}", event["cause"]]
         lines += [f"Ordered by {event['by']}: {event['reason'] or 'no reason given'}"] if event["by"] else []
+        if (took_s := event.get("without_primary_s")) is not None:
+            lines.append(f"Without a primary: {took_s:.1f} s")
         return "\n".join([*lines, f"Lost: {event['lost']['text']}"])[:MOST_TEXT]
     where = f" ({event['node']})" if event["node"] else ""
     if state == "resolved":

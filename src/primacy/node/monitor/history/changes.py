@@ -5,17 +5,20 @@ Durations are differences on one node's clock. What no record proves is reported
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import json
+from collections.abc import Iterator, Mapping
 from typing import Any, Protocol
 
 from failover_agent.core.model import Unknown
 from failover_agent.errors import StoreUnreachable
-from primacy.node.monitor.history.records import KEPT_CHANGES, PREFIX
+from primacy.node.monitor.history.records import ANNOUNCED, KEPT_CHANGES, PREFIX, TURN
 
 PROMOTIONS = "history#"  # the agents' own list: it names each epoch's primary even without a monitor
 DEFAULT_LIMIT = 20
+FORCED_WITHIN_S = 60.0  # between the order `take-clients` and its turn
 
 PHASES = {
+    "stopped": "clients locked out for the operation",
     "last-seen": "last sign of life of the old primary",
     "closed": "gate closed to clients",
     "lease-lost": "lease lost",
@@ -36,6 +39,8 @@ RELEASES = {  # by the old primary's rule
     "step-down": ("switchover", "Pacemaker demoted {old}"),
     "disk-full": ("switchover", "the data volume of {old} was full"),
     "recover": ("failover", "PostgreSQL on {old} crashed or was stopped"),
+    "recover-in-place": ("failover", "PostgreSQL on {old} crashed or was stopped"),
+    "upgrade-gives-way": ("upgrade", "the new major version did not start on {old}"),
     "stuck": ("failover", "PostgreSQL on {old} completed no commits and accepted no sessions"),
     "leave-hung-storage": ("failover", "the storage of {old} hung"),
     "give-up": ("failover", "PostgreSQL on {old} repeatedly failed to start or to be promoted"),
@@ -76,10 +81,13 @@ def read_changes(store: Notes) -> list[Change]:
         for node, note in by_node.items():
             if "at_claimed" in note:
                 primaries[epoch] = node
-    return [
-        _change(epoch, primaries[epoch], primaries.get(epoch - 1, ""), records.get(epoch, {}))
-        for epoch in sorted(primaries, reverse=True)[:KEPT_CHANGES]
-    ]
+    changes: list[Change] = []
+    for epoch in sorted(primaries, reverse=True)[:KEPT_CHANGES]:
+        new, by_node = primaries[epoch], records.get(epoch, {})
+        change = _change(epoch, new, primaries.get(epoch - 1, ""), by_node)
+        changes += _turns(change, by_node.get(new, {}))
+        changes.append(change | _announced(change, by_node.get(ANNOUNCED, {})))
+    return changes
 
 
 def _notes(store: Notes, prefix: str) -> Mapping[str, Note]:
@@ -118,7 +126,8 @@ def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) ->
         "by": ordered.get(f"{order}_by") or None,
         "reason": ordered.get(f"{order}_reason") or None,
         "mode": claim.get("mode") or None,
-        **_without_primary(phases, old, new),
+        **_without_primary(phases if kind != "upgrade" or "at_stopped" in claim else [], old, new),
+        **_versions(claim),
         "lost": _lost(kind, old, new, claim, left),
         "phases": phases,
         "snapshots": [
@@ -128,6 +137,53 @@ def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) ->
             if name.startswith("snapshot_")
         ],
     } | _in_pair(old, claim, left)
+
+
+def _versions(note: Note) -> Change:
+    return {name: int(note[name]) for name in ("from_version", "to_version") if name in note}
+
+
+def _announced(change: Change, note: Note) -> Change:
+    """Return the fields that an announcement adds, unless something else has ended the epoch."""
+    if note.get("what") == "go-back" and change["old"] == change["new"] == note["node"]:
+        versions = f"PostgreSQL {note['from_version']} to {note['to_version']}"
+        return _versions(note) | {
+            "old": note["old"] or None,
+            "kind": "downgrade",
+            "cause": f"an operator went back from {versions}, to the standby that was held back",
+            "lost": _loss(None, "everything since the upgrade was discarded, as requested"),
+        }
+    is_fault = note.get("what") == "drill" and change["kind"] in ("failover", "restart")
+    if is_fault and (change["at"] or 0.0) <= float(note["until"]):
+        cause = f"a drill caused a fault ({note['fault']}); {change['cause']}"
+        return {"cause": cause, "by": note["by"] or None, "reason": note["reason"]}
+    return {}
+
+
+def _turns(began: Change, note: Note) -> Iterator[Change]:
+    """Yield the blue/green switches to this epoch's primary, newest first. They begin no epoch."""
+    numbers = (int(name.removeprefix(TURN)) for name in note if name.startswith(TURN))
+    for turn in sorted(numbers, reverse=True):
+        at, generation, old = json.loads(note[f"{TURN}{turn}"])
+        is_forced = abs(at - (_number(note, "forced_at") or 0.0)) <= FORCED_WITHIN_S
+        cause = f"a blue/green upgrade moved the clients to generation {generation}"
+        lost = _loss(0, "the other generation stopped its clients first, and all rows had arrived")
+        if is_forced:
+            cause = f"an operator gave the clients of a lost generation to generation {generation}"
+            lost = _loss(None, "whatever had not arrived from the lost generation")
+        yield {
+            **{name: began[name] for name in ("epoch", "new", "mode")},
+            **{name: (is_forced and note[f"forced_{name}"]) or None for name in ("by", "reason")},
+            **_without_primary([], "", ""),
+            "turn": turn,
+            "at": at,
+            "old": old or None,
+            "kind": "blue-green",
+            "cause": cause,
+            "lost": lost,
+            "phases": [],
+            "snapshots": [],
+        }
 
 
 def _in_pair(old: str, claim: Note, left: Note) -> Change:
@@ -180,7 +236,15 @@ def _current(note: Note, held_to_the_end: bool) -> Note:
 
 def _cause(epoch: int, old: str, new: str, claim: Note, left: Note) -> tuple[str, str]:
     if claim.get("claim_rule") in CLAIMS:
-        return CLAIMS[claim["claim_rule"]]
+        kind, cause = CLAIMS[claim["claim_rule"]]
+        return (
+            kind,
+            f"{cause} to {claim['restore_to']}" if kind == "restore" and "restore_to" in claim else cause,
+        )
+    if "to_version" in claim:
+        instead = "" if old == new else f"; the new version did not start on {old}"
+        versions = f"PostgreSQL {claim['from_version']} to {claim['to_version']}"
+        return "upgrade", f"a major upgrade from {versions}{instead}"
     if epoch == 1:
         return CLAIMS["bootstrap"]
     released = claim.get("released") == "true" or "at_released" in left
@@ -221,7 +285,7 @@ def _phases(node: str, note: Note) -> list[dict[str, Any]]:
 
 def _without_primary(phases: list[dict[str, Any]], old: str, new: str) -> dict[str, object]:
     """Return the time without a primary, from the first node that saw both its beginning and its end."""
-    spans = [(new, begin, "opened") for begin in ("last-seen", "closed", "lease-lost")]
+    spans = [(new, begin, "opened") for begin in ("stopped", "last-seen", "closed", "lease-lost")]
     for node, begin, end in (*spans, (old, "closed", "successor-seen")):
         times = {phase["name"]: phase["at"] for phase in phases if phase["node"] == node}
         if begin in times and end in times and times[begin] <= times[end]:
@@ -259,6 +323,8 @@ def _proof_of_no_loss(kind: str, old: str, new: str, claim: Note) -> str:
         return "there was no earlier primary"
     if claim.get("claim_rule") != "claim":
         return ""
+    if kind == "upgrade":
+        return f"{new} upgraded its data after the old version's clean shutdown"
     if claim.get("released") == "true" and claim.get("offered_to") == new:
         return f"{old} verified that {new} had every acknowledged commit"
     if claim.get("mode") in ("quorum", "strict"):

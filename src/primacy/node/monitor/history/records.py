@@ -17,6 +17,9 @@ KEPT_LOCALLY = 20
 TEXT_MAX = 500
 
 CLAIM_FACTS = ("old", "released", "offered_to", "mode", "stack", "behind_bytes")
+OPTIONAL_CLAIM_FACTS = ("term", "follows", "from_version", "to_version", "restore_to")
+TURN = "turn_"  # then its number: the node took the clients from another generation during the epoch
+ANNOUNCED = "+announced"  # in place of a node's name
 PHASES_OF_THE_NEW_EPOCH = ("claimed", "fenced", "promoted", "routed", "opened")
 EVENTS_AS_PHASES = {
     "seals-gathered": "sealed",
@@ -30,6 +33,12 @@ Record = dict[str, str]
 
 def key_of(epoch: int, node: str) -> str:
     return f"{PREFIX}{epoch % KEPT_CHANGES:02}#{node}"
+
+
+def announcement(ending_epoch: int, **facts: object) -> tuple[str, Record]:
+    """Return key and record in which a program that is about to end an epoch says why. No agent knows."""
+    epoch = ending_epoch + 1
+    return key_of(epoch, ANNOUNCED), {name: str(value) for name, value in (facts | {"epoch": epoch}).items()}
 
 
 @dataclass
@@ -58,7 +67,7 @@ class Records:
 
     def worth_storing(self) -> dict[int, Record]:
         """Return the records in which this node acted. A suspicion or an order alone changes nothing."""
-        acted = {"at_claimed", "give_up_rule", "at_lease-lost", "rejoin"}
+        acted = {"at_claimed", "give_up_rule", "at_lease-lost", "rejoin", "took_clients"}
         return {epoch: dict(record) for epoch, record in self.by_epoch.items() if acted & record.keys()}
 
     def _set(self, epoch: int, values: dict[str, object]) -> None:
@@ -75,6 +84,11 @@ class Records:
             self._read_claim(values, following, at)
         elif event == "primary-change" and values["step"] == "give-up":
             self._set(following, {"give_up_rule": values["rule"], "at_decided": at})
+        elif event == "clients-taken":
+            turn = json.dumps([at, int(values["generation"]), values.get("old", "")])
+            self._set(epoch, {"took_clients": True, f"{TURN}{int(values['turn'])}": turn})
+        elif event == "order" and values["kind"] == "take-clients":
+            self._set(epoch, {"forced_at": at, "forced_by": values["by"], "forced_reason": values["reason"]})
         elif event == "order" and (values["kind"] != "region" or values["by"]):  # not `region attach`
             self._set(following, {f"{values['kind']}_{name}": values[name] for name in ("by", "reason")})
         elif event == "snapshot-saved":
@@ -100,7 +114,8 @@ class Records:
 
     def _read_claim(self, values: Record, epoch: int, at: float) -> None:
         facts = {name: values.get(name, "") for name in CLAIM_FACTS}
-        facts |= {name: values[name] for name in ("term", "follows") if name in values}
+        facts |= {name: values[name] for name in OPTIONAL_CLAIM_FACTS if name in values}
+        facts |= {"at_stopped": values["stopped_at"]} if values.get("stopped_at") else {}
         last_seen = values.get("last_seen_at", "")
         self._set(
             epoch, {"claim_rule": values["rule"], "at_claiming": at, "at_last-seen": last_seen, **facts}

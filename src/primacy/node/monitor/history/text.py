@@ -32,7 +32,7 @@ def _lines(change: Change) -> Iterator[str]:
         yield _row("reason", change["reason"])
     if change["kind"] == "created":
         return
-    if not change.get("standby_leader") and change["kind"] != "region-change":
+    if not change.get("standby_leader") and change["kind"] not in ("region-change", "blue-green"):
         yield _row("no primary", _without_primary(change))
     yield _row("lost", change["lost"]["text"])
     for node in dict.fromkeys(phase["node"] for phase in change["phases"]):
