@@ -18,6 +18,18 @@
         tasks_from: store
       when: primacy_secrets | default('') == 'secrets-manager'
 
+- name: Tell the monitors not to expect Prometheus, before it stops
+  hosts: "{{ 'db:&up' if 'db' in groups and 'up' in groups else '!all' }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Delete the address of Prometheus
+      ansible.builtin.file:
+        path: &address_file /etc/primacy-prometheus-address
+        state: absent
+      when: not primacy_has_prometheus and (primacy_secrets_dir ~ '/prometheus') is directory
+
 # Prometheus stops before the exporters do, or it would report them.
 - name: Prepare the Prometheus host, or stop Prometheus
   hosts: "{{ 'mon:&up' if 'mon' in groups and 'up' in groups else '!all' }}" # no warning about a missing group
@@ -79,6 +91,20 @@
       ansible.builtin.include_role:
         name: prometheus
       when: primacy_has_prometheus
+
+# Only now, so that no alert is raised while it is being installed. It does not scrape the nodes of another generation.
+- name: Tell the monitors to expect Prometheus
+  hosts: "{{ '~^db(_next|_previous)?$:&up' if 'prometheus_answers' in groups else '!all' }}"
+  become: true
+  gather_facts: false
+  ignore_unreachable: true
+  tasks:
+    - name: Write the address of Prometheus
+      ansible.builtin.copy:
+        content: "{{ hostvars[groups['prometheus_answers'][0]].primacy_private_ip if 'db' in group_names else '' }}\n"
+        dest: *address_file
+        mode: "0644"
+      when: primacy_has_prometheus and inventory_hostname not in primacy_replica_hosts
 
 - name: Report what is left of Prometheus
   hosts: localhost

@@ -7,6 +7,8 @@ ask() { runuser -u postgres -- psql -h /run/postgresql -XAtq -v ON_ERROR_STOP=1 
 cd /
 hba=$(ask 'show hba_file')
 sed -i '/# teardown$/d' "$hba"
+# The monitor counts no failed login before this file's time.
+touch -d "$([ "$1" = shut-out ] && echo 7 days || echo 5 seconds)" /run/primacy-locked-out
 if [ "$1" = shut-out ]; then
     sed -i '/^host  *all,replication .* reject$/a host all all all reject # teardown\nlocal all all reject # teardown' "$hba"
     grep -q '# teardown$' "$hba" || { echo "$hba does not have the layout that site.yml writes" >&2; exit 1; }

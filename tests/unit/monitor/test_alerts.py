@@ -38,6 +38,8 @@ HEALTHY = Seen(
     status=STATUS,
     cluster=STATUS,
     ldap_sync="",
+    iam_verifier="",
+    scrapes={},
     agents={"db1": True, "db2": True, "db3": True},
     agent={
         "primacy_fsync_waits_seconds": 0,
@@ -243,6 +245,8 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("pool-clients-waiting", *around("pool", "primacy_pool_clients_waiting", 0)),
     ("long-lock", *around("locks", "longest_wait_s", 60)),
     ("failed-logins", *around("logins", "total", 10)),
+    ("iam-verifier-down", replace(HEALTHY, iam_verifier="Connection refused"), HEALTHY),
+    ("prometheus-down", *around("scrapes", "age_s", 600, but("scrapes", expected_s=601))),
 ]
 EACH_CASE = pytest.mark.parametrize(("name", "trouble", "harmless"), CASES, ids=[case[0] for case in CASES])
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable, Mapping
 from http import HTTPStatus
 from typing import Any
@@ -38,6 +39,8 @@ class Api:
             return HTTPStatus.METHOD_NOT_ALLOWED, {"why": "the monitor is read-only"}
         if path not in routes:
             return HTTPStatus.NOT_FOUND, {"why": f"unknown path; use one of {', '.join(sorted(routes))}"}
+        if environ.get("SSL_CLIENT_S_DN_OU") == SCRAPER:
+            self._monitor.scraped_at[str(environ.get("REMOTE_ADDR"))] = time.monotonic()
         try:
             return HTTPStatus.OK, routes[path](dict(parse_qsl(str(environ.get("QUERY_STRING", "")))))
         except ValueError as error:

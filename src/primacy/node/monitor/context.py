@@ -53,6 +53,7 @@ class Monitor:
         self.stopping = threading.Event()
         self.routes: dict[str, Answer] = {}
         self.collectors: list[Callable[[], Iterable[Metric]]] = [self._task_metrics]
+        self.scraped_at: dict[str, float] = {}  # monotonic, by the address of a Prometheus
         self.follower = Follower(config.state_dir / "journal-cursor")
         self._failing: dict[str, bool] = {}
         self._status_lock = threading.Lock()

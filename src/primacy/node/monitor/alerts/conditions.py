@@ -17,7 +17,6 @@ from primacy.node.monitor import pair
 
 Json = pair.Json
 HOUR_S, DAY_S = 3600.0, 86400.0
-LOGINS_WINDOW_S = 300.0
 NEAR_MISSES_WINDOW_S = 600.0
 BACKUP_TIMER_SILENT_S = 1200.0  # four runs of failover-backup.timer
 
@@ -41,7 +40,9 @@ class Seen:
     backups: Json | None = None  # empty on a standby, and if backups are off
     backups_unseen_s: float = 0.0  # for how long this node has served without a record of backups
     locks: Json | None = None
-    logins: Json | None = None  # of the last LOGINS_WINDOW_S
+    logins: Json | None = None  # of the last `logins.WINDOW_S`
+    iam_verifier: str | None = None  # why it does not answer; empty if it does, or is not installed
+    scrapes: Json | None = None  # by mon1; empty without it
     failing_targets: Sequence[str] | None = None  # of events: the last delivery failed
     scheduled: Json | None = None  # the answer of `/scheduled`
     drills: Json | None = None  # empty unless drills are scheduled
@@ -341,13 +342,6 @@ def long_lock(seen: Seen, locks: Json, limit_s: float) -> Findings:
     roots = ", ".join(f"pid {s['pid']} ({s['state']})" for s in locks["sessions"] if s["depth"] == 0)
     detail = f"longest wait {duration(waits_s)}, sessions waiting: {locks['waiting']}"
     return _here(seen, waits_s > limit_s, detail + (f", blocked by {roots}" if roots else ""))
-
-
-@needs("logins")
-def failed_logins(seen: Seen, logins: Json, limit: float) -> Findings:
-    most = "".join(f", most often as {f['user']} from {f['host']}" for f in logins["failures"][:1])
-    detail = f"{logins['total']} failed logins in {duration(LOGINS_WINDOW_S)}{most}"
-    return _here(seen, logins["total"] > limit, detail)
 
 
 @needs("failing_targets")

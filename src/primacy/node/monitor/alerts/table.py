@@ -5,9 +5,11 @@ from __future__ import annotations
 from primacy.node.monitor.alerts import (
     conditions,
     ldap_sync,
+    logins,
     migration,
     partner,
     pending_updates,
+    prometheus,
     replicas,
     rotations,
     storage,
@@ -356,15 +358,6 @@ _TABLE = (
         unit="s",
     ),
     Alert(
-        "failed-logins",
-        "warning",
-        "Many logins are failing (count in 5 minutes)",
-        "Fix the client's password, or block its address.",
-        "logins-fail",
-        conditions.failed_logins,
-        threshold=10,
-    ),
-    Alert(
         "events-not-delivered",
         "warning",
         "Events cannot be delivered to a target",
@@ -395,6 +388,9 @@ _TABLE = (
         shared=True,
     ),
 )
-_FEATURES = (pending_updates, rotations, ldap_sync, storage, replicas, migration, partner, verification)
+_FEATURES = (
+    *(logins, pending_updates, rotations, ldap_sync, storage),
+    *(replicas, migration, partner, verification, prometheus),
+)
 ALERTS: dict[str, Alert] = {alert.name: alert for alert in _TABLE}
 ALERTS |= {alert.name: alert for feature in _FEATURES for alert in feature.ALERTS}

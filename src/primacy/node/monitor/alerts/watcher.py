@@ -24,14 +24,16 @@ from primacy.node.monitor.alerts import (
     database,
     drills,
     ldap_sync,
+    logins,
     metrics,
     migration,
     partner,
+    prometheus,
     rotations,
     storage,
     tracking,
 )
-from primacy.node.monitor.alerts.conditions import LOGINS_WINDOW_S, NEAR_MISSES_WINDOW_S, Json, Seen
+from primacy.node.monitor.alerts.conditions import NEAR_MISSES_WINDOW_S, Json, Seen
 from primacy.node.monitor.alerts.table import ALERTS
 from primacy.node.monitor.alerts.tracking import Active
 from primacy.node.monitor.context import Monitor
@@ -65,6 +67,7 @@ class Watcher:
         self._database = database.Database(partial(monitor.connect, "failover-monitor alerts"), volumes)
         self._drills = drills.Drills(monitor.store)
         self._rotations = rotations.Rotations()
+        self._scrapes = prometheus.Scrapes(monitor.scraped_at)
         self._active = self._load()
         self._saved = _keys(self._active)
         self._agent_up, self._is_paired = True, False
@@ -131,6 +134,7 @@ class Watcher:
         return {
             "age_s": time.monotonic() - self._checked_at,
             "agent_up": self._agent_up,
+            "scrape_age_s": self._scrapes.age_s(time.monotonic()),
             "alerts": self._raised(),
             "pending": sorted({active.name for active in self._active if not active.raised}),
             "database": self._database.facts(),
@@ -214,9 +218,9 @@ class Watcher:
             backups=self._own_backups(agent),
             backups_unseen_s=time.monotonic() - self._backups_seen_at,
             locks=monitor.guarded("reading locks", lambda: monitor.get("/locks/now")),
-            logins=monitor.guarded(
-                "reading logins", lambda: monitor.get("/logins", since=now - LOGINS_WINDOW_S)
-            ),
+            logins=monitor.guarded("reading logins", lambda: self._failed_logins(now)),
+            iam_verifier=monitor.guarded("asking the IAM verifier", logins.verifier_problem),
+            scrapes=monitor.guarded("reading scrapes", self._scrapes_by_prometheus),
             failing_targets=monitor.get("/events/failing") or [],
             scheduled=monitor.guarded("reading the schedule", lambda: monitor.get("/scheduled", cached=1)),
             drills=self._drills.facts,
@@ -229,6 +233,14 @@ class Watcher:
             partner=self.partner(cluster),
             writer_dns=(monitor.get("/writer-dns") or {}).get("problem", ""),
         )
+
+    def _failed_logins(self, now: float) -> Json | None:
+        since = logins.counted_since(now)
+        return {"total": 0, "failures": []} if since is None else self._monitor.get("/logins", since=since)
+
+    def _scrapes_by_prometheus(self) -> Json:
+        of_peers = [report.get("scrape_age_s") for report in self._peers.values() if report]
+        return self._scrapes.read(of_peers, time.monotonic())
 
     def _own_backups(self, agent: Mapping[str, float] | None) -> Json | None:
         """Return the record. On a new primary it is unknown until the backup timer has run."""
