@@ -49,6 +49,19 @@
         key: prove_{{ 'primary' if inventory_hostname == prove_cluster.holder else 'standby' }}
       changed_when: false
 
+# The timer would rotate the original login away as soon as it is published. The role rotation starts it again for other roles.
+- name: Stop a rotation that the inventory has ended
+  hosts: db:&up
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Stop the rotation's timer and a run in progress
+      ansible.builtin.command: # noqa: command-instead-of-module
+        cmd: systemctl stop failover-rotation.timer failover-rotation.service
+        removes: /etc/systemd/system/failover-rotation.timer
+      when: hostvars['localhost'].cluster_secrets__checked.result.ends_a_rotation | default(false)
+
 - name: Create the declared roles, databases and extensions on the primary
   hosts: prove_primary
   any_errors_fatal: true
@@ -81,10 +94,26 @@
         tasks_from: objects
       when: prove_migration.rowcount == 0 and not primacy_is_standby
 
+    # In a standby cluster, the writer's inventory decides that.
+    - name: Look up the roles that cannot log in
+      community.postgresql.postgresql_query:
+        login_db: postgres
+        login_port: "{{ postgresql_port | default(5432) }}"
+        # Only ASCII names, as secrets have: another may not be valid UTF-8.
+        query: >-
+          SELECT rolname FROM pg_roles WHERE (NOT rolcanlogin OR rolvaliduntil < now())
+          AND encode(replace(rolname, chr(92), '')::bytea, 'hex') ~ '^([0-7].)*$'
+      register: prove_locked_out
+      changed_when: false
+      when: primacy_secrets | default('') == 'secrets-manager'
+
     - name: Publish the application roles' logins
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: publish
+      vars:
+        cluster_secrets__has_passwords: "{{ prove_migration.rowcount == 0 }}"
+        cluster_secrets__locked_out: "{{ prove_locked_out.query_result | default([]) | map(attribute='rolname') | list }}"
       when: primacy_secrets | default('') == 'secrets-manager' and not primacy_builds_next_generation # its roles have yet to be copied
 
     - name: Create the monitor's role

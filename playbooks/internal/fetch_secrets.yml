@@ -14,3 +14,14 @@
       when:
         - cluster_secrets_fetched is not defined and check_fetches_secrets | default(true)
         - primacy_secrets | default('') == 'secrets-manager' or (primacy_secrets_dir | default('') ~ '/stored.json') is file
+
+    # Once per run, and only after the roles were validated. A cluster that was never complete has no clients.
+    - name: Compare the roles with their published logins
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: check_logins
+        apply: {tags: always}
+      tags: always
+      when:
+        - cluster_secrets_fetched is defined and cluster_secrets__checked is not defined and check_only is not defined
+        - (primacy_secrets_dir ~ '/system-identifier') is file

@@ -1,5 +1,5 @@
 ---
-# Include this once PostgreSQL has the roles' passwords, and after every change of ca.crt.
+# Include this once PostgreSQL has the roles' passwords, with cluster_secrets__has_passwords, and after every change of ca.crt.
 - name: Publish the application roles' logins
   ansible.builtin.include_tasks: step.yml
   vars:
@@ -8,4 +8,6 @@
       roles: "{{ cluster_secrets__roles }}"
       endpoints: "{{ primacy_endpoints }}"
       writer_name: "{{ primacy_writer_name }}"
+      has_passwords: "{{ cluster_secrets__has_passwords | default(false) | bool }}"
+      locked_out: "{{ cluster_secrets__locked_out | default([]) }}"
   when: cluster_secrets__are_stored

@@ -14,7 +14,8 @@
   ansible.builtin.fail:
     msg: >-
       RotationRefused: a role has rotate_days, but PgBouncer {{ pgbouncer__version.stdout_lines[0] }} would not learn its new
-      passwords. HINT: use Debian 13, which has PgBouncer 1.24, or pgpool-II, or remove rotate_days.
+      passwords. HINT: use Debian 13, which has PgBouncer 1.24, or pgpool-II, or set rotate_days to 0
+      (docs/how-to/rotation.md).
   when: not pgbouncer__has_auth_dbname and primacy_rotated_roles | length > 0
 
 # A new cluster may have no primary yet; playbooks/pool_passwords.yml runs this again.

@@ -128,7 +128,7 @@ argument_specs:
           password_file: {type: str, description: "File in passwords/ of the secrets directory. Without it the role cannot log in."}
           attributes: {type: raw, default: "", description: "For example CREATEDB,NOINHERIT. A password implies LOGIN."}
           member_of: {type: list, elements: str, description: "Roles that it is a member of."}
-          rotate_days: {type: int, description: "Rotate the password in Secrets Manager after this many days."}
+          rotate_days: {type: int, description: "Rotate the password in Secrets Manager after this many days. 0 stops rotating."}
       postgresql_databases:
         type: list
         elements: dict

@@ -7,7 +7,8 @@
     fail_msg: >-
       PoliciesTooLarge: the inline policies of the IAM role {{ primacy_iam_prefix }}-db would have
       {{ provision__chars | map('last') | sum }} characters ({{ provision__chars | map('join', ' ') | join(', ') }}), and IAM allows 10240.
-      Nothing was changed. HINT: give fewer roles rotate_days, or list fewer buckets and keys in the primacy_s3 settings.
+      Nothing was changed. HINT: set rotate_days to 0 for some roles (docs/how-to/rotation.md), or list fewer buckets and keys in the
+      primacy_s3 settings.
   vars:
     provision__policies: >-
       {{ provision_node_policies | combine(

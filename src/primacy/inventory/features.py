@@ -50,7 +50,7 @@ def _when(path: str, holds: Callable[[Any], object] = bool, default: object = ""
 def _entries(variable: str, name: str, having: str) -> Callable[[Values], str]:
     def declared(values: Values) -> str:
         entries = (entry for entry in _list(values.get(variable)) if isinstance(entry, Mapping))
-        names = [str(entry.get(name)) for entry in entries if entry.get(having)]
+        names = [str(entry.get(name)) for entry in entries if entry.get(having) not in (None, "", [], 0, "0")]
         return f"{variable}: {', '.join(names)}" if names else ""
 
     return declared

@@ -60,21 +60,24 @@ def _role(role: Mapping[str, Any]) -> dict[str, Any]:
         "connection_limit": attributes["connection_limit"],
         "valid_until": attributes["valid_until"],
         "member_of": None if groups is None else [name(group, "role", "RoleRefused") for group in groups],
-        **_rotation(text, role),
+        **_rotation(text, role, attributes["flags"].get("LOGIN", True)),
     }
 
 
-def _rotation(text: str, role: Mapping[str, Any]) -> dict[str, Any]:
+def _rotation(text: str, role: Mapping[str, Any], can_log_in: bool) -> dict[str, Any]:
+    """With 0 days nothing rotates and the secret names the role again, but its login roles still work."""
     days = role.get("rotate_days")
     if days is None:
         return {"rotate_days": None, "logins": []}
     logins = [text + suffix for suffix in LOGIN_SUFFIXES]
-    if not re.fullmatch(r"[1-9][0-9]{0,3}", str(days)):
-        what, hint = f"has rotate_days '{days}'", "write whole days from 1 to 9999, or remove the key."
+    if not re.fullmatch(r"0|[1-9][0-9]{0,3}", str(days)):
+        what, hint = f"has rotate_days '{days}'", "write whole days from 1 to 9999, or 0 to stop rotating."
     elif role.get("password_file") is None:
         what, hint = "has rotate_days but no password_file", "add one, for the secret's first password."
     elif len(logins[0].encode()) > LONGEST:
         what, hint = "has rotate_days, and a name too long for its login roles", f"use {LONGEST - 2} bytes."
+    elif int(days) == 0 and not can_log_in:
+        what, hint = "has rotate_days 0, which publishes its own login, and NOLOGIN", "remove NOLOGIN."
     else:
         return {"rotate_days": int(days), "logins": logins}
     raise Refused("RotationRefused", f"the role '{text}' {what}.", hint)

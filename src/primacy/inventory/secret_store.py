@@ -52,7 +52,7 @@ def published(
             "dbname": next(
                 (str(d["name"]) for d in databases or () if d.get("owner") == role["name"]), otherwise
             ),
-            "rotates": bool(role.get("rotate_days")),
+            "rotates": str(role.get("rotate_days") or 0) != "0",
             "has_parameter": role["name"] in parameters,
         }
         for role in roles or ()

@@ -90,7 +90,8 @@ class Cluster:
 
     def publish(self, prefix="", path="/"):
         names = applications.Names(prefix or self.name, path)
-        return applications.publish(self.account(), self.root, [APP], ("172.16.52.1", 5432), names)
+        server = applications.Server("172.16.52.1", 5432)
+        return applications.publish(self.account(), self.root, [APP], server, names)
 
     def policies(self):
         found = self("iam").list_policies(Scope="Local")["Policies"]

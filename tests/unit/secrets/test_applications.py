@@ -11,7 +11,10 @@ from tests.unit.ec2_lab.test_api_monitoring import code
 from tests.unit.ec2_lab.test_api_rights import Node, allow
 from tests.unit.secrets.controllers import APP, SECRET, Controller
 
-from primacy.inventory import Refused, secret_store
+from primacy.common.errors import Failure
+from primacy.controller.secret_store import applications
+from primacy.controller.secret_store.account import Account
+from primacy.inventory import Refused, hba, roles, rotation, secret_store
 
 OF_APP = "primacy/main/roles/app"
 POLICY = "arn:aws:iam::123456789012:policy/primacy/main/primacy-main.app"
@@ -110,16 +113,16 @@ def test_a_rotation_is_never_overwritten_or_left_behind(first: Controller) -> No
 def test_a_role_that_cannot_be_published_is_refused(
     role: dict[str, Any], more: dict[str, Any], error: str
 ) -> None:
-    roles = [{"name": "app", "password_file": "app"} | role]
+    declared = [{"name": "app", "password_file": "app"} | role]
 
     with pytest.raises(Refused, match=error):
-        secret_store.check({"primacy_secrets": "secrets-manager", "postgresql_roles": roles} | more)
+        secret_store.check({"primacy_secrets": "secrets-manager", "postgresql_roles": declared} | more)
 
 
 def test_roles_with_a_password_are_published_with_the_database_that_they_own() -> None:
-    roles = [{"name": "a", "password_file": "a"}, {"name": "group"}, {"name": "b", "password_file": "b"}]
+    declared = [{"name": "a", "password_file": "a"}, {"name": "group"}, {"name": "b", "password_file": "b"}]
 
-    found = secret_store.published(roles, [{"name": "of_b", "owner": "b"}], "app", [])
+    found = secret_store.published(declared, [{"name": "of_b", "owner": "b"}], "app", [])
 
     assert [(role["name"], role["dbname"]) for role in found] == [("a", "app"), ("b", "of_b")]
 
@@ -131,3 +134,65 @@ def test_the_host_is_the_writers_dns_name_if_it_has_one(lab: Lab, first: Control
     assert first.step("publish", ROTATING, writer_name="shop.db.internal")
 
     assert [first.login("app")[key] for key in ("host", "username")] == ["shop.db.internal", "app_a"]
+
+
+def checked(controller: Controller, **keys: Any) -> bool | str:
+    """Check `app` with these keys as roles/cluster_secrets does, and return the answer or the error."""
+    declared = [{"name": "app", "password_file": "app", **keys}]
+    without_login = [role["name"] for role in rotation.rotated(declared) if not role["keeps_login"]]
+    ending = [role["name"] for role in roles.declared(declared) if role["rotate_days"] == 0]
+    published = [applications.Role(**role) for role in secret_store.published(declared, [], "shop", [])]
+    try:
+        return applications.check(Account(controller.session, "main"), published, without_login, ending)
+    except Failure as failure:
+        return failure.name
+
+
+def test_no_inventory_may_disable_the_login_in_the_secret(first: Controller) -> None:
+    closed = {"attributes": "NOLOGIN"}
+    inventories: list[dict[str, Any]] = [{"rotate_days": 30, **closed}, {"rotate_days": 0}, {}, closed]
+    assert [checked(first, **keys) for keys in inventories] == [False] * 4
+    first.step("publish", ROTATING)
+    assert [checked(first, **keys) for keys in inventories] == ["LoginInUse", False, False, False]
+
+    rotate(first, "app_a")
+    assert [checked(first, **keys) for keys in inventories] == [False, True, "LoginInUse", "LoginInUse"]
+
+    first.step("publish", APP)
+    assert (first.login("app")["username"], checked(first)) == ("app", False)
+
+
+@pytest.mark.parametrize("days", [0, "0"])
+def test_zero_days_publish_the_role_itself_and_keep_its_login_roles(days: object) -> None:
+    role = {"name": "app", "password_file": "app", "rotate_days": days}
+    entry = {"database": "all", "user": "app", "address": "10.0.0.0/8", "method": "reject"}
+
+    assert rotation.rotated([role]) == []
+    assert not secret_store.published([role], [], "shop", [])[0]["rotates"]
+    assert roles.declared([role])[0]["logins"] == ["app_a", "app_b"]
+    assert len(hba.with_logins([entry], [role])[0]["user"]) == 3
+    with pytest.raises(Refused, match="RotationRefused"):
+        roles.declared([role | {"attributes": "NOLOGIN"}])
+
+
+@pytest.mark.parametrize("server", [{"locked_out": ["app"]}, {"has_passwords": False}])
+def test_a_login_that_the_server_may_refuse_never_replaces_the_published_one(
+    first: Controller, server: dict[str, Any]
+) -> None:
+    first.step("publish", ROTATING)
+    rotate(first, "app_a")
+    before = first.login("app")
+    first.write({"passwords/app": "two\n", "ca.crt": "bundle"})
+
+    first.step("publish", APP, **server)
+
+    assert first.login("app") == {key: before[key] for key in before.keys() - {"rotated_at"}} | {
+        "ca": "bundle"
+    }
+
+
+def test_a_role_that_cannot_log_in_gets_no_secret(first: Controller) -> None:
+    locked_out: Any = ["app"]
+    first.step("publish", APP, locked_out=locked_out)
+
+    assert code(first.manager.get_secret_value, SecretId=OF_APP) == "ResourceNotFoundException"

@@ -50,7 +50,7 @@ def test_an_entry_that_may_miss_the_logins_is_refused_only_with_rotation(entry: 
     "values",
     [
         {"primacy_secrets": "directory"},
-        *({"postgresql_roles": [APP | {"rotate_days": days}]} for days in (0, -1, 1.5, True, "30d")),
+        *({"postgresql_roles": [APP | {"rotate_days": days}]} for days in (-1, 1.5, True, "30d")),
         {"postgresql_roles": [APP | {"password_file": None}]},
         {"postgresql_roles": [APP | {"name": "x" * 62}]},
         {"postgresql_roles": [{"name": "app_b"}, APP]},

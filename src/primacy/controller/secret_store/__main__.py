@@ -1,7 +1,8 @@
-"""Run one step for roles/cluster_secrets. The result has only `changed`, never a secret.
+"""Run one step for roles/cluster_secrets. The result never contains a secret.
 
 The request has `region`, `cluster`, `directory`, `check_mode`, and for the steps that need them `roles`,
-`endpoints`, `writer_name`, `iam_prefix`, `iam_path` and `checks_permissions`.
+`endpoints`, `writer_name`, `iam_prefix`, `iam_path`, `checks_permissions`, the fields of
+`applications.Server`, and the arguments of `applications.check`.
 """
 
 from __future__ import annotations
@@ -40,7 +41,10 @@ def run(step: str, copy: WorkingCopy, request: dict[str, Any]) -> bool:
         names = applications.Names(
             request.get("iam_prefix") or copy.account.cluster, request.get("iam_path") or "/"
         )
-        return bool(applications.publish(copy.account, copy.root, roles, (host, int(writer["port"])), names))
+        server = applications.Server(
+            host, int(writer["port"]), request.get("has_passwords", True), request.get("locked_out", ())
+        )
+        return bool(applications.publish(copy.account, copy.root, roles, server, names))
     if step == "move-out":
         return moves.move_out(copy, roles)
     return {"store": WorkingCopy.store, "move-in": moves.move_in, "delete": moves.delete}[step](copy)
@@ -48,7 +52,12 @@ def run(step: str, copy: WorkingCopy, request: dict[str, Any]) -> bool:
 
 def main(step: str, region: str, cluster: str, directory: str, **request: Any) -> dict[str, bool]:
     try:
-        with opened(Account(aws.session(region), cluster), Path(directory)) as copy:
+        account = Account(aws.session(region), cluster)
+        if step == "check":
+            roles = [applications.Role(**role) for role in request["roles"]]
+            ends = applications.check(account, roles, request["without_login"], request["ending"])
+            return {"changed": False, "ends_a_rotation": ends}
+        with opened(account, Path(directory)) as copy:
             return {"changed": run(step, copy, request)}
     except (*aws.ERRORS, OSError) as error:
         raise Failure(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Collection
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -15,6 +16,10 @@ from primacy.controller.secret_store.account import CURRENT, PENDING, PREVIOUS, 
 from primacy.controller.secret_store.published import Policy
 
 PARAMETER_BYTES_MAX = 8192
+STOP_ROTATING = (
+    "set its rotate_days to 0, remove NOLOGIN if it has that, and run site.yml. Remove rotate_days once every"
+    " client has read the secret again (docs/how-to/rotation.md)."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,25 +41,75 @@ class Names:
     path: str
 
 
-def publish(
-    account: Account, root: Path, roles: list[Role], writer: tuple[str, int], names: Names
-) -> list[str]:
-    """Write what differs, and return the names of the roles for which something did. Raises Taken."""
-    iam, owner, (host, port), changed = account.client("iam"), account.owner, writer, []
+@dataclass(frozen=True, slots=True)
+class Server:
+    """The server that the logins are for."""
+
+    host: str
+    port: int
+    has_passwords: bool = True  # this run has applied the directory's
+    locked_out: Collection[str] = ()  # the roles that cannot log in
+
+
+def check(
+    account: Account, roles: list[Role], without_login: Collection[str], ending: Collection[str]
+) -> bool:
+    """Raise Refused if the inventory would disable the login that a secret names.
+
+    `without_login` are the rotating roles with NOLOGIN, and `ending` those with rotate_days 0. Returns True
+    if the secret of one of the latter still names a login role.
+    """
+    found = False
+    for role in roles:
+        if role.rotates and role.name not in without_login:
+            continue
+        secret = account.secret(f"roles/{role.name}")
+        current = secret.read()
+        user = json.loads(current.value)["username"] if current else ""
+        if role.rotates and user == role.name:
+            what, hint = "has NOLOGIN", "remove NOLOGIN, and add it again after site.yml has rotated once."
+        elif role.rotates or user not in (f"{role.name}_a", f"{role.name}_b"):
+            continue
+        elif role.name in ending:
+            found = True
+            continue
+        else:
+            what, hint = "has no rotate_days", STOP_ROTATING
+        raise Refused(
+            "LoginInUse",
+            f"the role '{role.name}' {what}, which would lock out {user}, the login in the secret"
+            f" {secret.name}. Nothing was changed.",
+            hint,
+        )
+    return found
+
+
+def publish(account: Account, root: Path, roles: list[Role], server: Server, names: Names) -> list[str]:
+    """Write what differs, and return the names of the roles for which something did. Raises Taken.
+
+    A secret keeps its login unless the server is known to admit the directory's.
+    """
+    iam, owner, changed = account.client("iam"), account.owner, []
     policies = published.list_policies(iam)
     for role in roles:
         if not (root / "passwords" / role.password_file).is_file():
             continue  # declared since site.yml last ran, so PostgreSQL does not have it either
         login = {
             "engine": "postgres",
-            "host": host,
-            "port": port,
+            "host": server.host,
+            "port": server.port,
             "dbname": role.dbname,
             "username": role.name,
             "password": (root / "passwords" / role.password_file).read_text().rstrip(),  # as lookup('file')
             "ca": (root / "ca.crt").read_text(),
         }
         secret = account.secret(f"roles/{role.name}")
+        is_locked_out = role.name in server.locked_out
+        if not role.rotates and (is_locked_out or not server.has_passwords):
+            if current := secret.read():
+                login |= {key: json.loads(current.value)[key] for key in ("username", "password")}
+            elif is_locked_out:
+                continue
         policy = published.find_policy(
             iam, policies.get(published.policy_name(names.prefix, role.name).lower())
         )

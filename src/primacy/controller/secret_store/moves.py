@@ -90,7 +90,7 @@ def _check_no_rotation(account: Account, roles: list[Role]) -> None:
             raise Refused(
                 "RoleRotates",
                 f"only Secrets Manager has the password of the role '{role.name}'. Nothing was changed.",
-                "remove its rotate_days, and run site.yml once more with primacy_secrets: secrets-manager.",
+                f"with primacy_secrets: secrets-manager, {applications.STOP_ROTATING}",
             )
 
 
