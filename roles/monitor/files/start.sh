@@ -2,7 +2,7 @@
 # Start the monitor, or restart it if it was started with other files. Prints something if it did.
 set -eu
 # An interrupted teardown.yml has locked the clients out, and site.yml has admitted them again.
-find /run -maxdepth 1 -name primacy-locked-out -newermt now -exec touch {} +
+find /run/postgresql/primacy-locked-out -newermt now -exec touch -h {} + 2>/dev/null || true
 record=/var/lib/failover-monitor.started-with
 files=$({ readlink -f /opt/failover-agent/current; cat /etc/failover-monitor/* /etc/systemd/system/failover-monitor.*; } | sha256sum)
 if [ "$files" = "$(cat $record 2>/dev/null)" ] && systemctl --quiet is-active failover-monitor.service; then

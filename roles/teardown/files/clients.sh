@@ -8,7 +8,7 @@ cd /
 hba=$(ask 'show hba_file')
 sed -i '/# teardown$/d' "$hba"
 # The monitor counts no failed login before this file's time.
-touch -d "$([ "$1" = shut-out ] && echo 7 days || echo 5 seconds)" /run/primacy-locked-out
+runuser -u postgres -- touch -d "$([ "$1" = shut-out ] && echo 7 days || echo 5 seconds)" /run/postgresql/primacy-locked-out
 if [ "$1" = shut-out ]; then
     sed -i '/^host  *all,replication .* reject$/a host all all all reject # teardown\nlocal all all reject # teardown' "$hba"
     grep -q '# teardown$' "$hba" || { echo "$hba does not have the layout that site.yml writes" >&2; exit 1; }

@@ -10,7 +10,8 @@ from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
 
 WINDOW_S = 300.0
-LOCKED_OUT = Path("/run/primacy-locked-out")  # teardown.yml rejects all clients until its modification time
+# teardown.yml rejects all clients until this file's modification time.
+LOCKED_OUT = Path("/run/postgresql/primacy-locked-out")
 VERIFIER_SETTINGS = Path("/etc/failover-iam-login.json")
 VERIFIER = ("127.0.0.1", 390)
 VERIFIER_TIMEOUT_S = 2.0  # as long as PostgreSQL waits for it
