@@ -67,6 +67,12 @@ class Journal:
         if self._said.pop(f"trouble {where}", None) is not None:
             self._sink("fine", {"where": where})
 
+    def resolve_all(self, kind: type[AgentError]) -> None:
+        """Clear every problem of this class. One that persists is reported again."""
+        for where, (_, error) in self._troubles.copy().items():
+            if isinstance(error, kind):
+                self.resolved(where)
+
     def problems(self) -> tuple[AgentError, ...]:
         """Return the unresolved problems that were reported recently; persistent ones keep recurring."""
         now = self._wall()

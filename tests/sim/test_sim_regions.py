@@ -10,6 +10,8 @@ import math
 import pytest
 
 from failover_agent import killpoints
+from failover_agent.core.model import ServerState
+from failover_agent.errors import PostgresFailed
 from failover_agent.runtime.regions.answers import partner_status
 from failover_agent.runtime.regions.steps import Step
 from tests.sim.health import primary_of
@@ -100,6 +102,62 @@ def answer(cluster, step: str, **words: object):
     given, scheduler = order(cluster, cluster.dice_for("test"), step, **words), cluster.scheduler
     assert scheduler.run(scheduler.now + 100, lambda: given.answer is not None)
     return given.answer
+
+
+def lose_the_stream_at_each_stop(pair: Pair, monkeypatch, times: int) -> list[float]:
+    """Restart the standby leader's WAL receiver as the primary begins to stop. Returns when that was."""
+    (writer, standby), stops = pair.clusters, []
+    primary = primary_of(writer).postgres
+    stop = primary.stop
+
+    def stop_unheard(*args, **words):
+        stops.append(pair.scheduler.now)
+        for host in standby.in_service() if len(stops) <= times else ():
+            if host.life.holds_lease():
+                host.postgres.streaming = False
+                standby.receivers[host.name]._next_try = pair.scheduler.now + 1
+        stop(*args, **words)
+
+    monkeypatch.setattr(primary, "stop", stop_unheard)
+    return stops
+
+
+def test_a_switchover_succeeds_although_the_wal_receiver_restarts(healthy, monkeypatch) -> None:
+    (writer, standby), stops = healthy.clusters, lose_the_stream_at_each_stop(healthy, monkeypatch, 1)
+
+    assert answer(writer, "switchover").get("writer") == standby.name
+
+    assert run.heals(healthy)
+    assert len(stops) == 2
+    assert all(window.end <= stops[0] for window in writer.history.windows)
+    assert healthy.history.replaced == []
+
+
+def test_the_writer_resumes_if_the_partner_misses_the_last_wal_twice(healthy, monkeypatch) -> None:
+    writer, stops = healthy.clusters[0], lose_the_stream_at_each_stop(healthy, monkeypatch, 2)
+
+    assert answer(writer, "switchover")["ok"] is False
+
+    assert len(stops) == 2
+    assert run.heals(healthy)
+    assert healthy.roles()[0] is writer
+
+
+def test_a_deposed_writer_that_follows_no_longer_reports_what_failed_on_its_primary(healthy) -> None:
+    (writer, standby), old = healthy.clusters, primary_of(healthy.clusters[0])
+
+    def stop_meanwhile() -> tuple[str, ...]:
+        order(writer, healthy.dice_for("test"), "switchover")
+        while old.postgres.state is ServerState.PRIMARY:
+            healthy.scheduler.sleep(0.05)
+        raise PostgresFailed("the database system is shutting down", hint="It is a test.")
+
+    old.postgres.mend_roles = stop_meanwhile
+    assert healthy.scheduler.run(healthy.scheduler.now + 30, lambda: primary_of(standby) is not None)
+    assert run.heals(healthy)
+    healthy.run(2)
+
+    assert old.life.agent.context.journal.problems() == ()
 
 
 def pair_status(cluster):

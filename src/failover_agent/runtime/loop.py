@@ -10,7 +10,7 @@ from failover_agent.core.model import LeaseSeen, ServerState
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import HeldLease, Snapshot
-from failover_agent.errors import AgentError, PeerRefused
+from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.runtime.actions.execute import Executor
 from failover_agent.runtime.commands.registry import COMMANDS
 from failover_agent.runtime.context import AgentContext
@@ -34,6 +34,7 @@ class Loop:
         self._turn_asked = 0.0
         self._forming = (0, 0.0)  # the last epoch that began with an empty sync set, and when that was seen
         self._hurries = False
+        self._role = (0, "")  # the epoch and rule of the last calm round
         self.rule = ""  # the last rule that fired
         self.seen: Snapshot | None = None  # the snapshot that it fired on
         self.on_decision: Callable[[Snapshot, Decision], None] = lambda *_: None  # must not block
@@ -46,6 +47,7 @@ class Loop:
         decision = decide(seen)
         self.rule, self.seen = decision.rule, seen
         self._context.journal.decision(decision, self._observer.last_epoch)
+        self._forget_earlier_role()
         self.on_decision(seen, decision)
         self._context.sealer.see(seen)
         self._context.keeper.know_successors(could_claim_early([*seen.fresh()] if i_am_primary(seen) else ()))
@@ -83,6 +85,14 @@ class Loop:
         self._hurries = is_awaited and not seen.me.replica
         self._context.ports.peers.ask_every(self._ask_s())
         self._round_ended = clock.now()
+
+    def _forget_earlier_role(self) -> None:
+        """Clear PostgreSQL's failures once it works in a new role or epoch: most are never tried again."""
+        role = (self._observer.last_epoch, self.rule)
+        if self.rule in CALM and role != self._role:
+            if self._role[1]:
+                self._context.journal.resolve_all(PostgresFailed)
+            self._role = role
 
     def pause_s(self) -> float:
         """Return the time to the next round: longer while healthy, as heartbeats and wakeups bring news."""

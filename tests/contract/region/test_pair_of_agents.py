@@ -8,7 +8,9 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import psycopg
@@ -134,6 +136,29 @@ def test_a_switchover_there_and_back_loses_and_rewinds_nothing(world: World) -> 
     assert rows(world, "db1") == rows(world, "db2") == [1, 2, 3]
     assert not list(world.place.glob("*/srv/diverged"))
     until(lambda: east.sql("SELECT slot_name FROM pg_replication_slots") == [("primacy_partner",)])
+
+
+@pytest.mark.slow
+def test_a_switchover_succeeds_although_the_wal_receiver_restarts_during_the_shutdown(world: World) -> None:
+    attach(world)
+    east, west = world.nodes["db1"], world.nodes["db2"]
+    east.sql("INSERT INTO t VALUES (2)")
+    until(lambda: rows(world, "db2") == [1, 2])
+    [(receiver,)] = west.sql("SELECT pid FROM pg_stat_wal_receiver")
+    [(sender,)] = east.sql("SELECT pid FROM pg_stat_replication")
+    os.kill(sender, signal.SIGSTOP)  # holds up the shutdown before its checkpoint
+    with ThreadPoolExecutor() as pool:
+        outcome = pool.submit(order, world, "db1", "switchover")
+        until(lambda: "stopping" in (east.plan.data_dir / "postmaster.pid").read_text())
+        os.kill(receiver, signal.SIGTERM)
+        os.kill(sender, signal.SIGTERM)
+        os.kill(sender, signal.SIGCONT)
+
+    assert (outcome.result()["writer"], admitted(world, "db2")) == ("west", "write")
+    assert "event=switchover-repeats" in (world.place / "db1.log").read_text()
+    until(lambda: streams(world, "db2"))
+    assert rows(world, "db1") == rows(world, "db2") == [1, 2]
+    assert not list(world.place.glob("*/srv/diverged"))
 
 
 def test_a_writer_that_was_cut_off_closes_first_then_rewinds_and_keeps_what_it_lost(world: World) -> None:

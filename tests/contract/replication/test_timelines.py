@@ -1,8 +1,9 @@
-"""Timeline numbers that are passed over, on real servers: PostgreSQL counts on, follows and restarts (N2)."""
+"""Timelines on real servers: IDs that are passed over (N2), and nodes that return on an earlier one."""
 
 from __future__ import annotations
 
 import os
+import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,10 +16,11 @@ from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.adapters.postgres.data_dir.seen_timeline import SeenTimeline
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, ServerState
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
 from failover_agent.errors import PostgresFailed
 from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.contract.namespaces import entered
-from tests.contract.postgres_nodes import Node, all_received, look, two_nodes, until
+from tests.contract.postgres_nodes import USER, Node, all_received, look, two_nodes, until
 
 pytestmark = [
     pytest.mark.lab,
@@ -169,3 +171,86 @@ def sealed(node: Node, postgres: LocalPostgres) -> Position | None:
             return postgres.block_peer("db2")
     except PostgresFailed:
         return None
+
+
+def configure(node: Node, settings: str) -> None:
+    with node.plan.config_file.open("a") as config:
+        config.write(settings)
+
+
+def promote_again(node: Node) -> None:
+    """Crash the server, and begin its next timeline within the same segment."""
+    timeline = look(node).timeline
+    node.postgres.kill()
+    node.postgres.start_standby("")
+    assert node.postgres.promote(60, SystemClock().now() + 60, above=timeline) == timeline + 1
+
+
+def way_to(primary: Node, standby: Node) -> RejoinMethod:
+    seen = look(standby)
+    return choose_way(seen, seen.received_lsn, look(primary))
+
+
+def restore_from(primary: Node, standby: Node) -> int:
+    """Give the standby a copy of the primary's WAL as its archive. Returns the last position written."""
+    written = "SELECT pg_logical_emit_message(false, 'fill', 'x') - '0/0'"
+    end = int(primary.sql(written)[0][0])
+    primary.sql("SELECT pg_switch_wal()")
+    archive = standby.plan.data_dir.with_name("archive")
+    shutil.copytree(primary.plan.wal_dir, archive)
+    for path in (archive, *archive.iterdir()):
+        shutil.chown(path, USER)
+    configure(standby, f"restore_command='cp {archive}/%f %p'\n")
+    return end
+
+
+@pytest.mark.slow
+def test_a_standby_that_replays_the_archive_across_a_fork_is_not_rewound(pair: tuple[Node, Node]) -> None:
+    db1, db2 = pair
+    db2.postgres.stop(10)
+    promote_again(db1)
+    end = restore_from(db1, db2)
+
+    db2.postgres.start_standby("")
+    until(lambda: look(db2).replayed_lsn >= end)
+
+    assert on_disk.read_control(db2.plan).timeline == 1, "else this shows nothing"
+    assert (look(db2).timeline, way_to(db1, db2)) == (2, RejoinMethod.FOLLOW)
+
+
+@pytest.mark.slow
+def test_a_standby_beyond_the_fork_is_rewound_although_the_archive_has_the_new_timeline(
+    pair: tuple[Node, Node],
+) -> None:
+    db1, db2 = pair
+    db2.postgres.follow("")
+    until(lambda: not look(db2).streaming)
+    db1.sql("CREATE TABLE lost AS SELECT generate_series(1, 10000)")
+    db1.postgres.stop(10)
+    db1.postgres.start_standby("")
+    db2.postgres.promote(60, SystemClock().now() + 60, above=1)
+    restore_from(db2, db1)
+
+    db1.postgres.follow("db2")
+    until(lambda: "00000002.history" in files_of(db1) and not look(db1).streaming)
+
+    assert (look(db1).timeline, way_to(db2, db1)) == (1, RejoinMethod.REWIND)
+
+
+@pytest.mark.slow
+def test_a_crashed_primary_starts_and_follows_two_timelines_later(pair: tuple[Node, Node]) -> None:
+    """With archiving, each promotion renames the segment that the old primary asks for first."""
+    db1, db2 = pair
+    configure(db2, "archive_mode=on\narchive_command=true\n")
+    db2.postgres.stop(10)
+    db2.postgres.start_standby("db1")
+    all_received(db2, db1)
+    db1.postgres.kill()
+    db2.postgres.promote(60, SystemClock().now() + 60, above=1)
+    promote_again(db2)
+    db2.sql("CREATE TABLE t AS SELECT 1 AS i")
+
+    db1.postgres.start_standby("db2")
+
+    until(lambda: follows(db1, db2))
+    assert look(db1).timeline == 3

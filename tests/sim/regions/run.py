@@ -12,7 +12,6 @@ from failover_agent.core.regions.problems import problems
 from failover_agent.core.regions.terms import PERMISSION_S
 from failover_agent.core.replication.slots import slot_name
 from failover_agent.errors import AgentError, DetachIncomplete, PartnerDetached
-from tests.sim.cut import RESTART_RECEIVER_S
 from tests.sim.health import at_end, is_healthy, lend_a_hand, primary_of, until_settled
 from tests.sim.history import Phase
 from tests.sim.host import Host
@@ -207,7 +206,6 @@ def _switchover(pair: Pair, dice: random.Random) -> None:
             agent and agent.context.regions and agent.context.regions.hears_partner for agent in agents
         )
 
-    pair.run(max(RESTART_RECEIVER_S))  # a receiver that restarts during the shutdown misses the last WAL
     if not is_ready():
         pair.scheduler.run(pair.scheduler.now + READ_S, is_ready)
     if pair.roles()[0].lag_limit_bytes:  # or else a single commit on its way is too much lag

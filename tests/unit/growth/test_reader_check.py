@@ -60,6 +60,16 @@ def test_the_primary_takes_readers_only_while_every_standby_is_drained() -> None
     assert changes(world, 10)[-1] == {"db2"}
 
 
+def test_a_standby_whose_data_differs_takes_no_readers_until_its_mark_is_cleared() -> None:
+    world = cluster("db2")
+
+    give(world.nodes["db2"].agent, "verify", name="db2", step="mark", why="stale page")
+    assert (changes(world, 10)[-1], why_not(world, "db2")) == ({"db1"}, "its data differs")
+
+    give(world.nodes["db2"].agent, "verify", name="db2", step="clear")
+    assert changes(world, 10)[-1] == {"db2"}
+
+
 def test_a_short_lag_changes_nothing() -> None:
     world = cluster("db2", "db3")
 

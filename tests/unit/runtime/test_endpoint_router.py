@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.requests import place
+from tests.support.requests import give, place
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 
@@ -54,6 +54,13 @@ def test_a_lost_reader_is_replaced_soon_and_gets_its_zone_back_when_it_is_calm(w
     world.power_on("db2")
     back = world.run_until(lambda: led(world)["rtb-b"] == "db2")
     assert back >= CALM_S
+
+
+def test_readers_leave_standbys_whose_data_differs_at_last_for_the_primary(world: World) -> None:
+    for marked, left in (("db2", "db3"), ("db3", "db1")):
+        give(world.nodes[marked].agent, "verify", name=marked, step="mark", why="stale page")
+        world.run(MOVED_WITHIN_S + 1)
+        assert set(led(world).values()) == {left}
 
 
 def test_a_standby_that_is_not_heard_for_a_moment_keeps_its_readers(world: World) -> None:

@@ -20,7 +20,7 @@ from failover_agent.core.model import Endpoint, LeadsTo, NodeReport, Server, Ser
 CALM_S = 10.0  # a recovered node must be fit this long before it gets its zone back
 SETTLING_S = 5.0  # time for running standbys to follow a new primary
 NEVER = float("-inf")
-LAGS, NOT_STREAMING = "it lags", "it is not streaming"
+LAGS, NOT_STREAMING, DIFFERS = "it lags", "it is not streaming", "its data differs"
 NO_TARGET = "wanted: no node"  # the reason given for a route that stays because no node is eligible
 
 
@@ -120,6 +120,8 @@ def why_no_reader(report: NodeReport, lag_bytes: int, lag_limit_bytes: int) -> s
         return "its storage is hung"
     if not report.reads_open:
         return "it does not accept readers"
+    if report.differs:  # S12
+        return DIFFERS
     if not server.streaming:
         return NOT_STREAMING
     if server.held or server.replay_waits:

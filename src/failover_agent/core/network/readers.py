@@ -1,7 +1,7 @@
 """Decide whether a load balancer should send new reading sessions to this node (`/reader`). Pure.
 
 A standby takes them if it passes `endpoints.why_no_reader` and is not drained. The primary takes them while
-no standby reports that it does; so does a standby leader that lags or has lost its writer.
+no standby reports that it does; so does a standby leader that lags, differs or has lost its writer.
 
 A standby that falls behind keeps them for GRACE_S, measured by the primary's lease renewals. So it stays in
 service while there is no primary, and leaves if only its own connection to the primary is lost. It returns
@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
-from failover_agent.core.network.endpoints import CALM_S, LAGS, NEVER, NOT_STREAMING, why_no_reader
+from failover_agent.core.network.endpoints import CALM_S, DIFFERS, LAGS, NEVER, NOT_STREAMING, why_no_reader
 from failover_agent.core.snapshot import Snapshot
 
 GRACE_S = 5.0  # also for an agent to restart, and for a busy PostgreSQL to answer it
@@ -78,9 +78,9 @@ def _of_standby(before: Verdict, report: NodeReport, server: Server, seen: Snaps
     lease = seen.lease if isinstance(seen.lease, LeaseSeen) else None
     end = max(server.received_lsn, lease.item.lsn if lease else 0)
     why_not = str(why_no_reader(report, end - server.replayed_lsn, seen.lag_limit_bytes))
+    if why_not in (LAGS, NOT_STREAMING, DIFFERS) and report.leads and not before.standbys:
+        return replace(before, why_not="", slips_since=None)
     if why_not in (LAGS, NOT_STREAMING):
-        if report.leads and not before.standbys:
-            return replace(before, why_not="", slips_since=None)
         renewed_at = lease.token_seen_at if lease else now
         since = now if before.slips_since is None else before.slips_since
         if before.why_not == "" and renewed_at - since <= GRACE_S:

@@ -7,6 +7,7 @@ partner does not serve again in that epoch, and the next claim inherits whatever
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 
 from failover_agent.core.model import Fork, Server, ServerState, Unknown
 from failover_agent.core.regions import readiness, terms
@@ -15,11 +16,19 @@ from failover_agent.core.replication.lsn import show
 from failover_agent.core.snapshot import ChangePair, Snapshot
 from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
-from failover_agent.runtime.actions.handover import ASK_S, CATCH_UP_S, STOP_S, HandedOver, pause_poolers
+from failover_agent.runtime.actions.handover import (
+    ASK_S,
+    CATCH_UP_S,
+    STOP_S,
+    HandedOver,
+    pause_poolers,
+    start_primary,
+)
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.lease.state import Change
 
+RESTART_S = 5.0  # for PostgreSQL to start after a clean shutdown, and for the partner to reconnect
 _BECAUSE = {
     "follow": "a takeover",
     "write": "a takeover",
@@ -104,19 +113,18 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
     assert seen.mine is not None
     assert seen.partner is not None
     assert isinstance(seen.server, Server)
-    view, postgres = seen.partner, context.ports.postgres
+    view, timeline = seen.partner, seen.server.timeline
     pause_poolers(context)
     since = context.ports.clock.now()
     context.keeper.dismiss()
     context.unbind_vips()
-    postgres.stop(STOP_S)  # with the last segment: the partner archives to another repository
-    crash_point("stopped-before-term")
-    end = postgres.wal_end()
-    answer = None if isinstance(end, Unknown) else _partner_gets(context, Fork(seen.server.timeline, end))
-    if isinstance(end, Unknown) or answer is None:
-        raise PostgresFailed(  # the next round finds a stopped primary, and recovers it
+    end, answer = _stop(context, timeline)
+    if not isinstance(end, Unknown) and _missed(answer, end) and _streams_again(context, end):
+        end, answer = _stop(context, timeline)
+    if isinstance(end, Unknown) or isinstance(answer, Unknown) or not _has(answer, end):
+        raise PostgresFailed(  # the next round recovers the primary
             f"{view.cluster} has not received all WAL up to "
-            f"{end.why if isinstance(end, Unknown) else show(end)} within {CATCH_UP_S:g} s",
+            f"{end.why if isinstance(end, Unknown) else show(end.lsn)} within {CATCH_UP_S:g} s",
             hint="This cluster remains the writer. Retry when `failoverctl status` shows little lag.",
         )
     if found := readiness.obstacle(answer):
@@ -124,8 +132,7 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
             f"{view.cluster} can no longer serve: {found.why}",
             hint=f"This cluster remains the writer. In {view.cluster}, {found.remedy}.",
         )
-    handed_at = Fork(seen.server.timeline, end)
-    if not _release(context, seen, action, lambda item: terms.handed_over(item, view.parity, handed_at)):
+    if not _release(context, seen, action, lambda item: terms.handed_over(item, view.parity, end)):
         raise PeerRefused(
             f"DynamoDB did not confirm that the next term was given to {view.cluster}",
             hint="One of the two clusters will be the writer, with every commit. Check `failoverctl status`.",
@@ -133,16 +140,54 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
     return HandedOver(view.cluster, seen.mine.epoch, since)
 
 
-def _partner_gets(context: AgentContext, end: Fork) -> PartnerAnswer | None:
-    """Return the answer of the partner's standby leader once it has the WAL up to `end`; None if too late."""
+def _stop(context: AgentContext, timeline: int) -> tuple[Fork | Unknown, PartnerAnswer | Unknown]:
+    """Stop PostgreSQL. Return the end of its WAL, and the partner's answer once it has that or is late."""
+    context.ports.postgres.stop(STOP_S)  # with the last segment: the partner archives to another repository
+    crash_point("stopped-before-term")
+    lsn = context.ports.postgres.wal_end()
+    if isinstance(lsn, Unknown):
+        return lsn, lsn
+    end = Fork(timeline, lsn)
+    return end, _ask_until(context, lambda answer: _has(answer, end), CATCH_UP_S)
+
+
+def _streams_again(context: AgentContext, end: Fork) -> bool:
+    """Restart PostgreSQL behind the closed gate. True once the partner has reconnected and reached `end`.
+
+    A server that shuts down admits no WAL receiver, so one that restarts just then misses the last records.
+    This is a restart in place (N3): if anything fails from here on, this cluster resumes as after any other.
+    """
+    server = context.ports.postgres.observe(fresh=True)
+    if not isinstance(server, Server) or not server.clean:  # a local standby is faster than crash recovery
+        return False
+    context.journal.event("switchover-repeats", because="the partner's WAL receiver missed the shutdown")
+    context.synchroniser.forget()
+    context.jobs.start("start", lambda _: start_primary(context))
+
+    def is_ready(answer: PartnerAnswer) -> bool:
+        return _has(answer, end) and not context.jobs.doing()
+
+    answer = _ask_until(context, is_ready, RESTART_S)
+    return not isinstance(answer, Unknown) and is_ready(answer)
+
+
+def _ask_until(
+    context: AgentContext, is_ready: Callable[[PartnerAnswer], bool], limit_s: float
+) -> PartnerAnswer | Unknown:
+    """Return the partner's first answer that `is_ready`, or its last one after `limit_s`."""
     assert context.regions is not None
     clock = context.ports.clock
-    until = clock.now() + CATCH_UP_S
-    while isinstance(answer := context.regions.poll(), Unknown) or not _has(answer, end):
+    until = clock.now() + limit_s
+    while isinstance(answer := context.regions.poll(), Unknown) or not is_ready(answer):
         if clock.now() >= until:
-            return None
+            break
         clock.wait(threading.Event(), ASK_S)
     return answer
+
+
+def _missed(answer: PartnerAnswer | Unknown, end: Fork) -> bool:
+    """True if the partner's standby leader runs on this timeline, and lacks WAL before `end`."""
+    return not isinstance(answer, Unknown) and _has(answer, Fork(end.timeline, 0)) and not _has(answer, end)
 
 
 def _has(answer: PartnerAnswer, end: Fork) -> bool:

@@ -42,6 +42,8 @@ def replayed_timeline(wal_dir: Path, timeline: int, replayed: int) -> int:
     PostgreSQL fetches segments only of the timelines that it follows, and keeps them in pg_wal. A history
     file alone proves nothing: a standby that has diverged fetches that too.
     """
+    if not (wal_dir / f"{timeline + 1:08X}.history").exists():  # nearly always, as during an election
+        return timeline
     later = {int(path.name[:8], 16) for path in wal_dir.glob("[0-9A-F]" * 24)}
     for number in sorted((number for number in later if number > timeline), reverse=True):
         history = on_disk.read_history(wal_dir, number)

@@ -135,7 +135,7 @@ class ServerObserver:
             if row.since == self._since:
                 timeline = max(timeline, self._timeline)
             timeline = self._as_seen_before(row, timeline)
-            if self._plan.node in self._plan.replicas and row.receiver != "streaming":
+            if row.receiver != "streaming" and row.replayed == row.received:
                 # Past a fork, the old number would look like divergence, and cause a rewind.
                 timeline = local_wal.replayed_timeline(self._plan.wal_dir, timeline, int(row.replayed or 0))
         self._since, self._timeline = row.since, timeline
