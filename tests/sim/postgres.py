@@ -145,17 +145,16 @@ class SimPostgres(Cutting):
 
     def wal_end(self) -> int | Unknown:
         self.host.busy(0.005, 0.05)
-        if self.wal is None:
-            return Unknown("there is no data directory")
-        return self.wal.flushed
+        return Unknown("there is no data directory") if self.wal is None else self.wal.flushed
 
     def on_death(self, died: Callable[[], None]) -> None:
         self.died = died
 
     # The port: starting and stopping
 
-    def undo_interrupted_start(self) -> None:
+    def undo_interrupted_start(self) -> bool:
         self.signal = True
+        return self.half_rewound
 
     def start_standby(self, upstream: str) -> None:
         self.refuse_if_cut(upstream)

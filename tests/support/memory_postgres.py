@@ -63,6 +63,7 @@ class MemoryPostgres(MemorySlots):
     refuse_start: bool = False
     refuse_promotion: bool = False
     refuse_rewind: bool = False
+    half_rewound: bool = False
     refuse_clone: bool = False
     rewinds_to_refuse: int = 0  # before anything is changed
     rewinds_lack: int = 0  # of the source's last WAL; a copy needs all of it
@@ -115,7 +116,8 @@ class MemoryPostgres(MemorySlots):
     def _left_s(self) -> float:
         return max(0.0, self._all_replayed_at - self.world.clock.now())
 
-    def undo_interrupted_start(self) -> None: ...
+    def undo_interrupted_start(self) -> bool:
+        return self.half_rewound
 
     def start_standby(self, upstream: str) -> None:
         self._start(f"standby of {upstream or 'nobody'}")
@@ -266,7 +268,7 @@ class MemoryPostgres(MemorySlots):
         self.starts.append(f"clone {upstream}")
         if self.refuse_clone or source.state is not ServerState.PRIMARY:
             raise PostgresFailed(f"{upstream} is no primary", hint="It is a test.")
-        self.disk = replace(source.disk)
+        self.disk, self.half_rewound = replace(source.disk), False
         self.has_slots.clear()
         self.state = ServerState.STOPPED
 
@@ -277,6 +279,7 @@ class MemoryPostgres(MemorySlots):
             self.rewinds_to_refuse -= 1
             raise RewindNotBegun(f"{upstream} cannot be reached", hint="It is a test.")
         if self.refuse_rewind or source.state is not ServerState.PRIMARY:
+            self.half_rewound = True
             raise PostgresFailed(f"cannot rewind against {upstream}", hint="It is a test.")
         has = source.disk.end - self.rewinds_lack
         self.disk = replace(source.disk, end=has, whole_from=source.disk.end)

@@ -75,10 +75,11 @@ class BackupCopies(Protocol):
 class Postgres(Protocol):
     """The local PostgreSQL server. It runs in its own systemd unit, and only these calls start it (N1)."""
 
-    def undo_interrupted_start(self) -> None:
+    def undo_interrupted_start(self) -> bool:
         """Revoke the start permission and restore standby.signal after an interrupted start (N1).
 
-        A standby also starts or stops offering its client certificate, as configured now. Raises AgentError.
+        A standby also starts or stops offering its client certificate, as configured now. Returns True if
+        an interrupted rewind has overwritten part of the data. Raises AgentError.
         """
 
     def observe(self, *, fresh: bool = False) -> Server | Unknown:

@@ -37,7 +37,7 @@ from failover_agent.runtime import archive, generations
 from failover_agent.runtime.assembly import build_context
 from failover_agent.runtime.commands.command import CommandContext
 from failover_agent.runtime.commands.registry import command_for
-from failover_agent.runtime.context import AgentContext, Ports, Settings
+from failover_agent.runtime.context import HALF_REWOUND, AgentContext, Ports, Settings
 from failover_agent.runtime.endpoint_router import EndpointRouter
 from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.loop import Loop
@@ -96,8 +96,12 @@ class Agent:
         self.keeper.on_renewal(self.context.ports.heartbeats.send)
 
     def _undo_interrupted_start(self) -> None:
+        """Clean up. A rewind that had yet to overwrite data, or had finished, needs no clone."""
+        ports = self.context.ports
         try:
-            self.context.ports.postgres.undo_interrupted_start()
+            if not ports.postgres.undo_interrupted_start() and ports.state_notes.load(HALF_REWOUND):
+                self.context.verification.rewound(ports.clock.wall())
+                ports.state_notes.forget(HALF_REWOUND)
         except AgentError as error:
             self.context.journal.problem("cleaning up after an interrupted start", error)
 

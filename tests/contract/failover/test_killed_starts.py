@@ -70,7 +70,7 @@ def test_a_life_that_dies_while_it_starts_a_primary_is_tidied_after(pair: tuple[
         assert db1.plan.may_start.exists(), "the leave to start was left"
         assert not db1.plan.standby_signal.exists(), "and a start would have been a primary's"
 
-        db1.postgres.undo_interrupted_start()
+        assert db1.postgres.undo_interrupted_start() is False
 
         assert not db1.plan.may_start.exists()
         assert db1.plan.standby_signal.exists()
@@ -94,7 +94,7 @@ def test_a_rewind_that_dies_after_it_overwrote_is_not_started_but_cloned(pair: t
     end(db1)
 
     killed_at("overwritten-before-unmark", db1, lambda postgres: postgres.rewind("db2", lambda _: None))
-    db1.postgres.undo_interrupted_start()
+    assert db1.postgres.undo_interrupted_start() is True
 
     with pytest.raises(PostgresFailed, match="rewind"):
         db1.postgres.start_standby("db2")

@@ -9,7 +9,7 @@ from failover_agent.adapters.postgres.access import passwords, poolers
 from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.access.own_roles import OwnRoles
 from failover_agent.adapters.postgres.access.sql import LocalSql
-from failover_agent.adapters.postgres.data_dir import abandoned_data, on_disk, tablespaces
+from failover_agent.adapters.postgres.data_dir import abandoned_data, interrupted, on_disk, tablespaces
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import after_restore, initdb_and_clone, rewind, space
 from failover_agent.adapters.postgres.rebuild.backup_copy import BackupCopies
@@ -66,9 +66,10 @@ class LocalPostgres:
         self._roles = OwnRoles(plan, ask_passwords)
         self._in_place_restore = LocalRestore(plan, sql, self._control)
 
-    def undo_interrupted_start(self) -> None:
+    def undo_interrupted_start(self) -> bool:
         self._control.undo_interrupted_start()
         self._control.renew_conninfo()
+        return interrupted.is_half_rewound(self._plan)
 
     def observe(self, *, fresh: bool = False) -> Server | Unknown:
         return self._observer.look(fresh=fresh)

@@ -60,16 +60,21 @@ def test_a_rewind_refused_before_it_began_is_tried_again_before_a_clone(refusals
     assert ("clone db2" in world.postgres("db1").starts) is clones
 
 
-def test_a_power_loss_in_the_middle_of_a_rewind_ends_in_a_clone(world: World) -> None:
+@pytest.mark.parametrize("has_overwritten", [True, False])
+def test_a_power_loss_during_a_rewind_ends_in_a_clone_only_if_data_was_overwritten(
+    world: World, has_overwritten: bool
+) -> None:
     world.postgres("db1").disk.end += 500
     world.power_off("db1")
     world.run_until(lambda: bool(serving(world)))
     world.nodes["db1"].state_notes.save("rewinding", {"upstream": "db2"})
+    world.postgres("db1").half_rewound = has_overwritten
 
     world.power_on("db1")
     world.run_until(world.is_healthy)
 
-    assert "clone db2" in world.postgres("db1").starts
+    starts = world.postgres("db1").starts
+    assert ("clone db2" in starts, "rewind db2" in starts) == (has_overwritten, not has_overwritten)
 
 
 def test_a_dead_postmaster_hands_over_to_a_standby_that_has_everything(world: World) -> None:
