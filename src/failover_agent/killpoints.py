@@ -77,6 +77,7 @@ POINTS = {
     "replayed-before-ready": "recovery is paused at the target, the state file says `replay`",
     "ready-before-release": "the data is ready to be promoted, the lease is of the old epoch",
     "carried-before-done": "the promoted server has the current roles, the state file says `ready`",
+    "managed-before-resume": "Pacemaker has left maintenance mode, the lease is still paused",
     # in-place restore on a delayed standby
     "late-ready-before-stop": "that standby is ready, the primary runs behind its closed gate",
     "stopped-before-handing": "the primary is stopped, its state file says `waits`",

@@ -39,6 +39,9 @@ WITH_REPLICAS = ClusterSpec(
     s3_bucket=BUCKET,
     variables={"primacy_replicas": REPLICA_POLICY, "primacy_data_volume_max_gib": 32},
 )
+PACEMAKER_WITH_A_REPLICA = ClusterSpec(
+    nodes=2, stack="pacemaker", mode="quorum", backup=True, variables={"primacy_replicas": {"max": 1}}
+)
 WRITER_NAME = "shop.db.internal"
 # pg_rewind copies all WAL that its source keeps, which takes minutes through the relay.
 OF_A_PAIR = ClusterSpec(

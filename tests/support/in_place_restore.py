@@ -36,7 +36,7 @@ WHEN_IT_SERVES = (
 )
 # Only a person's order leads to them; test_restoring.py and test_restoring_late.py die there.
 IN_A_RESTORE = {*BY_A_BACKUP, *BY_A_DELAYED_STANDBY, "failed-before-undo", "abandoned-before-removal"}
-IN_A_RESTORE |= {"carried-before-done"}
+IN_A_RESTORE |= {"carried-before-done", "managed-before-resume"}
 
 
 @dataclass

@@ -114,7 +114,7 @@ class LeaseMissing(LeaseMoved):
     """This cluster has data, but DynamoDB has no lease for it. The primary stops when its lease expires."""
 
     remedy = (
-        "Start every node, and run `failoverctl recreate-lease` on one of them. When a node serves,"
+        "Start every node, and run `failoverctl recreate-lease` on a `db` node. When a node serves,"
         " run `failoverctl resume`. Never delete the table, which has the leases of other clusters too."
         " Never put a bootstrap token on a node: an empty node would create a second cluster."
     )

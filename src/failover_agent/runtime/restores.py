@@ -5,13 +5,16 @@ from __future__ import annotations
 import threading
 
 from failover_agent.core.backup.restoring import Restoring, from_plain
-from failover_agent.errors import RestoreRefused
+from failover_agent.errors import AgentError, RestoreRefused
 from failover_agent.journal import Journal
+from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, InPlaceRestore, StateFiles
 from failover_agent.runtime.carry_over import CarryOver
 from failover_agent.runtime.lease.keeper import LeaseKeeper
+from failover_agent.runtime.pacemaker.requests import PacemakerRequests
 
 NOTE = "restoring"
+RESUMING = "resuming failover after the restore"
 
 
 class Restores:
@@ -104,7 +107,21 @@ class Restores:
         if self.order is not None and not self.order.is_over:
             self.note(self.order.but(step="given up", pauses=False))
 
-    def round(self) -> None:
+    def is_recent(self, within_s: float) -> bool:
+        """True during a restore, and for this long after it is done."""
+        order = self.order
+        return order is not None and (not order.is_over or self._clock.wall() < order.ended_at + within_s)
+
+    def resume_failover(self, epoch: int, pacemaker: PacemakerRequests) -> bool:
+        """End the pause, and return whether the lease shows that. Raises AgentError.
+
+        Pacemaker's maintenance mode ends first: after a crash, only the lease shows what is left to do.
+        """
+        pacemaker.hands_off(False)
+        crash_point("managed-before-resume")
+        return self._keeper.write_pause(epoch, "")
+
+    def round(self, pacemaker: PacemakerRequests) -> None:
         """Resume failover once clients are admitted again, if the restore paused it."""
         order, mine = self.order, self._keeper.mine()
         if order is None or not order.pauses or not order.is_over or mine is None:
@@ -114,5 +131,9 @@ class Restores:
             return
         if self._keeper.serving_epoch() != mine.epoch:
             return
-        if not mine.item.paused or self._keeper.write_pause(mine.epoch, ""):
-            self.note(order.but(pauses=False))
+        try:
+            if not mine.item.paused or self.resume_failover(mine.epoch, pacemaker):
+                self.note(order.but(pauses=False))
+                self._journal.resolved(RESUMING)
+        except AgentError as error:
+            self._journal.problem(RESUMING, error)

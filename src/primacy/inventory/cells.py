@@ -74,7 +74,6 @@ _STOP_INSTANCE = "set `primacy_fencing.method: stop-instance`"
 _NAT = ("set `primacy_way_out: nat-instances`, or nat-gateway",)
 _BACKUPS = "set `primacy_backup: true`"
 _WHOLE_SUBNET = "a network ACL isolates a whole subnet"
-_COMMANDS = "src/failover_agent/runtime/commands"
 
 # fmt: off
 _OPERATIONS = (
@@ -111,12 +110,6 @@ _OPERATIONS = (
         "migrate", "partner", "NotInAPair", Basis.POSTGRESQL,
         "logical replication slots do not reach a standby cluster, so a change of region would lose rows",
         _DETACH_MEANWHILE,
-    ),
-    Cell(
-        "restore-in-place", "pacemaker", "RestoreRefused", Basis.UNSUPPORTED,
-        "Pacemaker would treat the restore as a failure",
-        _LEAVE_PACEMAKER,
-        (f"{_COMMANDS}/restore.py", "Pacemaker manages failover"),
     ),
     Cell(
         "restore", "partner", "NotInAPair", Basis.PRECONDITION,

@@ -20,12 +20,14 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import psycopg
 import pytest
 
 from primacy.common import records
+from primacy.node.ctl.doctor import published_logins
 from primacy.node.rotation.settings import Results
 from tests.contract.databases.test_declared_objects import module, settle
 from tests.contract.moto_server import REGION, administrator
@@ -185,6 +187,19 @@ def test_a_password_lasts_until_the_second_rotation_after_it_and_the_original_st
     assert app.works(original, first, second, third) == [True, False, True, True]
     assert (app.ask(third, server=1), third["ca"]) == (app.name, "kept")
     assert "SCRAM-SHA-256$" not in (app.servers.place / "db1.log").read_text()
+
+
+def test_the_doctor_finds_a_current_login_that_is_refused(app: Application) -> None:
+    login = app.rotated()["username"]
+    where = SimpleNamespace(socket_dir=app.servers.place, port=app.servers.ports[0], version=13)
+
+    def refused() -> list[str]:
+        logins = list(published_logins.rotated(app.place / "settings.json"))
+        return [error.object for error in published_logins.check(where, logins).errors]
+
+    assert refused() == []
+    app.servers.sql(f"ALTER ROLE \"{login}\" PASSWORD 'older'")
+    assert refused() == [f"role {login}"]
 
 
 def test_the_timer_rotates_at_first_and_then_only_when_due(app: Application) -> None:

@@ -43,12 +43,14 @@ def assert_rows(cluster: Cluster, wanted: str) -> None:
 def test_going_back_returns_to_the_last_commit_before_the_upgrade(controller: Controller) -> None:
     cluster, held = controller.cluster, upgraded_without_a_standby(controller)
     assert controller.refusals(UPGRADE, OLD) == {"DowngradeRefused"}
+    cluster.change("create role since_the_upgrade login password 'current'")
 
     controller.killed_at("start the nodes with the old version", OLD, upgrade_go_back="primacy")
     controller.play(UPGRADE, OLD, upgrade_go_back="primacy")
 
     assert (cluster.primary(), versions(cluster)) == (held, everywhere(cluster, OLD))
     assert_rows(cluster, "before")
+    assert cluster.ask(held, "select rolcanlogin from pg_roles where rolname = 'since_the_upgrade'") == "t"
     for node in cluster.nodes().keys() - {held}:
         assert len(paths(cluster, node, f"/srv/postgresql/{NEW}/main.abandoned-*/global/pg_control")) == 1
 

@@ -9,6 +9,7 @@ import pytest
 from tests.support.egress import NodePeers
 from tests.support.requests import give, let_decide
 from tests.support.world import World
+from tests.unit.runtime.test_restoring import pause
 from tests.unit.test_config import GOOD
 
 from failover_agent import plans
@@ -206,6 +207,21 @@ def test_a_replica_follows_without_pacemaker_when_that_decides() -> None:
 
     assert not world.nodes["read1"].agent.context.pacemaker.decides()
     assert world.nodes["read1"].agent.loop.rule == "following"
+
+
+@pytest.mark.parametrize(
+    "words", [{"kind": "pause", "pause": False}, {"kind": "confirm-fenced", "name": "db1"}]
+)
+def test_a_replica_refuses_what_pacemaker_would_not_hear_of(words: dict[str, Any]) -> None:
+    world = running()
+    let_decide(world, "pacemaker")
+    pause(world)
+    world.power_off("db1")
+    world.run(20)
+
+    answer = give(world.nodes["read1"].agent, **words)
+
+    assert (answer["ok"], "db2" in str(answer["remedy"]), bool(world.lease().paused)) == (False, True, True)
 
 
 def test_an_unreachable_replica_is_neither_unhealthy_nor_logged() -> None:

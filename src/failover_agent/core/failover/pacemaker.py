@@ -11,7 +11,9 @@ import math
 
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import restoring
 from failover_agent.core.failover.election import on_the_line, unfit
+from failover_agent.core.failover.pausing import it_was_mine
 from failover_agent.core.lease.suspicion import free_since, is_expired, is_free
 from failover_agent.core.model import LeaseItem, LeaseSeen, NodeReport, Role, Server, ServerState
 from failover_agent.core.replication.lsn import show
@@ -172,9 +174,15 @@ def follows(s: Snapshot) -> int | None:
 
 def ocf_role(s: Snapshot) -> Role:
     """Return the current role, for a newly started Pacemaker to adopt."""
-    if f.the_lease_is_mine(s):
+    if f.the_lease_is_mine(s) or _restores_here(s):
         return "primary"
     return "standby" if f.i_am_a_standby(s) else "stopped"
+
+
+def _restores_here(s: Snapshot) -> bool:
+    """True between two leases of an in-place restore, which only this node can continue (B1)."""
+    item = s.item()
+    return restoring.i_am_half_restored(s) and item is not None and bool(item.paused) and it_was_mine(s, item)
 
 
 def another_holds_the_lease(s: Snapshot) -> bool:

@@ -28,7 +28,7 @@ def restore(context: AgentContext) -> None:
         give_way_when_ready(context, order)
     elif order.step != "failed":
         context.jobs.start("restore", lambda progress: _attempt(context, progress))
-    elif mine is not None and context.keeper.write_pause(mine.epoch, ""):
+    elif mine is not None and context.restores.resume_failover(mine.epoch, context.pacemaker):
         context.journal.event("resumed", by=context.me, before=mine.item.paused)
         context.wake()
 

@@ -92,6 +92,18 @@ class Command(ABC):
                 hint=f"Nothing was changed. Name one of {names}.",
             )
 
+    def refuse_outside_pacemaker(self, asked: CommandContext) -> None:
+        """Refuse on a replica what must also be told to Pacemaker, which does not run there."""
+        item, settings = asked.seen.item() if asked.seen else None, asked.context.settings
+        if settings.me.replica and item and item.stack == "pacemaker":
+            names = " or ".join(member.name for member in settings.others)
+            raise self.refused(
+                asked.order,
+                f"{asked.context.me} is a replica, which does not run Pacemaker",
+                expected=names,
+                hint=f"Nothing was changed. Run the command on {names}.",
+            )
+
     def _refuse_in_a_pair(self, asked: CommandContext) -> None:
         item = asked.seen.item() if asked.seen else None
         if item and item.pairing and item.is_paired and not self.works_in_a_pair(asked.order):

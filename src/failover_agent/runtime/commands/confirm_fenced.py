@@ -14,6 +14,7 @@ class ConfirmFenced(Unfence):
         return f"mark {order.text('name')} as fenced"
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
+        self.refuse_outside_pacemaker(asked)
         context, name = asked.context, asked.order.text("name")
         # While Pacemaker waits for the fence, it lets no node take the lease.
         by_pacemaker = context.pacemaker.decides() and not context.fencer.waits_for(context.keeper.mine())

@@ -83,6 +83,7 @@ class Pause(LeaseChange):
                 context.wake()
 
     def _for_nobody(self, asked: CommandContext) -> dict[str, object]:
+        self.refuse_outside_pacemaker(asked)
         context, old = asked.context, self.ended_item(asked)
         if old.paused:
             self.write_for_nobody(asked, old, with_pause(old, ""))

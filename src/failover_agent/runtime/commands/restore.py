@@ -59,11 +59,11 @@ class Restore(Command):
 
     def _begin(self, asked: CommandContext, new: Restoring) -> None:
         context = asked.context
-        if why := _why_not(context):
+        if why := _why_not(context, new):
             raise self.refused(
                 asked.order,
                 why,
-                expected="a running primary, with failover managed by the agents",
+                expected="a running primary",
                 hint="Nothing was changed. `failoverctl status` shows the cluster's state.",
                 error=RestoreRefused,
             )
@@ -73,17 +73,19 @@ class Restore(Command):
             pause.COMMAND.carry_out(
                 CommandContext(context, OperatorRequest("pause", {"pause": True}), asked.seen, asked.holder)
             )
+        else:  # an earlier pause may have failed to set Pacemaker's maintenance mode
+            context.pacemaker.hands_off(True)
         context.restores.note(new.but(pauses=pauses))
 
 
-def _why_not(context: AgentContext) -> str:
+def _why_not(context: AgentContext, new: Restoring) -> str:
     mine, order = context.keeper.mine(), context.restores.order
     if order is not None and not order.is_over:
         return f"a restore to {order.until} is already in progress"
     if mine is None or context.keeper.serving_epoch() != mine.epoch:
         return "this node is not serving clients"
-    if mine.item.stack == "pacemaker":
-        return "Pacemaker manages failover; `change_stack.yml` returns control to the agents"
+    if new.by and mine.item.stack == "pacemaker":
+        return f"Pacemaker has not promoted {new.by}; add --from-backup"
     if job := context.jobs.doing():
         return f"a background job is running on this node: {job}"
     return ""

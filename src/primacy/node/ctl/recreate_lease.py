@@ -39,14 +39,17 @@ AGAIN = "Check `failoverctl status`, and run this again."
 @yes_option
 @node_command
 def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: bool, as_json: bool) -> None:
-    """Write the lease again after it was deleted from DynamoDB. Run it on any node, with all agents running.
+    """Write the lease again after it was deleted from DynamoDB. Run it on any node but a replica.
 
-    The node with the most WAL becomes the primary, so no commit is lost. Failover is paused until `resume`.
-    It never overwrites a lease of the agents. If it is interrupted, run it again.
+    All agents must run. The node with the most WAL becomes the primary, so no commit is lost. Failover is
+    paused until `resume`. It never overwrites a lease of the agents. If it is interrupted, run it again.
     """
     from failover_agent.adapters.linux.systemd import unit_states
 
     config, store, control = configuration.load(path), lease_store(path), control_client(path)
+    if config.me.replica:
+        why = f"{config.node} is a replica, which cannot tell whether Pacemaker controls failover"
+        raise _refused(why, f"Run this on {' or '.join(m.name for m in config.members if not m.replica)}.")
     if (item := _unfinished(store)) is None:
         item = unclaimable(control.cluster(), config.partition, config.timing().ttl_s, without)
         item = item.but(clients=config.other_generation is None)  # T1

@@ -84,7 +84,8 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     settings = _settings(path, cluster, target.spelled(targets.OPTIONS))
     standbys: list[DelayedStandby] = []
     if not (unfinished := _unfinished(cluster)):
-        if not (options["from_backup"] or options["base_backup"]):
+        # Under Pacemaker the primary must stay where it is.
+        if not (options["from_backup"] or options["base_backup"] or cluster.get("stack") == "pacemaker"):
             standbys += _delayed_standbys(control, cluster)
         in_place.archive_until_now(settings)
     plan, order = in_place.plan(

@@ -199,8 +199,13 @@ class NewCluster:
                         sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(subscription))
                     )
                     disabled.append(f"{subscription} in {database}")
-        found = {"system_identifier": self._control().system_identifier, "last_commit": position.last_commit}
-        found |= {"prepared": prepared, "subscriptions": disabled, "old_logins": self._end_replaced_logins()}
+        found = {
+            "system_identifier": self._control().system_identifier,
+            "last_commit": position.last_commit,
+            "prepared": prepared,
+            "subscriptions": disabled,
+            "old_logins": self._end_replaced_logins(),
+        }
         return found | (self._read_all_rows(databases) if self._request.proof else {})
 
     def _end_replaced_logins(self) -> list[str]:
