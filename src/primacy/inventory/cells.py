@@ -67,7 +67,10 @@ _DETACH = (
     "remove `primacy_partner` from both inventories, and `primacy_writer_dns` from the standby cluster's",
     "run `playbooks/site.yml` for the standby cluster, then for the writer",
 )
-_DETACH_MEANWHILE = (*_DETACH, "afterwards, build a new standby cluster")
+_DETACH_MEANWHILE = (
+    *_DETACH,
+    "afterwards, tear the former standby cluster down, and build one with another name or backup bucket",
+)
 _LEAVE_PACEMAKER = ("set `ha_stack: agents`", "run `playbooks/change_stack.yml`")
 _DROP_REPLICAS = ("remove `primacy_replicas`", "run `playbooks/shrink.yml`")
 _STOP_INSTANCE = "set `primacy_fencing.method: stop-instance`"
@@ -87,7 +90,7 @@ _OPERATIONS = (
     Cell(
         "blue-green", "partner", "NotInAPair", Basis.POSTGRESQL,
         "a standby cluster is a physical copy of the old generation, and cannot follow the new one",
-        _DETACH_MEANWHILE,
+        ("to keep the pair, use `primacy upgrade --partner INVENTORY` and stop here", *_DETACH_MEANWHILE),
     ),
     Cell(
         "blue-green", "pacemaker", "GenerationRefused", Basis.UNSUPPORTED,

@@ -14,12 +14,13 @@ from pathlib import Path
 
 import pytest
 
+from rehearsal.clients.writer import TABLE
 from rehearsal.cluster import ROOT
 from rehearsal.errors import BuildFailed
 from rehearsal.pair import SETTLE_S, Pair, holder, partner, region
 from rehearsal.waiting import wait_for
 from tests.lab import clusters
-from tests.lab.backups import BACKUP_S, back_up_what_is_due, backups
+from tests.lab.backups import BACKUP_S, back_up_what_is_due
 from tests.lab.labs import LAB, built, fresh_lab, removed_afterwards
 from tests.lab.operator.command import PRIMACY, environment, primacy
 from tests.runner.features import LOGS
@@ -52,6 +53,7 @@ def both_from_nothing(spec, lab_name):
         pair = with_inventories(Pair.in_lab(lab_name), Path(place))
         for number, cluster in enumerate(pair.both * 2):
             cluster.play("site.yml", replace(spec, variables={}), print, LOGS / f"{lab_name}-{number}.log")
+        write(pair.first, TABLE)
         back_up_what_is_due(pair.first)
         yield pair.first
 
@@ -94,9 +96,8 @@ def switch_and_back_up(pair):
     pair.switch_over(standby)
     writing, standby = pair.wait_until_healthy(NODES, standby)
     assert_replicates(writing, standby)
-    term = partner(writing)["term"]
-    wait_for("a backup", lambda: back_up_what_is_due(writing), BACKUP_S, every_s=5)
-    assert backups(writing, writing.primary(), "create", "--hurry").get("ok", True), term
+    back_up_what_is_due(writing)
+    writing.lab.execute(writing.primary(), "failoverctl", "backup", "create", "--hurry", timeout_s=BACKUP_S)
 
 
 def test_both_clusters_get_one_new_authority_although_the_command_is_interrupted(copy):
@@ -124,7 +125,7 @@ def test_the_standby_cluster_follows_a_restore_in_place_without_a_new_copy(copy)
     restore, since = ("failoverctl", "restore", "--to-name", "good", "--yes"), time.time()
     copied = copied_at(standby)
 
-    with pytest.raises(BuildFailed, match="BackupElsewhere"):
+    with pytest.raises(BuildFailed, match="On the primary of"):
         standby.lab.execute(holder(standby), *restore)
     writing.lab.execute(writing.primary(), *restore, timeout_s=BACKUP_S)
 
