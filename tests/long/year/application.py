@@ -8,11 +8,13 @@ from pathlib import Path
 from typing import Any
 
 from ec2_lab.api import ACCOUNT
+from ec2_lab.image.recipe import POSTGRES
 from ec2_lab.model import API_ADDRESS
 from rehearsal.aws import client
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.everything import APPLICATION_ROLE
 from rehearsal.pair import name_of
+from rehearsal.waiting import wait_for
 
 from .team import COMMAND_S, sql
 
@@ -27,7 +29,6 @@ Restart=always
 [Install]
 WantedBy=multi-user.target
 """
-SUBSCRIBER = ("17", "reports")
 
 
 def on_host(cluster: Cluster, *argv: str, check: bool = True) -> str:
@@ -78,13 +79,17 @@ def install(cluster: Cluster) -> None:
     on_host(cluster, "apt-get", "install", "-y", "--no-install-recommends", "python3-venv")
     on_host(cluster, "python3", "-m", "venv", "--system-site-packages", "/opt/shop")
     on_host(cluster, "/opt/shop/bin/pip", "install", "--no-index", "--find-links=/srv/mirror/wheels", "boto3")
-    files = {
-        PROGRAM: Path(__file__).with_name("shop.py").read_text(),
-        "/etc/systemd/system/shop.service": UNIT.format(command=" ".join(_command(cluster, "write"))),
-    }
-    for path, text in files.items():
-        on_host(cluster, "sh", "-c", 'printf %s "$1" >"$2"', "-", text, path)
-    on_host(cluster, "systemctl", "enable", "--now", "shop")
+    _write(cluster, PROGRAM, Path(__file__).with_name("shop.py").read_text())
+    _start_service(cluster, "shop", " ".join(_command(cluster, "write")))
+
+
+def _write(cluster: Cluster, path: str, text: str) -> None:
+    on_host(cluster, "sh", "-c", 'printf %s "$1" >"$2"', "-", text, path)
+
+
+def _start_service(cluster: Cluster, name: str, command: str) -> None:
+    _write(cluster, f"/etc/systemd/system/{name}.service", UNIT.format(command=command))
+    on_host(cluster, "systemctl", "enable", "--now", name)
 
 
 def _command(cluster: Cluster, verb: str) -> list[str]:
@@ -108,9 +113,15 @@ def commits(cluster: Cluster) -> dict[int, str]:
 
 
 def install_subscriber(cluster: Cluster) -> None:
-    on_host(cluster, "apt-get", "install", "-y", "--no-install-recommends", f"postgresql-{SUBSCRIBER[0]}")
-    on_host(cluster, "pg_createcluster", *SUBSCRIBER, "--port=5440", "--start")
-    on_host(cluster, "systemctl", "enable", f"postgresql@{'-'.join(SUBSCRIBER)}")
+    """Start a server in a unit of its own, because Debian's units are masked on the cluster's hosts."""
+    on_host(cluster, "apt-get", "install", "-y", "--no-install-recommends", f"postgresql-{POSTGRES}")
+    create = f"test -d /etc/postgresql/{POSTGRES}/reports || pg_createcluster {POSTGRES} reports --port=5440"
+    on_host(cluster, "sh", "-c", create)
+    start = f"/usr/bin/pg_ctlcluster --skip-systemctl-redirect --foreground {POSTGRES} reports start"
+    _start_service(cluster, "subscriber", start)
+    wait_for(
+        "the subscriber", lambda: "accepting" in on_host(cluster, "pg_isready", "-p5440", check=False), 120, 2
+    )
 
 
 def on_subscriber(cluster: Cluster, *statements: str) -> str:
