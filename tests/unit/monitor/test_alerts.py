@@ -12,7 +12,7 @@ import pytest
 from tests.support import pair_status as pairs
 
 from primacy.node.monitor.alerts import thresholds
-from primacy.node.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen
+from primacy.node.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen, backup_overdue
 from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
 from primacy.node.monitor.alerts.tracking import Active, advance, described, merge
 
@@ -234,7 +234,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("renewals-late", replace(HEALTHY, near_misses=3), replace(HEALTHY, near_misses=2)),
     ("backup-failed", *around("backups", "failures", 0)),
     ("backup-overdue", but("backups", last=NOW - 29 * HOUR_S), but("backups", last=NOW - 27 * HOUR_S)),
-    ("backup-overdue", but("backups", last=0), replace(HEALTHY, backups={})),
+    ("backup-overdue", replace(but("backups", last=0), backups_unseen_s=3601), replace(HEALTHY, backups={})),
     ("backup-overdue", replace(HEALTHY, backups=None, backups_unseen_s=1201), HEALTHY),
     ("verification-overdue", checked("verify", 16), checked("verify", 14)),
     ("verification-overdue", *(but("backups", earliest=NOW - days * DAY_S) for days in (16, 14))),
@@ -402,3 +402,9 @@ def test_every_default_can_be_typed_as_the_reference_shows_it() -> None:
     defaults = {name: alert.threshold for name, alert in ALERTS.items() if alert.threshold is not None}
 
     assert thresholds.parse({name: thresholds.shown(ALERTS[name]) for name in defaults}) == defaults
+
+
+@pytest.mark.parametrize(("served_s", "is_overdue"), [(90, False), (1500, False), (3700, True)])
+def test_the_first_backup_has_an_hour(served_s, is_overdue):
+    seen = replace(but("backups", last=0), backups_unseen_s=served_s)
+    assert bool(backup_overdue(seen, 28)) == is_overdue

@@ -19,6 +19,7 @@ Json = pair.Json
 HOUR_S, DAY_S = 3600.0, 86400.0
 NEAR_MISSES_WINDOW_S = 600.0
 BACKUP_TIMER_SILENT_S = 1200.0  # four runs of failover-backup.timer
+FIRST_BACKUP_S = 3600.0  # a new cluster, version or writer has this long; backup-failed reports failures
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +39,7 @@ class Seen:
     postgres: Json | None = None
     volumes: Json | None = None
     backups: Json | None = None  # empty on a standby, and if backups are off
-    backups_unseen_s: float = 0.0  # for how long this node has served without a record of backups
+    backups_unseen_s: float = 0.0  # for how long this node has served without knowing of a backup
     locks: Json | None = None
     logins: Json | None = None  # of the last `logins.WINDOW_S`
     iam_verifier: str | None = None  # why it does not answer; empty if it does, or is not installed
@@ -265,12 +266,13 @@ def backup_failed(seen: Seen, backups: Json, _: float) -> Findings:
 
 
 def backup_overdue(seen: Seen, hours: float) -> Findings:
-    if seen.backups_unseen_s > BACKUP_TIMER_SILENT_S:
+    if not seen.backups and seen.backups_unseen_s > BACKUP_TIMER_SILENT_S:
         return [Finding(seen.me, f"failover-backup has not run for {duration(seen.backups_unseen_s)}")]
     if not seen.backups:
         return None if seen.backups is None else []
     if not seen.backups["last"]:
-        return [Finding(seen.me, "there is no backup yet")] if seen.backups["looked_at"] else None
+        is_late = seen.backups["looked_at"] and seen.backups_unseen_s > FIRST_BACKUP_S
+        return [Finding(seen.me, "there is no backup yet")] if is_late else None
     age_s = seen.now - seen.backups["last"]
     return _here(seen, age_s > hours * HOUR_S, f"the last backup ended {duration(age_s)} ago")
 

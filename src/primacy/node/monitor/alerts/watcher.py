@@ -246,8 +246,8 @@ class Watcher:
         """Return the record. On a new primary it is unknown until the backup timer has run."""
         enabled = backup_settings.PATH.exists() and not pair.is_standby_cluster(self._monitor.status())
         record = backups.read(self._backup_dir) if enabled else {}
-        if not record and enabled and agent and agent["primacy_serving"]:
-            return None
+        if not (record and record["last"]) and enabled and agent and agent["primacy_serving"]:
+            return record or None
         self._backups_seen_at = time.monotonic()
         return None if enabled and not record and agent is None else record
 
