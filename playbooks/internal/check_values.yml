@@ -39,7 +39,9 @@
         fail_msg: >-
           TwoGenerations: a blue/green upgrade has not ended, and this playbook would change only some of the nodes {{ check_live | sort |
           join(', ') }}. Nothing was changed. HINT: run `primacy migrate finish` or `primacy migrate abort` first.
-      when: not check_allows_two_generations | default(false) | bool and check_only is not defined
+      when:
+        - not check_allows_two_generations | default(false) | bool
+        - check_only is not defined or check_operation | default('') in ['remove', 'remove-standby']
       vars:
         check_live: "{{ groups['db'] | default([]) + groups['db_next'] | default([]) }}"
 
@@ -71,3 +73,12 @@
       when: check_operation is defined
       vars:
         check_problems: "{{ hostvars | primacy.primacy.operation_problems(check_operation, primacy_secrets_dir) }}"
+
+    - name: Refuse to change one cluster of a pair without the other
+      ansible.builtin.assert:
+        that: primacy_pair is falsy
+        quiet: true
+        fail_msg: >-
+          NotInAPair: {{ primacy_cluster }} has a partner, which must change with it. Nothing was changed. HINT: run `primacy -i
+          INVENTORY {{ check_pair_needs }} --partner PARTNERS_INVENTORY`.
+      when: check_pair_needs | default('') != ''

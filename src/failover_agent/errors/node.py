@@ -138,6 +138,12 @@ class PasswordRefused(LoginRefused):
     )
 
 
+class PublishedLoginRefused(AgentError):
+    """A login that applications were given is missing, has NOLOGIN, has expired, or has another password."""
+
+    remedy = "Run `site.yml`. For a rotated role, run `systemctl start failover-rotation` on the primary."
+
+
 class TablespaceFolderMissing(PostgresFailed):
     """The primary has a tablespace whose directory does not exist on this node.
 
@@ -183,7 +189,10 @@ class HalfRewoundDirectory(DataDirectoryRefused):
 class DataDirectoryDamaged(DataDirectoryRefused):
     """PostgreSQL's control file cannot be read, or its checksum is wrong."""
 
-    remedy = "If another node is the primary, run `failoverctl reinit NODE`. It keeps the damaged directory."
+    remedy = (
+        "If another node is the primary, run `failoverctl reinit NODE`, with --accept-single-copy if no other"
+        " standby is streaming. It keeps the damaged directory."
+    )
 
 
 # The host.

@@ -40,6 +40,17 @@ class InPlaceRestore(Protocol):
         Raises RestoreFailed if retrying cannot help, and AgentError otherwise.
         """
 
+    def current_roles(self) -> Mapping[str, object]:
+        """Return the roles with their verifiers, the subscriptions and logical slots. Raises AgentError."""
+
+    def carry_over(
+        self, before: Mapping[str, object], with_roles: bool, save: Callable[[Sequence[str]], None]
+    ) -> None:
+        """Give the promoted server the roles of `before`, disable its subscriptions, drop its logical slots.
+
+        `save` gets the findings for the operator before the roles change. Raises AgentError.
+        """
+
     def replayed(self) -> Replayed:
         """Return the running standby's replay position. Raises AgentError."""
 
@@ -64,10 +75,11 @@ class BackupCopies(Protocol):
 class Postgres(Protocol):
     """The local PostgreSQL server. It runs in its own systemd unit, and only these calls start it (N1)."""
 
-    def undo_interrupted_start(self) -> None:
+    def undo_interrupted_start(self) -> bool:
         """Revoke the start permission and restore standby.signal after an interrupted start (N1).
 
-        A standby also starts or stops offering its client certificate, as configured now. Raises AgentError.
+        A standby also starts or stops offering its client certificate, as configured now. Returns True if
+        an interrupted rewind has overwritten part of the data. Raises AgentError.
         """
 
     def observe(self, *, fresh: bool = False) -> Server | Unknown:

@@ -81,6 +81,7 @@ def _lease(context: AgentContext, item: LeaseItem | None) -> dict[str, object] |
         "agent": item.agent,
         "schema_version": item.schema_version,
         "postgres_version": item.upgrade.to_version if item.upgrade and not item.is_upgrading else 0,
+        "system_identifier": item.system_identifier,
         "turn": item.turn,
         "timeline": item.timeline,
         "lsn": show(item.lsn),
@@ -166,6 +167,12 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
         "upstream": server.upstream,
         "reads_open": report.reads_open,
         "replay_delay_min": report.replay_delay_min,
+        "data": {  # for `failoverctl recreate-lease`
+            "system_identifier": server.system_identifier,
+            "received_lsn": server.received_lsn,
+            "nofailover": report.nofailover,
+            "sealed_epoch": report.sealed[0],
+        },
     }
 
 

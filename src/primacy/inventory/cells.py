@@ -4,7 +4,7 @@
 no cell works. A playbook names its operation in `check_operation`.
 
 tests/unit/inventory/test_matrix.py follows the steps. It understands set `name: value`, remove `name`, and
-run `playbooks/NAME.yml`.
+run with a playbook's path in backticks.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ OPERATIONS = {
     "update": Operation("an update", "playbooks/update.yml"),
     "resize": Operation("a change of instance type", "playbooks/change_instance_type.yml"),
     "shrink": Operation("removing nodes", "playbooks/shrink.yml"),
-    "major-upgrade": Operation("a major upgrade", "playbooks/upgrade_postgresql.yml"),
+    "major-upgrade": Operation("a major upgrade", "primacy upgrade"),
     "blue-green": Operation("a blue/green upgrade", "primacy migrate start --to-version N"),
     "migrate": Operation("a migration from another server", "primacy migrate start --from SOURCE"),
     "restore-in-place": Operation("an in-place restore", "failoverctl restore"),
@@ -67,22 +67,19 @@ _DETACH = (
     "remove `primacy_partner` from both inventories, and `primacy_writer_dns` from the standby cluster's",
     "run `playbooks/site.yml` for the standby cluster, then for the writer",
 )
-_DETACH_MEANWHILE = (*_DETACH, "afterwards, build a new standby cluster")
+_DETACH_MEANWHILE = (
+    *_DETACH,
+    "afterwards, tear the former standby cluster down, and build one with another name or backup bucket",
+)
 _LEAVE_PACEMAKER = ("set `ha_stack: agents`", "run `playbooks/change_stack.yml`")
 _DROP_REPLICAS = ("remove `primacy_replicas`", "run `playbooks/shrink.yml`")
 _STOP_INSTANCE = "set `primacy_fencing.method: stop-instance`"
 _NAT = ("set `primacy_way_out: nat-instances`, or nat-gateway",)
 _BACKUPS = "set `primacy_backup: true`"
 _WHOLE_SUBNET = "a network ACL isolates a whole subnet"
-_COMMANDS = "src/failover_agent/runtime/commands"
 
 # fmt: off
 _OPERATIONS = (
-    Cell(
-        "major-upgrade", "partner", "NotInAPair", Basis.UNSUPPORTED,
-        "a standby cluster cannot follow pg_upgrade",
-        _DETACH_MEANWHILE,
-    ),
     Cell(
         "major-upgrade", "no-backups", "NoFallback", Basis.PRECONDITION,
         "an upgrade cannot be undone once the new version has started",
@@ -93,7 +90,7 @@ _OPERATIONS = (
     Cell(
         "blue-green", "partner", "NotInAPair", Basis.POSTGRESQL,
         "a standby cluster is a physical copy of the old generation, and cannot follow the new one",
-        _DETACH_MEANWHILE,
+        ("to keep the pair, use `primacy upgrade --partner INVENTORY` and stop here", *_DETACH_MEANWHILE),
     ),
     Cell(
         "blue-green", "pacemaker", "GenerationRefused", Basis.UNSUPPORTED,
@@ -118,27 +115,10 @@ _OPERATIONS = (
         _DETACH_MEANWHILE,
     ),
     Cell(
-        "restore-in-place", "partner", "RestoreRefused", Basis.UNSUPPORTED,
-        "the standby cluster would stay on the abandoned timeline",
-        _DETACH_MEANWHILE,
-        (f"{_COMMANDS}/restore.py", "def works_in_a_pair"),
-    ),
-    Cell(
-        "restore-in-place", "pacemaker", "RestoreRefused", Basis.UNSUPPORTED,
-        "Pacemaker would treat the restore as a failure",
-        _LEAVE_PACEMAKER,
-        (f"{_COMMANDS}/restore.py", "Pacemaker manages failover"),
-    ),
-    Cell(
         "restore", "partner", "NotInAPair", Basis.PRECONDITION,
         "a standby cluster is copied from a writer that already serves",
         ("remove `primacy_partner` from the new cluster's inventory",
          "give it a primacy_secrets_dir without a pair.json", "after the restore, build a standby cluster"),
-    ),
-    Cell(
-        "rotate-authority", "partner", "NotInAPair", Basis.UNSUPPORTED,
-        "the partner would distrust the new authority",
-        _DETACH_MEANWHILE,
     ),
     *(
         Cell(
@@ -155,6 +135,18 @@ _OPERATIONS = (
             _LEAVE_PACEMAKER,
         )
         for operation in ("remove-standby", "remove")
+    ),
+    Cell(
+        "remove", "iam-logins", "IamLoginsRemain", Basis.PRECONDITION,
+        "without their verifier, these roles could not log in",
+        ("remove `postgresql_iam_logins`, and give each of its roles a password_file", _SITE),
+        ("roles/remove/tasks/refuse.yml", "IamLoginsRemain"),
+    ),
+    Cell(
+        "remove", "balancer", "BalancerRemains", Basis.PRECONDITION,
+        "without agents, it would send sessions to every node",
+        ("move its clients to another endpoint", "set `primacy_reader_balancer: false`", _SITE),
+        ("roles/remove/tasks/refuse.yml", "BalancerRemains"),
     ),
     Cell(
         "remove", "partner", "NotInAPair", Basis.PRECONDITION,
@@ -175,7 +167,7 @@ _FEATURES = (
         "rotation", "secrets-directory", "RotationRefused", Basis.PRECONDITION,
         "there is no secret to publish the passwords in",
         ("set `primacy_secrets: secrets-manager`",
-         "on a running cluster, run `playbooks/move_secrets.yml`"),
+         "if the secrets were in a directory until now, run `playbooks/move_secrets.yml`"),
     ),
     Cell(
         "rotation", "parameter", "ParameterRefused", Basis.PRECONDITION,
@@ -186,7 +178,8 @@ _FEATURES = (
     Cell(
         "rotation", "old-pgbouncer", "RotationRefused", Basis.PRECONDITION,
         "it has no auth_dbname, and would not learn the new passwords",
-        ("replace the pooler's hosts with Debian 13 instances, or use pgpool-II", "then add rotate_days"),
+        ("take the new rotate_days out again", "replace the pooler's hosts with Debian 13 instances",
+         "add rotate_days"),
         ("roles/pgbouncer/tasks/passwords.yml", "RotationRefused"),
     ),
     Cell(

@@ -25,7 +25,10 @@ _RESTORE = "restore the backups into a new cluster (`restore.yml`)"
 _NETWORK = f"To move the database to another network, {_RESTORE}."
 _ZONES = "Zones and their subnets can only be appended."
 _LAYOUT = f"For another value, {_RESTORE}."
-_BUCKET = "switch backups off with `backup.yml`, then on again with another `primacy_backup_bucket`"
+_BUCKET = (
+    "remove any read replicas, switch backups off with `backup.yml`, then on again with another"
+    " `primacy_backup_bucket`"
+)
 _GROW = (
     "EBS volumes cannot shrink. To grow them, run `aws ec2 modify-volume` and `growpart`, `resize2fs` for"
     " each, then raise the setting. To use another size for new instances only, add"
@@ -73,6 +76,7 @@ _ARGUMENTS = """
     restore_base_backup restore_allow_invalid_databases restore_bucket restore_kms_key
     upgrade_check_only upgrade_without_backup upgrade_allow_reindex upgrade_hold_back upgrade_join
     upgrade_go_back upgrade_remove_old upgrade_verify_max_rate
+    upgrade_discard_standby upgrade_pair_part upgrade_pair_copies
     teardown_cut_egress
     teardown_confirm teardown_data_volumes teardown_final_snapshot teardown_snapshot_within_s teardown_logs
     update_packages update_exclude update_reboot update_skip_hosts update_pooler_wait_s update_without_standby

@@ -53,10 +53,6 @@ WITH: dict[str, dict[str, Any]] = {
     "postgresql-13": {"postgresql_version": 13},
 }
 EVERYTHING = ("partner", "witness", "writer-dns", "replicas", "balancer", "rotation", "iam-logins")
-# These are being lifted. No cell may be added.
-UNSUPPORTED = {
-    *((operation, "partner") for operation in ("major-upgrade", "restore-in-place", "rotate-authority")),
-}
 
 
 def each(cells: list[Cell]) -> pytest.MarkDecorator:
@@ -122,7 +118,7 @@ def test_with_every_feature_on_all_refusals_come_at_once_and_their_steps_can_be_
 
 @each([cell for cell in CELLS if "pacemaker" not in (cell.subject, cell.feature)])
 def test_the_default_stack_is_refused_only_by_design_or_for_a_precondition(cell: Cell) -> None:
-    assert cell.basis is not Basis.UNSUPPORTED or (cell.subject, cell.feature) in UNSUPPORTED
+    assert cell.basis is not Basis.UNSUPPORTED
 
 
 @each(list(CELLS))
@@ -164,3 +160,22 @@ def test_what_is_built_is_refused_although_the_inventory_no_longer_has_it(tmp_pa
 def test_malformed_values_do_not_keep_an_operation_from_being_checked() -> None:
     for value in (None, "text", 7, ["text"], {"a": None}):
         assert "partner" not in features.declared(dict.fromkeys(features.VARIABLES, value))
+
+
+@pytest.mark.parametrize(
+    ("versions", "duties", "expected"),
+    [
+        ("debian 13\nPgBouncer 1.24.1\nlibevent 2.1", {}, []),
+        ("debian 12\nPgBouncer 1.18.0", {}, ["RotationRefused", "ReleaseTooOld"]),
+        ("debian 12", {"is_node": False}, ["RotationRefused"]),
+        ("debian 12", {"is_node": False, "has_pgdg": True}, []),
+        ("debian 12\nPgBouncer 1.18.0", {"has_pgbouncer": False}, ["ReleaseTooOld"]),
+    ],
+)
+def test_software_that_is_too_old_is_refused_on_the_hosts_that_need_it(versions, duties, expected) -> None:
+    duties = {"is_node": True, "has_pgbouncer": True, "has_pgdg": False} | duties
+    found = features.declared(inventory("rotation", "pacemaker")) | features.installed(
+        "db1", versions, **duties
+    )
+
+    assert [one.name for one in matrix.conflicts(found)] == expected

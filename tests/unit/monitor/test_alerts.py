@@ -12,7 +12,7 @@ import pytest
 from tests.support import pair_status as pairs
 
 from primacy.node.monitor.alerts import thresholds
-from primacy.node.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen
+from primacy.node.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen, backup_overdue
 from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
 from primacy.node.monitor.alerts.tracking import Active, advance, described, merge
 
@@ -38,6 +38,8 @@ HEALTHY = Seen(
     status=STATUS,
     cluster=STATUS,
     ldap_sync="",
+    iam_verifier="",
+    scrapes={},
     agents={"db1": True, "db2": True, "db3": True},
     agent={
         "primacy_fsync_waits_seconds": 0,
@@ -232,7 +234,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("renewals-late", replace(HEALTHY, near_misses=3), replace(HEALTHY, near_misses=2)),
     ("backup-failed", *around("backups", "failures", 0)),
     ("backup-overdue", but("backups", last=NOW - 29 * HOUR_S), but("backups", last=NOW - 27 * HOUR_S)),
-    ("backup-overdue", but("backups", last=0), replace(HEALTHY, backups={})),
+    ("backup-overdue", replace(but("backups", last=0), backups_unseen_s=3601), replace(HEALTHY, backups={})),
     ("backup-overdue", replace(HEALTHY, backups=None, backups_unseen_s=1201), HEALTHY),
     ("verification-overdue", checked("verify", 16), checked("verify", 14)),
     ("verification-overdue", *(but("backups", earliest=NOW - days * DAY_S) for days in (16, 14))),
@@ -243,6 +245,8 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("pool-clients-waiting", *around("pool", "primacy_pool_clients_waiting", 0)),
     ("long-lock", *around("locks", "longest_wait_s", 60)),
     ("failed-logins", *around("logins", "total", 10)),
+    ("iam-verifier-down", replace(HEALTHY, iam_verifier="Connection refused"), HEALTHY),
+    ("prometheus-down", *around("scrapes", "age_s", 600, but("scrapes", expected_s=601))),
 ]
 EACH_CASE = pytest.mark.parametrize(("name", "trouble", "harmless"), CASES, ids=[case[0] for case in CASES])
 
@@ -350,6 +354,13 @@ def test_a_silent_monitors_alerts_stay_unless_the_others_can_check_them() -> Non
     assert merge([], last) == [alert("disk-full", "db3", 1, stale=True)]
 
 
+def test_a_section_that_lists_many_symptoms_names_each_alert_that_links_to_it() -> None:
+    section = (Path(__file__).parents[3] / RUNBOOK).read_text().partition("## Other symptoms")[2]
+
+    linked = [alert.name for alert in ALERTS.values() if alert.anchor == "other-symptoms"]
+    assert [name for name in linked if f"`{name}`" not in section] == []
+
+
 def test_every_anchor_is_a_heading_of_the_runbook() -> None:
     headings = re.findall(r"^#+ (.+)", (Path(__file__).parents[3] / RUNBOOK).read_text(), re.MULTILINE)
     anchors = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
@@ -391,3 +402,9 @@ def test_every_default_can_be_typed_as_the_reference_shows_it() -> None:
     defaults = {name: alert.threshold for name, alert in ALERTS.items() if alert.threshold is not None}
 
     assert thresholds.parse({name: thresholds.shown(ALERTS[name]) for name in defaults}) == defaults
+
+
+@pytest.mark.parametrize(("served_s", "is_overdue"), [(90, False), (1500, False), (3700, True)])
+def test_the_first_backup_has_an_hour(served_s, is_overdue):
+    seen = replace(but("backups", last=0), backups_unseen_s=served_s)
+    assert bool(backup_overdue(seen, 28)) == is_overdue

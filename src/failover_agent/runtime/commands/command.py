@@ -39,6 +39,7 @@ class Command(ABC):
     again = False  # True: idempotent, so it can be resent
     nobody: type[AgentError] = PeerRefused  # raised if no node can execute it at present
     silent: type[AgentError] = PeerSilent  # raised if the executing node does not respond
+    in_a_pair = "See `failoverctl explain NotInAPair`."  # the hint, unless `works_in_a_pair`
 
     @abstractmethod
     def does(self, order: OperatorRequest) -> str:
@@ -91,6 +92,18 @@ class Command(ABC):
                 hint=f"Nothing was changed. Name one of {names}.",
             )
 
+    def refuse_outside_pacemaker(self, asked: CommandContext) -> None:
+        """Refuse on a replica what must also be told to Pacemaker, which does not run there."""
+        item, settings = asked.seen.item() if asked.seen else None, asked.context.settings
+        if settings.me.replica and item and item.stack == "pacemaker":
+            names = " or ".join(member.name for member in settings.others)
+            raise self.refused(
+                asked.order,
+                f"{asked.context.me} is a replica, which does not run Pacemaker",
+                expected=names,
+                hint=f"Nothing was changed. Run the command on {names}.",
+            )
+
     def _refuse_in_a_pair(self, asked: CommandContext) -> None:
         item = asked.seen.item() if asked.seen else None
         if item and item.pairing and item.is_paired and not self.works_in_a_pair(asked.order):
@@ -98,7 +111,7 @@ class Command(ABC):
                 asked.order,
                 f"this cluster is paired with {item.pairing.partner}",
                 expected="a cluster without a partner",
-                hint="Nothing was changed. End the pair first: `failoverctl region detach`.",
+                hint=f"Nothing was changed. {self.in_a_pair}",
             )
 
     def _pass_on(self, asked: CommandContext) -> dict[str, object]:

@@ -15,7 +15,7 @@ WORDS = ("stanza", "config", "until")
 PLAN: dict[str, type] = {
     **dict.fromkeys((*WORDS, "backup", "by", "recovery_timeline", "wal", "repository"), str),
     **dict.fromkeys(("timeline", "last_lsn", "end_lsn", "highest_timeline"), int),
-    "allow_invalid": bool,
+    **dict.fromkeys(("allow_invalid", "restores_roles"), bool),
 }
 
 
@@ -27,9 +27,6 @@ class Restore(Command):
 
     def does(self, order: OperatorRequest) -> str:
         return f"restore the cluster to {order.text('until')}"
-
-    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
-        return False
 
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         by_whom = member(order, "by", members) if order.text("by") else ""
@@ -62,11 +59,11 @@ class Restore(Command):
 
     def _begin(self, asked: CommandContext, new: Restoring) -> None:
         context = asked.context
-        if why := _why_not(context):
+        if why := _why_not(context, new):
             raise self.refused(
                 asked.order,
                 why,
-                expected="a running primary, with failover managed by the agents",
+                expected="a running primary",
                 hint="Nothing was changed. `failoverctl status` shows the cluster's state.",
                 error=RestoreRefused,
             )
@@ -76,17 +73,19 @@ class Restore(Command):
             pause.COMMAND.carry_out(
                 CommandContext(context, OperatorRequest("pause", {"pause": True}), asked.seen, asked.holder)
             )
+        else:  # an earlier pause may have failed to set Pacemaker's maintenance mode
+            context.pacemaker.hands_off(True)
         context.restores.note(new.but(pauses=pauses))
 
 
-def _why_not(context: AgentContext) -> str:
+def _why_not(context: AgentContext, new: Restoring) -> str:
     mine, order = context.keeper.mine(), context.restores.order
     if order is not None and not order.is_over:
         return f"a restore to {order.until} is already in progress"
     if mine is None or context.keeper.serving_epoch() != mine.epoch:
         return "this node is not serving clients"
-    if mine.item.stack == "pacemaker":
-        return "Pacemaker manages failover; `change_stack.yml` returns control to the agents"
+    if new.by and mine.item.stack == "pacemaker":
+        return f"Pacemaker has not promoted {new.by}; add --from-backup"
     if job := context.jobs.doing():
         return f"a background job is running on this node: {job}"
     return ""

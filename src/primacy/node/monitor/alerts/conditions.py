@@ -17,9 +17,9 @@ from primacy.node.monitor import pair
 
 Json = pair.Json
 HOUR_S, DAY_S = 3600.0, 86400.0
-LOGINS_WINDOW_S = 300.0
 NEAR_MISSES_WINDOW_S = 600.0
 BACKUP_TIMER_SILENT_S = 1200.0  # four runs of failover-backup.timer
+FIRST_BACKUP_S = 3600.0  # a new cluster, version or writer has this long; backup-failed reports failures
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +39,11 @@ class Seen:
     postgres: Json | None = None
     volumes: Json | None = None
     backups: Json | None = None  # empty on a standby, and if backups are off
-    backups_unseen_s: float = 0.0  # for how long this node has served without a record of backups
+    backups_unseen_s: float = 0.0  # for how long this node has served without knowing of a backup
     locks: Json | None = None
-    logins: Json | None = None  # of the last LOGINS_WINDOW_S
+    logins: Json | None = None  # of the last `logins.WINDOW_S`
+    iam_verifier: str | None = None  # why it does not answer; empty if it does, or is not installed
+    scrapes: Json | None = None  # by mon1; empty without it
     failing_targets: Sequence[str] | None = None  # of events: the last delivery failed
     scheduled: Json | None = None  # the answer of `/scheduled`
     drills: Json | None = None  # empty unless drills are scheduled
@@ -264,12 +266,13 @@ def backup_failed(seen: Seen, backups: Json, _: float) -> Findings:
 
 
 def backup_overdue(seen: Seen, hours: float) -> Findings:
-    if seen.backups_unseen_s > BACKUP_TIMER_SILENT_S:
+    if not seen.backups and seen.backups_unseen_s > BACKUP_TIMER_SILENT_S:
         return [Finding(seen.me, f"failover-backup has not run for {duration(seen.backups_unseen_s)}")]
     if not seen.backups:
         return None if seen.backups is None else []
     if not seen.backups["last"]:
-        return [Finding(seen.me, "there is no backup yet")] if seen.backups["looked_at"] else None
+        is_late = seen.backups["looked_at"] and seen.backups_unseen_s > FIRST_BACKUP_S
+        return [Finding(seen.me, "there is no backup yet")] if is_late else None
     age_s = seen.now - seen.backups["last"]
     return _here(seen, age_s > hours * HOUR_S, f"the last backup ended {duration(age_s)} ago")
 
@@ -341,13 +344,6 @@ def long_lock(seen: Seen, locks: Json, limit_s: float) -> Findings:
     roots = ", ".join(f"pid {s['pid']} ({s['state']})" for s in locks["sessions"] if s["depth"] == 0)
     detail = f"longest wait {duration(waits_s)}, sessions waiting: {locks['waiting']}"
     return _here(seen, waits_s > limit_s, detail + (f", blocked by {roots}" if roots else ""))
-
-
-@needs("logins")
-def failed_logins(seen: Seen, logins: Json, limit: float) -> Findings:
-    most = "".join(f", most often as {f['user']} from {f['host']}" for f in logins["failures"][:1])
-    detail = f"{logins['total']} failed logins in {duration(LOGINS_WINDOW_S)}{most}"
-    return _here(seen, logins["total"] > limit, detail)
 
 
 @needs("failing_targets")
