@@ -70,7 +70,7 @@
         name: restore
         tasks_from: tidy
 
-- name: Register the nodes with the readers' load balancer
+- name: Register the nodes with the load balancers
   ansible.builtin.import_playbook: internal/balancer.yml
 
 - name: Set up Prometheus

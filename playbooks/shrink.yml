@@ -51,11 +51,13 @@
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Deregister the nodes from the readers' load balancer
+    - name: Deregister the nodes from the load balancers
       ansible.builtin.include_role:
         name: provision
         tasks_from: balancer
-      when: primacy_has_reader_balancer and 'shrink_leaves' in groups
+      loop: "{{ primacy_balancers }}"
+      loop_control: {loop_var: provision__side}
+      when: "'shrink_leaves' in groups"
       vars:
         provision__balancer: "{{ ['deregister'] + groups['shrink_leaves'] | map('extract', hostvars, ['primacy_instance', 'id']) | list }}"
 

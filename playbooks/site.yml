@@ -17,7 +17,7 @@
   vars: {playbook_is_imported: true}
   when: &has_data not hostvars['localhost'].partner_is_awaited | default(false)
 
-- name: Register the nodes with the readers' load balancer, or delete it
+- name: Register the nodes with the load balancers, or delete them
   ansible.builtin.import_playbook: internal/balancer.yml
   when: *has_data
 

@@ -216,7 +216,14 @@ class Network:
     interfaces: tuple[Interface, ...] = ()
     balancers: tuple[Balancer, ...] = ()
     peerings: tuple[Peering, ...] = ()
-    records: tuple[tuple[str, str], ...] = ()  # (name, address) in private hosted zones
+    records: tuple[tuple[str, str, str], ...] = ()  # (VPC, name, address) in private hosted zones
+
+    def recorded(self, name: str, asker: str) -> list[str]:
+        """Return the addresses that the private hosted zones of the asking address's VPC have for a name."""
+        vpcs = {interface.vpc_id for interface in self.interfaces if asker in interface.private_ips}
+        return sorted(
+            {address for vpc_id, known, address in self.records if known == name and vpc_id in vpcs}
+        )
 
 
 @dataclass(frozen=True, slots=True)

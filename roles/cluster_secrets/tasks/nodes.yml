@@ -15,7 +15,7 @@
       poolers: "{{ cluster_secrets_poolers }}"
       replicators: "{{ dict.fromkeys(primacy_members | map(attribute='name'), []) if primacy_replicates_by_certificate else {} }}"
       names: >-
-        {{ (primacy_certificate_names or []) + primacy_kerberos_names + primacy_reader_balancer_names
+        {{ (primacy_certificate_names or []) + primacy_kerberos_names + primacy_reader_balancer_names + primacy_writer_balancer_names
         + [primacy_writer_name] | select | list }}
       host_keys: "{{ cluster_secrets__host_keys | default({}) }}"
       exporters: >-

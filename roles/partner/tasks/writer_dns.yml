@@ -4,7 +4,10 @@
   ansible.builtin.import_tasks: step.yml
   vars:
     partner__step: name
-    partner__more: {name: "{{ partner__name }}", vpc_id: "{{ partner__vpc_id | default('') }}"}
+    partner__more:
+      name: "{{ partner__name }}"
+      vpc_id: "{{ partner__vpc_id | default('') }}"
+      vpc_ids: "{{ primacy_writer_vpc_ids if partner__name else [] }}"
 
 - name: Store the zone's ID
   ansible.builtin.include_role:

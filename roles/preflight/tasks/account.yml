@@ -63,6 +63,7 @@
       needs: "{{ provision_network_needs | default({}) }}"
       fencing: "{{ preflight_fencing.method | default('none') }}"
       reader_balancer: "{{ primacy_has_reader_balancer | default(false) and not primacy_reader_balancer_names }}" # is to be created
+      writer_balancer: "{{ primacy_has_writer_balancer | default(false) and not primacy_writer_balancer_names }}"
       cloudwatch: "{{ primacy_has_cloudwatch | default(false) }}"
       secrets_manager: "{{ primacy_secrets | default('') == 'secrets-manager' }}"
       parameters: "{{ primacy_secrets_parameters | default([]) }}"

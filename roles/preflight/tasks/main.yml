@@ -9,9 +9,10 @@
 - name: Check the fencing configuration
   ansible.builtin.include_tasks: fencing.yml
 
-- name: Check the load balancer's configuration
+- name: Check the load balancers' configuration
   ansible.builtin.include_tasks: balancer.yml
-  when: primacy_has_reader_balancer | default(false)
+  loop: "{{ primacy_balancers | default([]) }}"
+  loop_control: {loop_var: preflight__side}
 
 - name: Check the pooler configuration
   ansible.builtin.include_tasks: pooling.yml

@@ -170,6 +170,14 @@ argument_specs:
         description:
           - Spread reading sessions over all standbys with an internal Network Load Balancer. Needs `primacy_check_port`.
           - Creates or deletes the balancer, and reissues the servers' certificates.
+      primacy_writer_balancer:
+        type: bool
+        default: "`false`"
+        description:
+          - >-
+            Reach the primary [from other networks](../how-to/connect.md#from-other-networks) through an internal Network Load Balancer.
+            Needs `primacy_check_port`.
+          - Creates or deletes the balancer, reissues the servers' certificates, and changes `host` in the applications' secrets.
       primacy_monitor_port:
         type: int
         default: "`8011`"
@@ -332,7 +340,9 @@ argument_specs:
       primacy_writer_dns:
         type: dict
         description:
-          - "`name`: a private [DNS name](../how-to/connect.md#one-dns-name-for-the-writer) that follows the primary, in any region."
+          - >-
+            `name`: a private [DNS name](../how-to/connect.md#one-dns-name-for-the-writer) that follows the primary, in any region.
+            `vpc_ids`: other VPCs in which it resolves.
           - Reissues PostgreSQL's certificates; PostgreSQL keeps running.
       primacy_secrets:
         type: str

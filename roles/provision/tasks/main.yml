@@ -46,9 +46,10 @@
 - name: Create the instances
   ansible.builtin.include_tasks: machines.yml
 
-- name: Start to create the readers' load balancer
+- name: Start to create the load balancers
   ansible.builtin.include_tasks: balancer.yml
-  when: primacy_has_reader_balancer | default(false)
+  loop: "{{ primacy_balancers | default([]) }}"
+  loop_control: {loop_var: provision__side}
   vars:
     provision__balancer: >-
       {{ ['create', provision_vpc.vpc.id, postgresql_port | default(5432), provision_check_port]

@@ -48,13 +48,14 @@
           IamLoginsRemain: without their verifier, the roles of postgresql_iam_logins could log in with neither a token nor a password.
           Nothing was changed. HINT: take them out of postgresql_iam_logins, give each a password_file, and run site.yml first.
 
-    - name: Check that the readers have no load balancer
+    - name: Check that the cluster has no load balancer
       ansible.builtin.assert:
-        that: (remove_secrets_dir ~ '/reader-balancer') is not file
+        that: (remove_secrets_dir ~ '/reader-balancer') is not file and (remove_secrets_dir ~ '/writer-balancer') is not file
         quiet: true
         fail_msg: >-
-          BalancerRemains: without agents the readers' load balancer would send sessions to every node, and site.yml could no longer delete
-          it. Nothing was changed. HINT: move its clients to another endpoint, set primacy_reader_balancer: false, and run site.yml first.
+          BalancerRemains: without agents a load balancer would send sessions to every node, and site.yml could no longer delete it.
+          Nothing was changed. HINT: move its clients to another endpoint, set primacy_reader_balancer: false and
+          primacy_writer_balancer: false, and run site.yml first.
 
 - name: Record the removal on the controller
   ansible.builtin.copy:

@@ -16,11 +16,12 @@
     monitor__step: remove
     monitor__delete_logs: "{{ teardown_logs }}"
 
-- name: Remove the readers' load balancer
+- name: Remove the load balancers
   ansible.builtin.include_role:
     name: provision
     tasks_from: balancer
-  when: primacy_has_reader_balancer or primacy_reader_balancer_file is file
+  loop: "{{ primacy_balancers | union(primacy_recorded_balancers) }}"
+  loop_control: {loop_var: provision__side}
   vars:
     provision__balancer: [delete]
 

@@ -4,7 +4,8 @@ Simulated:
 - [documented] calls on a hosted zone are authorized on its ARN; a change also has the normalized names, the
   types and the actions of its records as condition keys <Route 53 developer guide: IAM policy conditions>
 - [assumed (AWS: within 60 s)] a change is INSYNC at once
-- [assumed (AWS: only in its VPCs)] the A records of a private zone with a VPC resolve in every VPC
+- [documented] the A records of a private zone resolve only in its VPCs, not in their peers <Route 53
+  developer guide: working with private hosted zones>
 """
 
 from __future__ import annotations
@@ -44,14 +45,14 @@ def parse(method: str, path: str) -> tuple[str, dict[str, str]]:
     return action, {"Resource": named[0]} if named else {}
 
 
-def records(ec2: Any) -> Iterator[tuple[str, str]]:
-    """Yield name and address of each A record in the private zones of this region's VPCs."""
+def records(ec2: Any) -> Iterator[tuple[str, str, str]]:
+    """Yield VPC, name and address of each A record in the private zones of this region's VPCs."""
     from moto.backends import get_backend
 
     for zone in get_backend("route53")[ACCOUNT]["aws"].zones.values():
-        if any(vpc_id in ec2.vpcs for vpc in zone.vpcs for vpc_id in vpc.values()):
+        for vpc_id in (value for vpc in zone.vpcs for value in vpc.values() if value in ec2.vpcs):
             for one in (one for one in zone.rrsets if one.type == "A"):
-                yield from ((one.name.lower().rstrip("."), address) for address in one.records)
+                yield from ((vpc_id, one.name.lower().rstrip("."), address) for address in one.records)
 
 
 def request(action: str, resource: str, body: bytes) -> Request:

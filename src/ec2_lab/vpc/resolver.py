@@ -11,6 +11,7 @@ Simulated:
 from __future__ import annotations
 
 import contextlib
+import functools
 import random
 import socket
 import struct
@@ -39,9 +40,9 @@ def answer(query: bytes, addresses_of: Lookup) -> bytes:
 
 
 class Resolver:
-    """Answers on a bound UDP socket until `close`."""
+    """Answers on a bound UDP socket until `close`. `addresses_of` takes the client's address and a name."""
 
-    def __init__(self, bound: socket.socket, addresses_of: Lookup) -> None:
+    def __init__(self, bound: socket.socket, addresses_of: Callable[[str, str], Sequence[str]]) -> None:
         self._socket, self._addresses_of = bound, addresses_of
         threading.Thread(target=self._run, name="resolver", daemon=True).start()
 
@@ -49,7 +50,8 @@ class Resolver:
         with self._socket:
             while (received := self._socket.recvfrom(512))[1] is not None:
                 with contextlib.suppress(IndexError, OSError):
-                    self._socket.sendto(answer(received[0], self._addresses_of), received[1])
+                    lookup = functools.partial(self._addresses_of, received[1][0])
+                    self._socket.sendto(answer(received[0], lookup), received[1])
 
     def close(self) -> None:
         with contextlib.suppress(OSError):  # it reports that it is not connected, but wakes the reader

@@ -177,9 +177,9 @@ class Vpc:
                     found[instance_id] = state
         return found
 
-    def _addresses_of(self, name: str) -> list[str]:
-        if recorded := {address for known, address in self._network.records if known == name}:
-            return sorted(recorded)
+    def _addresses_of(self, asker: str, name: str) -> list[str]:
+        if recorded := self._network.recorded(name, asker):
+            return recorded
         named = {node.eni_id for node in self._network.balancers if node.dns_name == name}
         nodes = [node for eni_id, node in self._balancers.items() if eni_id in named]
         return [node.address for node in [n for n in nodes if "healthy" in n.states.values()] or nodes]

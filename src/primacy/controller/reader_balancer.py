@@ -1,7 +1,7 @@
-"""Create, update or delete the Network Load Balancer that spreads a cluster's reading sessions.
+"""Create, update or delete a cluster's Network Load Balancers: the readers', and the writer's.
 
-The file `reader-balancer` in the secrets directory exists for as long as any part of the balancer may, and
-holds its DNS name.
+The file `reader-balancer` or `writer-balancer` in the secrets directory exists for as long as any part of
+that balancer may, and holds its DNS name.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -24,19 +24,14 @@ from primacy.controller.ownership.guard import is_foreign, is_ours, objection
 STEP_S, PATIENCE_S = 2.0, 600.0
 HEALTH_CHECK = {  # the shortest that AWS allows
     "HealthCheckProtocol": "HTTP",
-    "HealthCheckPath": "/reader",
     "HealthCheckIntervalSeconds": 5,
     "HealthCheckTimeoutSeconds": 4,
     "HealthyThresholdCount": 2,
-    "UnhealthyThresholdCount": 2,
 }
-GROUP_ATTRIBUTES = {
-    # Otherwise pg_hba.conf and the security group would see every client as the balancer.
-    "preserve_client_ip.enabled": "true",
-    # A node that is drained or lags keeps its sessions, for AWS's maximum of 100 hours.
-    "target_health_state.unhealthy.connection_termination.enabled": "false",
-    "target_health_state.unhealthy.draining_interval_seconds": "360000",
-}
+# Otherwise pg_hba.conf and the security group would see every client as the balancer.
+GROUP_ATTRIBUTES = {"preserve_client_ip.enabled": "true"}
+TERMINATES = "target_health_state.unhealthy.connection_termination.enabled"
+DRAINING_S = "target_health_state.unhealthy.draining_interval_seconds"
 BALANCER_ATTRIBUTES = {
     "load_balancing.cross_zone.enabled": "true",
     # A client then uses one address. Through two, sessions with the same source port could meet on a node.
@@ -45,47 +40,67 @@ BALANCER_ATTRIBUTES = {
 KINDS = {"TargetGroup": "target group", "LoadBalancer": "load balancer"}
 
 
-def name_of(cluster: str) -> str:
+@dataclass(frozen=True, slots=True)
+class Policy:
+    """The nodes that a balancer uses, and what happens to the sessions of one that fails its checks."""
+
+    path: str
+    unhealthy_after: int  # consecutive checks
+    attributes: Mapping[str, str]
+
+
+POLICIES = {
+    # A node that is drained or lags keeps its sessions, for AWS's maximum of 100 hours.
+    "reader": Policy("/reader", 2, {TERMINATES: "false", DRAINING_S: "360000"}),
+    # Only a reset frees a client whose write a dead primary never acknowledged. An agent's restart causes
+    # none: three checks span 10 s, and after that AWS fails open, because no other target is healthy <NLB
+    # user guide: health checks>.
+    "writer": Policy("/primary", 3, {TERMINATES: "true"}),
+}
+
+
+def name_of(cluster: str, side: str = "reader") -> str:
     """Return the name of the balancer and its target group, which may have only 32 characters."""
     digest = hashlib.sha256(cluster.encode()).hexdigest()[:8]
-    return re.sub(r"[^A-Za-z0-9]+", "-", f"reader-{cluster[:16]}-{digest}")
+    return re.sub(r"[^A-Za-z0-9]+", "-", f"{side}-{cluster[:16]}-{digest}")
 
 
-def resources(elb: Any, owner: Owner) -> Iterator[Resource]:
+def resources(elb: Any, owner: Owner, side: str = "reader") -> Iterator[Resource]:
     """Yield the target group, the balancer and its listeners. Those of a release have no tags."""
     for kind in KINDS:
-        found, resource = _look_up(elb, kind, name_of(owner.cluster))
+        found, resource = _look_up(elb, kind, owner.cluster, side)
         yield from [resource] if resource else []
         if found and kind == "LoadBalancer" and is_ours(resource, owner):
             for listener in elb.describe_listeners(LoadBalancerArn=found["LoadBalancerArn"])["Listeners"]:
-                one = _resource(elb, "listener", listener["ListenerArn"])
+                one = _resource(elb, "listener", listener["ListenerArn"], side)
                 yield replace(one, implied_tags=owner.tags())
 
 
-def _look_up(elb: Any, kind: str, name: str) -> tuple[dict[str, Any] | None, Resource | None]:
+def _look_up(elb: Any, kind: str, cluster: str, side: str) -> tuple[dict[str, Any] | None, Resource | None]:
     describe = elb.describe_target_groups if kind == "TargetGroup" else elb.describe_load_balancers
-    listed = unless(lambda: describe(Names=[name]), f"{kind}NotFound")
+    listed = unless(lambda: describe(Names=[name_of(cluster, side)]), f"{kind}NotFound")
     found = listed[f"{kind}s"][0] if listed else None
-    return found, _resource(elb, KINDS[kind], found[f"{kind}Arn"]) if found else None
+    return found, _resource(elb, KINDS[kind], found[f"{kind}Arn"], side) if found else None
 
 
-def _resource(elb: Any, kind: str, arn: str) -> Resource:
+def _resource(elb: Any, kind: str, arn: str, side: str) -> Resource:
     return Resource(
         kind,
         arn,
         tags_from(elb.describe_tags(ResourceArns=[arn])["TagDescriptions"][0].get("Tags")),
         lambda tags: elb.add_tags(ResourceArns=[arn], Tags=tag_list(tags)),
-        "choose another primacy_cluster, or set primacy_reader_balancer: false.",
+        f"choose another primacy_cluster, or set primacy_{side}_balancer: false.",
     )
 
 
-class ReaderBalancer:
-    """A cluster's balancer. Every method can be repeated after an interruption."""
+class Balancer:
+    """One of a cluster's balancers. Every method can be repeated after an interruption."""
 
-    def __init__(self, elb: Any, ec2: Any, cluster: str, secrets_dir: Path) -> None:
-        self._elb, self._ec2, self._name = elb, ec2, name_of(cluster)
+    def __init__(self, elb: Any, ec2: Any, cluster: str, secrets_dir: Path, side: str = "reader") -> None:
+        self._elb, self._ec2, self._name = elb, ec2, name_of(cluster, side)
+        self._side, self._policy = side, POLICIES[side]
         self._owner = Owner.from_environment(cluster, elb.meta.region_name)
-        self._record = secrets_dir / "reader-balancer"
+        self._record = secrets_dir / f"{side}-balancer"
         self.changed: list[str] = []
 
     def create(self, vpc_id: str, port: str, check_port: str, *subnets: str) -> None:
@@ -94,7 +109,11 @@ class ReaderBalancer:
         group, balancer = self._find("TargetGroup"), self._find("LoadBalancer")
         if not self._record.exists():
             write_durably(self._record, b"")
-        check = HEALTH_CHECK | {"HealthCheckPort": check_port}
+        check = HEALTH_CHECK | {
+            "HealthCheckPort": check_port,
+            "HealthCheckPath": self._policy.path,
+            "UnhealthyThresholdCount": self._policy.unhealthy_after,
+        }
         if group is None:
             # Not `ip`: AWS skips stopped instances, even when no target is healthy and all get connections.
             traffic = {"Protocol": "TCP", "Port": int(port), "VpcId": vpc_id, "TargetType": "instance"}
@@ -105,7 +124,7 @@ class ReaderBalancer:
         of_group = {"TargetGroupArn": group["TargetGroupArn"]}
         if any(group.get(key) != value for key, value in check.items()):
             self._change(elb.modify_target_group, **of_group, **check)
-        self._set_attributes("target_group", of_group, GROUP_ATTRIBUTES)
+        self._set_attributes("target_group", of_group, {**GROUP_ATTRIBUTES, **self._policy.attributes})
         if balancer is None:
             kind = {"Type": "network", "Scheme": "internal"}
             balancer = self._change(elb.create_load_balancer, **named, **kind, Subnets=subnets)[
@@ -123,7 +142,7 @@ class ReaderBalancer:
             write_durably(self._record, balancer["DNSName"].encode())
             self.changed.append("record")
 
-    def register(self, *instances: str) -> None:
+    def register(self, *instances: str, needs_healthy: bool = True) -> None:
         """Make these instances the targets. A stopped one stays registered, but AWS cannot add it."""
         group = self._find("TargetGroup")
         if group is None:
@@ -140,11 +159,17 @@ class ReaderBalancer:
             if state != "active":
                 return f"it is {state}"
             states = self._states(group)
-            is_ready = "healthy" in states.values() and "initial" not in states.values()
+            is_ready = (
+                "healthy" in states.values() or not needs_healthy
+            ) and "initial" not in states.values()
             return "" if is_ready else f"its targets are {states}"
 
-        port = group["HealthCheckPort"]
-        self._wait(awaited, f"`curl NODE:{port}/reader` says why a node takes no readers. Then run")
+        check = f"{group['HealthCheckPort']}{self._policy.path}"
+        self._wait(awaited, f"`curl NODE:{check}` says why a node fails its health check. Then run")
+
+    def register_standbys(self, *instances: str) -> None:
+        """Register the nodes of a standby cluster, none of which passes the writer's check."""
+        self.register(*instances, needs_healthy=False)
 
     def deregister(self, *instances: str) -> None:
         group = self._find("TargetGroup")
@@ -153,7 +178,8 @@ class ReaderBalancer:
 
     def delete(self) -> None:
         """Delete the balancer, and wait until its interfaces no longer block the subnets' deletion."""
-        (group, of_group), (balancer, of_balancer) = (_look_up(self._elb, k, self._name) for k in KINDS)
+        (group, of_group), (balancer, of_balancer) = map(self._look_up, KINDS)
+        self._record.with_suffix(".verified").unlink(missing_ok=True)  # playbooks/internal/balancer.yml
         has_namesake = is_foreign(of_balancer, self._owner)
         if balancer and not has_namesake:
             self._change(self._elb.delete_load_balancer, LoadBalancerArn=balancer["LoadBalancerArn"])
@@ -169,9 +195,12 @@ class ReaderBalancer:
             self._change(self._elb.delete_target_group, TargetGroupArn=group["TargetGroupArn"])
         self._record.unlink(missing_ok=True)
 
+    def _look_up(self, kind: str) -> tuple[dict[str, Any] | None, Resource | None]:
+        return _look_up(self._elb, kind, self._owner.cluster, self._side)
+
     def _find(self, kind: str) -> dict[str, Any] | None:
         """Return the LoadBalancer or TargetGroup, if it exists. Raises Failure if it is foreign."""
-        found, resource = _look_up(self._elb, kind, self._name)
+        found, resource = self._look_up(kind)
         if resource and is_foreign(resource, self._owner):
             raise Failure("BalancerNameTaken", *objection(resource, self._owner))
         return found
@@ -209,10 +238,12 @@ def _targets(group: Mapping[str, Any], instances: set[str]) -> dict[str, object]
     "docs/reference/iam-ports-costs.md lists the permissions, and each subnet needs 8 free addresses. Then"
     " run this playbook again.",
 )
-def main(step: str, region: str, cluster: str, secrets_dir: str, args: list[str]) -> dict[str, object]:
-    """Call the method `step` of ReaderBalancer."""
+def main(
+    step: str, region: str, cluster: str, secrets_dir: str, args: list[str], side: str = "reader"
+) -> dict[str, object]:
+    """Call the method `step` of Balancer."""
     elb, ec2 = aws.client("elbv2", region), aws.client("ec2", region)
-    balancer = ReaderBalancer(elb, ec2, cluster, Path(secrets_dir))
+    balancer = Balancer(elb, ec2, cluster, Path(secrets_dir), side)
     getattr(balancer, step)(*args)
     return {"changed": balancer.changed}
 

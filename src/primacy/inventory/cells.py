@@ -145,7 +145,8 @@ _OPERATIONS = (
     Cell(
         "remove", "balancer", "BalancerRemains", Basis.PRECONDITION,
         "without agents, it would send sessions to every node",
-        ("move its clients to another endpoint", "set `primacy_reader_balancer: false`", _SITE),
+        ("move its clients to another endpoint", "set `primacy_reader_balancer: false`",
+         "set `primacy_writer_balancer: false`", _SITE),
         ("roles/remove/tasks/refuse.yml", "BalancerRemains"),
     ),
     Cell(
@@ -211,7 +212,7 @@ _FEATURES = (
     ),
     Cell(
         "balancer", "no-check-port", "BalancerNeedsCheckPort", Basis.PRECONDITION,
-        "the load balancer could not ask which nodes take readers",
+        "the load balancer could not ask which nodes take its clients",
         ("set `primacy_check_port: 8010`",),
     ),
     Cell(

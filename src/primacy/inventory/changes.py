@@ -43,7 +43,7 @@ _APPLIED = """
     failover_agent_pip_args failover_agent_packages failover_agent_leave_after_s failover_agent_timings
     failover_agent_liveness failover_agent_ballast_bytes failover_agent_lag_limit_bytes
     failover_agent_nofailover failover_agent_archive_accepts_repeats failover_agent_copies_from
-    failover_agent_priority failover_agent_watchdog_s primacy_reader_balancer
+    failover_agent_priority failover_agent_watchdog_s primacy_reader_balancer primacy_writer_balancer
     postgresql_shared_buffers postgresql_effective_cache_size postgresql_max_connections
     postgresql_min_wal_size postgresql_wal_keep_size postgresql_max_slot_wal_keep_size postgresql_wal_level
     postgresql_replay_delay_min postgresql_archive_command postgresql_restore_command postgresql_settings

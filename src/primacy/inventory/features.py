@@ -17,7 +17,7 @@ VARIABLES = (
     *("ha_stack", "postgresql_iam_logins", "postgresql_roles"),
     *("postgresql_version", "primacy_backup", "primacy_check_port", "primacy_fencing"),
     *("primacy_partner", "primacy_reader_balancer", "primacy_replicas", "primacy_secrets"),
-    *("primacy_way_out", "primacy_witness_region", "primacy_writer_dns"),
+    *("primacy_way_out", "primacy_witness_region", "primacy_writer_balancer", "primacy_writer_dns"),
 )
 
 
@@ -69,11 +69,16 @@ def _witness(values: Values) -> str:
     return region(values) if values.get("primacy_partner") else ""
 
 
+def _balancers(values: Values) -> str:
+    found = (_when(f"primacy_{side}_balancer", is_true)(values) for side in ("reader", "writer"))
+    return ", ".join(filter(None, found))
+
+
 FEATURES = {
     "partner": Feature("a second region", _when("primacy_partner.cluster")),
     "pacemaker": Feature("Pacemaker", _when("ha_stack", lambda stack: stack == "pacemaker")),
     "replicas": Feature("read replicas", _when("primacy_replicas.max", lambda most: not _is_zero(most))),
-    "balancer": Feature("the readers' load balancer", _when("primacy_reader_balancer", is_true)),
+    "balancer": Feature("a load balancer", _balancers),
     "rotation": Feature("password rotation", _entries("postgresql_roles", "name", "rotate_days")),
     "iam-logins": Feature("IAM logins", _entries("postgresql_iam_logins", "role", "role")),
     "isolate": Feature("fencing by isolation", _when("primacy_fencing.method", lambda is_: is_ == "isolate")),

@@ -19,6 +19,7 @@ KEYS = {
     "via": "peering|gateway",
 }
 EXAMPLE = "write {cluster: NAME, region: REGION}; secrets_dir: ABSOLUTE_PATH and via: gateway are optional"
+VPCS_MAX = 10  # each is a tag of each cluster on the hosted zone, which can have 50
 SEPARATE = ("unattached", "detached")
 
 
@@ -48,9 +49,14 @@ def check(values: Values) -> None:
 def _check_writer_dns(values: Values) -> None:
     if not (given := values.get("primacy_writer_dns")):
         return
-    if set(given) != {"name"} or not re.fullmatch(rf"({LABEL}\.)+{LABEL}", str(given["name"])):
+    if set(given) - {"vpc_ids"} != {"name"} or not re.fullmatch(rf"({LABEL}\.)+{LABEL}", str(given["name"])):
         hint = "write {name: shop.db.internal}, in lowercase and without a final dot."
         raise Refused("WriterDnsRefused", f"primacy_writer_dns is {dict(given)}.", hint)
+    listed, pattern = given.get("vpc_ids") or [], rf"({REGION}/)?vpc-[0-9a-f]{{8,17}}"
+    is_list = isinstance(listed, list | tuple) and len(listed) <= VPCS_MAX
+    if not is_list or not all(re.fullmatch(pattern, str(one)) for one in listed):
+        hint = f"list up to {VPCS_MAX} VPCs, each as vpc-ID, or as REGION/vpc-ID if it is in another region."
+        raise Refused("WriterDnsRefused", f"primacy_writer_dns.vpc_ids is {listed!r}.", hint)
 
 
 def _check_room(values: Values) -> None:

@@ -18,4 +18,4 @@ def test_a_changed_record_reaches_the_network(account: Account) -> None:
 
         route53.change_resource_record_sets(HostedZoneId=zone["HostedZone"]["Id"], ChangeBatch=batch)
 
-        assert account.lab.wires.network.records == (("db.internal", address),)
+        assert account.lab.wires.network.records == ((account.lab.vpc, "db.internal", address),)

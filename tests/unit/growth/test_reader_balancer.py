@@ -1,4 +1,4 @@
-"""The controller creates, corrects and deletes the readers' load balancer, against the lab's API."""
+"""The controller creates, corrects and deletes the load balancers, against the lab's API."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_rights import refusal
 
 from ec2_lab.api import balancers, moto_state, seed, view
+from ec2_lab.vpc.balancers import ruleset
 from primacy.common.errors import Failure
 from primacy.controller import reader_balancer
-from primacy.controller.reader_balancer import ReaderBalancer, name_of
+from primacy.controller.reader_balancer import Balancer, name_of
 
 CREATION = ("CreateTargetGroup", "ModifyTargetGroupAttributes", "CreateLoadBalancer", "CreateListener")
 
@@ -23,6 +24,7 @@ class Account:
 
     def __init__(self, lab: Lab, secrets: Path) -> None:
         self.lab, self.secrets, self.record = lab, secrets, secrets / "reader-balancer"
+        self.side = "reader"
         self.elb, self.ec2 = lab.client("elbv2"), lab.client("ec2")
         other = self.ec2.create_subnet(
             VpcId=lab.vpc, CidrBlock="10.0.12.0/24", AvailabilityZone="eu-central-1b"
@@ -30,7 +32,7 @@ class Account:
         self.subnets = (lab.subnet, other["Subnet"]["SubnetId"])
 
     def run(self, verb: str, *words: str) -> list[str]:
-        balancer = ReaderBalancer(self.elb, self.ec2, "shop", self.secrets)
+        balancer = Balancer(self.elb, self.ec2, "shop", self.secrets, self.side)
         getattr(balancer, verb)(*words)
         return balancer.changed
 
@@ -64,7 +66,7 @@ class Account:
             *self.elb.describe_load_balancers()["LoadBalancers"],
             *self.elb.describe_target_groups()["TargetGroups"],
             *self.ec2.describe_network_interfaces()["NetworkInterfaces"],
-            *self.secrets.glob("reader-*"),
+            *self.secrets.glob("*-balancer*"),
         ]
 
 
@@ -201,3 +203,45 @@ def test_a_frozen_region_keeps_its_balancer(account: Account, tmp_path: Path) ->
     assert (
         view.network([seed.ec2("eu-central-1")], set()).balancers == account.lab.wires.network.balancers != ()
     )
+
+
+def test_the_writers_balancer_resets_sessions_only_once_another_node_is_primary(account: Account) -> None:
+    account.side, old, new = "writer", account.node(), account.node()
+    account.create()
+    account.run("register", old, new)
+    (listener,) = account.lab.wires.network.balancers[0].listeners
+
+    def resets(state_of_new: str) -> bool:
+        states = {(listener.group, old): "unhealthy", (listener.group, new): state_of_new}
+        return "tcp reset" in ruleset("10.0.11.9", (listener,), states)
+
+    assert (listener.check.path, listener.draining_s, listener.preserves_client_ip) == ("/primary", 0, True)
+    assert (listener.check.unhealthy_after - 1) * listener.check.interval_s >= 10  # an agent's restart
+    assert (resets("unhealthy"), resets("healthy")) == (False, True)
+    assert account.create() + account.run("register", old, new) == []
+
+
+def test_deleting_the_writers_balancer_leaves_the_readers(account: Account) -> None:
+    account.create()
+    readers = account.leftovers()
+    account.side = "writer"
+    account.create()
+    assert (account.secrets / "writer-balancer").read_text() not in ("", account.record.read_text())
+    (account.secrets / "writer-balancer.verified").touch()
+
+    account.run("delete")
+
+    assert account.leftovers() == readers
+
+
+def test_only_a_standby_cluster_may_have_no_primary_behind_the_writers_balancer(
+    account: Account, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reader_balancer, "PATIENCE_S", 0)
+    account.side, node = "writer", account.node()
+    account.lab.wires.states[node] = "unhealthy"
+    account.create()
+
+    assert account.run("register_standbys", node) == ["register_targets"]
+    with pytest.raises(Failure, match=r"BalancerNotReady.*8010/primary"):
+        account.run("register", node)

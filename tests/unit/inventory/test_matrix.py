@@ -104,6 +104,11 @@ def test_a_refusal_ends_when_its_steps_are_followed(cell: Cell) -> None:
     assert errors(values, cell.subject) == []
 
 
+@each([cell for cell in CELLS if cell.subject == "balancer"])
+def test_the_writers_load_balancer_is_refused_as_the_readers_is(cell: Cell) -> None:
+    assert errors(inventory(cell.feature) | {"primacy_writer_balancer": True}, "balancer") == [cell.error]
+
+
 @pytest.mark.parametrize("operation", OPERATIONS)
 def test_with_every_feature_on_all_refusals_come_at_once_and_their_steps_can_be_followed(operation) -> None:
     values = inventory(*EVERYTHING)

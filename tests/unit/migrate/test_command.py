@@ -94,7 +94,7 @@ def nodes(monkeypatch):
     monkeypatch.setattr(remote, "AGAIN_S", 0)
     monkeypatch.setattr(steps, "POLL_S", 0)
     monkeypatch.setattr(generations, "check", lambda *_: None)
-    monkeypatch.setattr(generations, "register_readers", lambda _, groups: nodes.targets.append(groups))
+    monkeypatch.setattr(generations, "register_targets", lambda _, groups: nodes.targets.append(groups))
     for step in ("create", "after_finish", "after_abort"):
         monkeypatch.setattr(generations, step, lambda *_, step=step: nodes.generations.append(step) or {})
     return nodes

@@ -25,6 +25,7 @@ WANTED = {"primacy_pair": {"cluster": "shop-dr"}, "primacy_witness_region": "eu-
         {"primacy_witness_region": "none", "primacy_way_out": "endpoints"},
         {"primacy_partner": None, "ha_stack": "pacemaker"},
         {"primacy_writer_dns": {"name": "shop.db.internal"}},
+        {"primacy_writer_dns": {"name": "a.b", "vpc_ids": ["vpc-0a1b2c3d", "eu-west-1/vpc-0a1b2c3d"]}},
     ],
 )
 def test_valid_partner_settings_are_accepted(change):
@@ -49,6 +50,9 @@ def test_valid_partner_settings_are_accepted(change):
         ({"primacy_way_out": "endpoints"}, "cannot reach the witness"),
         ({"postgresql_settings": {"max_wal_senders": 5}}, "raise it to 6"),
         ({"primacy_writer_dns": {"name": "Shop.internal."}}, "WriterDnsRefused"),
+        ({"primacy_writer_dns": {"vpc_ids": ["vpc-0a1b2c3d"]}}, "WriterDnsRefused"),
+        ({"primacy_writer_dns": {"name": "a.b", "vpc_ids": "vpc-0a1b2c3d"}}, "vpc_ids"),
+        ({"primacy_writer_dns": {"name": "a.b", "vpc_ids": ["10.1.0.0/16"]}}, "vpc_ids"),
         (
             {"primacy_partner": {}, "primacy_writer_dns": {"name": "a.b"}, "primacy_way_out": "endpoints"},
             "Route 53",

@@ -78,6 +78,11 @@ MISTAKES: list[tuple[str, str, dict[str, Any]]] = [
         "EndpointTwice",
         {"primacy_check_port": 8010, "primacy_endpoints": [{**READER, "name": "balancer"}]},
     ),
+    (
+        "balancer",
+        "EndpointTwice",
+        {"preflight__side": "writer", "primacy_endpoints": [{**READER, "name": "writer-balancer"}]},
+    ),
     ("pooling", "PoolerUnknown", {"primacy_pooler": "pgpool2"}),
     ("pooling", "PoolPortTaken", {"primacy_pool_port": 5433}),
     (

@@ -136,6 +136,15 @@ def test_the_host_is_the_writers_dns_name_if_it_has_one(lab: Lab, first: Control
     assert [first.login("app")[key] for key in ("host", "username")] == ["shop.db.internal", "app_a"]
 
 
+def test_the_host_is_the_writers_load_balancer_unless_it_has_a_dns_name(lab: Lab, first: Controller) -> None:
+    hosts = []
+    for more in ({}, {"writer_name": "shop.db.internal"}):
+        first.step("publish", APP, writer_balancer="writer-shop.elb.example", **more)
+        hosts.append(first.login("app")["host"])
+
+    assert hosts == ["writer-shop.elb.example", "shop.db.internal"]
+
+
 def checked(controller: Controller, **keys: Any) -> bool | str:
     """Check `app` with these keys as roles/cluster_secrets does, and return the answer or the error."""
     declared = [{"name": "app", "password_file": "app", **keys}]

@@ -12,6 +12,7 @@ ownership_services:
     | primacy.primacy.roles_published([], '', primacy_secrets_parameters) if primacy_secrets == 'secrets-manager' else [] }}
   cloudwatch: "{{ primacy_has_cloudwatch }}"
   balancer: "{{ primacy_has_reader_balancer }}"
+  writer_balancer: "{{ primacy_has_writer_balancer }}"
   writer_name: "{{ primacy_writer_name }}"
   vpc_id: "{{ primacy_vpc_id | default('') }}"
   secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"

@@ -68,6 +68,23 @@ primacy_reader_balancer_names: >-
 primacy_reader_balancer_services: >-
   {{ [{'name': 'balancer', 'vip': primacy_reader_balancer_names[0], 'port': postgresql_port | default(5432) | int, 'leads_to': 'reader'}]
   if primacy_reader_balancer_names else [] }}
+# The same for the writer's load balancer.
+primacy_has_writer_balancer: "{{ primacy_writer_balancer | default(false) | bool }}"
+primacy_writer_balancer_file: "{{ primacy_secrets_dir }}/writer-balancer"
+primacy_writer_balancer_names: >-
+  {{ [lookup('ansible.builtin.file', primacy_writer_balancer_file)] | select | list
+  if primacy_has_writer_balancer and primacy_writer_balancer_file is file else [] }}
+primacy_writer_balancer_services: >-
+  {{ [{'name': 'writer-balancer', 'vip': primacy_writer_balancer_names[0], 'port': postgresql_port | default(5432) | int}]
+  if primacy_writer_balancer_names else [] }}
+# Its name once clients can use it, or empty. playbooks/internal/balancer.yml writes the file.
+primacy_verified_writer_balancer: >-
+  {{ lookup('ansible.builtin.file', primacy_writer_balancer_file ~ '.verified')
+  if primacy_has_writer_balancer and (primacy_writer_balancer_file ~ '.verified') is file else '' }}
+# The load balancers that the inventory asks for, and those of which a part may exist.
+primacy_balancers: "{{ (['reader'] if primacy_has_reader_balancer else []) + (['writer'] if primacy_has_writer_balancer else []) }}"
+primacy_recorded_balancers: >-
+  {{ (['reader'] if primacy_reader_balancer_file is file else []) + (['writer'] if primacy_writer_balancer_file is file else []) }}
 # On the node that holds a virtual IP, local connections to that address also use it as their source.
 primacy_pooler_addresses: >-
   {{ primacy_hosts | selectattr('name', 'in', primacy_pool_hosts + primacy_other_pool_hosts) | map(attribute='address') | list
@@ -94,6 +111,7 @@ primacy_witness: >-
 primacy_partner_backup: "{{ primacy_pair.backup | default({}, true) if primacy_backup | default(false) | bool else {} }}"
 # {zone_id, name} of the writer's DNS record, or empty. provision.yml writes the file.
 primacy_writer_name: "{{ (primacy_writer_dns | default({}, true)).name | default('') }}"
+primacy_writer_vpc_ids: "{{ (primacy_writer_dns | default({}, true)).vpc_ids | default([], true) }}"
 primacy_writer_dns_file: "{{ primacy_secrets_dir }}/writer-dns.json"
 primacy_writer_record: >-
   {{ {'zone_id': (lookup('ansible.builtin.file', primacy_writer_dns_file) | from_json).zone_id, 'name': primacy_writer_name}

@@ -26,6 +26,7 @@ primacy_webhook_url: ""
 primacy_slack_url: ""
 primacy_vip_reader: ""
 primacy_reader_balancer: false
+primacy_writer_balancer: false
 primacy_vip_pool: ""
 primacy_pool_port: 9999
 primacy_endpoints: >-

@@ -80,21 +80,26 @@ def create(cluster: Cluster, version: int) -> dict[str, Any]:
     }
 
 
-def register_readers(cluster: Cluster, groups: Sequence[str]) -> None:
-    """Make these generations the targets of the readers' load balancer, if there is one.
+def register_targets(cluster: Cluster, groups: Sequence[str]) -> None:
+    """Make these generations the targets of the load balancers, if there are any.
 
     Their health checks then decide. But while no target is healthy, AWS uses all of them, so a new generation
     must not be registered before it has all data.
     """
-    if not (cluster.secrets_dir / "reader-balancer").is_file():
-        return
+    hosts = [host for group in groups for host in _members(cluster, group)]
+    nodes = [host for host in hosts if not host.name.startswith("read")]  # a read replica is never primary
+    for side, targets in {"reader": hosts, "writer": nodes}.items():
+        if (cluster.secrets_dir / f"{side}-balancer").is_file():
+            _register(cluster, side, targets)
+
+
+def _register(cluster: Cluster, side: str, hosts: Sequence[Host]) -> None:
     from primacy.controller import reader_balancer  # slow to import
 
-    hosts = [host for group in groups for host in _members(cluster, group)]
-    progress(f"Registering {_names(hosts)} with the readers' load balancer")
+    progress(f"Registering {_names(hosts)} with the {side} load balancer")
     ids = [host.instance_id for host in hosts]
     try:
-        reader_balancer.main("register", cluster.region, cluster.name, str(cluster.secrets_dir), ids)
+        reader_balancer.main("register", cluster.region, cluster.name, str(cluster.secrets_dir), ids, side)
     except errors.Failure as failure:
         hint = "Check your AWS credentials and the balancer's targets, and repeat the command."
         raise Failure(failure.name, failure.message, hint) from None

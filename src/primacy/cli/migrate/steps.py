@@ -124,21 +124,21 @@ def under_way(target: Target) -> Json:
 
 
 def move_clients(cluster: Cluster, target: Target, verb: str, timeout_s: float) -> Json:
-    """Run `switch` or `back`. From a switch on, the readers' load balancer knows both generations."""
+    """Run `switch` or `back`. From a switch on, the load balancers know both generations."""
     move = functools.partial(target.request, verb, f"--timeout-s={timeout_s}")
     if verb == "back" or target.cluster is cluster:
         return move()
     if (phase := under_way(target)["phase"]) == "copying":
         hint = "`primacy migrate status` shows the progress."
         raise Refused({"code": "NotReady", "message": f"the migration is still {phase}", "hint": hint})
-    generations.register_readers(cluster, (generations.CURRENT, generations.NEXT))
+    generations.register_targets(cluster, (generations.CURRENT, generations.NEXT))
     try:
         return move()
     except Refused:
         with contextlib.suppress(Failure):
             state = target.call("status")
             if (state["phase"], state.get("clients_on")) == ("replicating", "source"):
-                generations.register_readers(cluster, (generations.CURRENT,))
+                generations.register_targets(cluster, (generations.CURRENT,))
         raise
 
 

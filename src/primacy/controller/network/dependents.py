@@ -33,7 +33,7 @@ from primacy.controller.network.vpc import (
     created_by,
     targets,
 )
-from primacy.controller.reader_balancer import name_of
+from primacy.controller.reader_balancer import POLICIES, name_of
 
 UNKNOWN_AGE = datetime.max.replace(tzinfo=UTC)  # counts as younger than anything
 
@@ -126,7 +126,7 @@ class Dependents:
             return not part.is_from(self.owner)
         if part.kind == INTERFACE:
             of_balancer = part.fields.get("Description", "").startswith(
-                f"ELB net/{name_of(self.owner.cluster)}/"
+                tuple(f"ELB net/{name_of(self.owner.cluster, side)}/" for side in POLICIES)
             )
             return part.id not in self._fixtures and not of_balancer
         if part.kind == TABLE and _is_default(part):

@@ -71,6 +71,10 @@ def _balancer(client: Client, owner: Owner, _request: Request) -> Found:
     yield from reader_balancer.resources(client("elbv2"), owner)
 
 
+def _writer_balancer(client: Client, owner: Owner, _request: Request) -> Found:
+    yield from reader_balancer.resources(client("elbv2"), owner, "writer")
+
+
 def _zone(client: Client, owner: Owner, request: Request) -> Found:
     """A name that is set up does without Route 53's API; `writer_dns.apply` checks it again."""
     root, ec2, name = Path(request["secrets_dir"]), client("ec2"), request["writer_name"]
@@ -96,5 +100,6 @@ _FINDERS = {
     "secrets": _secrets,
     "cloudwatch": _cloudwatch,
     "balancer": _balancer,
+    "writer_balancer": _writer_balancer,
     "writer_name": _zone,
 }

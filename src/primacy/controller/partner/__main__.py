@@ -92,16 +92,29 @@ def _disconnect(request: Request, root: Path) -> dict[str, Any]:
     return {"changed": bool(changed)} | ({"warning": kept} if kept else {})
 
 
+def check_vpcs(request: Request, root: Path) -> dict[str, Any]:
+    """Refuse new entries of `primacy_writer_dns.vpc_ids` that cannot work. It changes nothing."""
+    region, owner = request["region"], _owner(request)
+    zones = writer_dns.Zones(client("route53", region, BRIEF), client("ec2", region), owner, root, None)
+    users = [owner, *([_owner(request["partner"])] if request["partner"] else [])]
+    known = zones.recorded.get("vpc_ids", []) if zones.recorded.get("name") == request["name"] else []
+    for entry in (one for one in request["vpc_ids"] if one not in known):
+        ec2 = client("ec2", writer_dns.listed_vpc(entry, region)["VPCRegion"])
+        zones.check(request["name"], entry, ec2, users)
+    return {"changed": False}
+
+
 def name(request: Request, root: Path) -> dict[str, Any]:
     """Apply `primacy_writer_dns`. A name that is set up does without Route 53's API in us-east-1."""
     other = shared_secrets.record(shared_secrets.of_directory(root)).get("partner")
     route53, ec2 = client("route53", request["region"], BRIEF), client("ec2", request["region"])
     zones = writer_dns.Zones(route53, ec2, _owner(request), root, other if request["partner"] else None)
+    vpc_ids = request.get("vpc_ids") or []
     try:
-        changed = zones.apply(request["name"], request["vpc_id"])
+        changed = zones.apply(request["name"], request["vpc_id"], vpc_ids)
         return {"changed": changed} | ({"warning": zones.warning} if zones.warning else {})
     except UNANSWERED as error:
-        if zones.recorded.get("name") != request["name"]:
+        if (zones.recorded.get("name"), zones.recorded.get("vpc_ids", [])) != (request["name"], vpc_ids):
             raise
         return {"changed": False, "warning": f"The hosted zone of {request['name']} was not checked: {error}"}
 
@@ -136,6 +149,8 @@ def run(step: str, request: Request) -> dict[str, Any]:
     root = Path(request["directory"])
     if step in ("check", "record"):
         return record(request, root, writes=step == "record" and not request["check_mode"])
+    if step == "check-vpcs":
+        return check_vpcs(request, root)
     if request["check_mode"]:
         return {"changed": step in ("leave", "teardown")}
     return {"connect": connect, "name": name, "leave": leave, "teardown": tear_down}[step](request, root)
@@ -145,7 +160,7 @@ def main(step: str, **request: Any) -> dict[str, Any]:
     try:
         return run(step, request)
     except (Failure, ExceptionGroup) as error:
-        if step == "check":
+        if step in ("check", "check-vpcs"):
             error.add_note("Nothing was changed.")
         raise
     except (AgentError, *UNANSWERED) as error:

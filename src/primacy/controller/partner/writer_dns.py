@@ -3,6 +3,9 @@
 Only one cluster or pair may use it, because each primary's monitor keeps the record on itself. Each of the
 two tags the zone and associates its own VPC, and the last one that leaves deletes it. CreateHostedZone takes
 no tags, so until the first one is written, the zone's caller reference names its creator.
+
+A cluster also tags the zone for each VPC of its `vpc_ids`, from before the association until after its end.
+So it ends no association that a user made by hand, or that its partner still lists.
 """
 
 from __future__ import annotations
@@ -10,11 +13,12 @@ from __future__ import annotations
 import json
 import re
 import uuid
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import CLUSTER, USER, Owner, Resource, Tags, tag_list, tag_of, tags_from
 from primacy.controller import aws
 from primacy.controller.aws import search, unless
@@ -22,10 +26,11 @@ from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_
 from primacy.controller.partner import Refused, shared_secrets
 from primacy.controller.partner.description import Description
 
-FILE = "writer-dns.json"  # in the secrets directory: {name, zone_id, vpc}
+FILE = "writer-dns.json"  # in the secrets directory: {name, zone_id, vpc}, and vpc_ids if there are any
 OURS = "primacy-"  # begins the caller reference of a zone that Primacy created
 CREATOR = re.compile(rf"{OURS}([^.]+)\.([^.]+)\.")  # cluster and region; a release wrote only a UUID
 TAGS_PER_CALL = 10
+LISTED = "primacy:vpc:"  # followed by VPC:CLUSTER; the value is the VPC's region
 Vpc = Mapping[str, str]  # {VPCRegion, VPCId}
 
 
@@ -49,6 +54,12 @@ def vpc_of(one: Description) -> Vpc:
     return {"VPCRegion": one["region"], "VPCId": one["vpc_id"]}
 
 
+def listed_vpc(entry: str, own_region: str) -> Vpc:
+    """Return the VPC of an entry of `vpc_ids`."""
+    region, _, vpc_id = entry.rpartition("/")
+    return {"VPCRegion": region or own_region, "VPCId": vpc_id}
+
+
 class Zones:
     """The hosted zones as one cluster sees them."""
 
@@ -65,7 +76,29 @@ class Zones:
         found = (_zone(self._route53, name, vpc) for vpc in vpcs if vpc["VPCId"])
         return self._describe(zone_id) if (zone_id := next(filter(None, found), "")) else None
 
-    def apply(self, name: str, vpc_id: str) -> bool:
+    def check(self, name: str, entry: str, ec2: Any, users: Sequence[Owner]) -> None:
+        """Refuse an entry of `vpc_ids` in which the name would not resolve. `ec2` is for its region."""
+        vpc = listed_vpc(entry, self._owner.region)
+        vpc_id, region = vpc["VPCId"], vpc["VPCRegion"]
+
+        def refused(why: str, hint: str) -> Failure:
+            message = f"primacy_writer_dns.vpc_ids has {entry}, {why}."
+            return Failure("WriterDnsRefused", message, hint)
+
+        if not ec2.describe_vpcs(Filters=[{"Name": "vpc-id", "Values": [vpc_id]}])["Vpcs"]:
+            hint = "write REGION/vpc-ID for another region. For another account, see docs/how-to/connect.md."
+            raise refused(f"which this account does not have in {region}", hint)
+        for switch in ("Support", "Hostnames"):
+            found = ec2.describe_vpc_attribute(VpcId=vpc_id, Attribute=f"enableDns{switch}")
+            if not found[f"EnableDns{switch}"]["Value"]:
+                command = f"aws ec2 modify-vpc-attribute --region {region} --vpc-id {vpc_id}"
+                raise refused(f"whose enableDns{switch} is off", f"{command} --enable-dns-{switch.lower()}")
+        zone_id = _zone(self._route53, name, vpc)
+        if zone_id and not any(map(self._describe(zone_id).is_used_by, users)):
+            hint = f"choose another name, or disassociate {vpc_id} from that zone."
+            raise refused(f"which resolves {name} by another hosted zone, {zone_id}", hint)
+
+    def apply(self, name: str, vpc_id: str, vpc_ids: Sequence[str] = ()) -> bool:
         """Give up the recorded name unless it is `name`, and set up `name` if there is one. Raises Taken."""
         before, vpc, owner = self.recorded, self._vpc(vpc_id), self._owner
         zone = self.find(name, vpc_id) if name else None
@@ -82,8 +115,44 @@ class Zones:
             self._route53.associate_vpc_with_hosted_zone(HostedZoneId=zone.id, VPC=vpc)
         if zone.reference.startswith(OURS):
             changed |= complete_tags(replace(zone.resource, implied_tags=owner.user_tag()), owner)
-        record = json.dumps({"name": name, "zone_id": zone.id, "vpc": vpc}, sort_keys=True)
-        return shared_secrets.write(self._root, {FILE: record.encode() + b"\n"}) or changed
+        elif vpc_ids:
+            message = f"the hosted zone {zone.resource.name} was not created by Primacy."
+            raise Failure("WriterDnsRefused", message, "remove vpc_ids, and associate those VPCs yourself.")
+        record: dict[str, object] = {"name": name, "zone_id": zone.id, "vpc": vpc}
+        if not (self._root / FILE).is_file():  # so that teardown.yml finds what an interruption leaves
+            changed |= self._record(record)
+        changed |= self._share(zone, vpc, [listed_vpc(entry, owner.region) for entry in vpc_ids])
+        return self._record(record | ({"vpc_ids": list(vpc_ids)} if vpc_ids else {})) or changed
+
+    def _record(self, record: Mapping[str, object]) -> bool:
+        return shared_secrets.write(self._root, {FILE: json.dumps(record, sort_keys=True).encode() + b"\n"})
+
+    def _share(self, zone: Zone, own: Vpc, others: Sequence[Vpc]) -> bool:
+        """Associate these other VPCs, and give up those that this cluster listed before."""
+        route53, named = self._route53, {"ResourceType": "hostedzone", "ResourceId": zone.id}
+        tags, suffix, changed = zone.resource.tags, f":{self._owner.cluster}", False
+        # A partner that has the name associates its own VPC, which must outlast this cluster.
+        of_pair = [
+            own,
+            *([vpc_of(self._partner)] if self._partner and self._partner.get("writer_name") else []),
+        ]
+        wanted = {f"{LISTED}{vpc['VPCId']}{suffix}": vpc for vpc in others if vpc not in of_pair}
+        for key, vpc in wanted.items():
+            if key not in tags:
+                route53.change_tags_for_resource(**named, AddTags=tag_list({key: vpc["VPCRegion"]}))
+            if vpc not in zone.vpcs:
+                route53.associate_vpc_with_hosted_zone(HostedZoneId=zone.id, VPC=vpc)
+            changed |= key not in tags or vpc not in zone.vpcs
+        ours = {key for key in tags if key.startswith(LISTED) and key.endswith(suffix)}
+        for key in sorted(ours - wanted.keys()):
+            prefix = key.removesuffix(self._owner.cluster)
+            vpc = {"VPCRegion": tags[key], "VPCId": prefix.removeprefix(LISTED).rstrip(":")}
+            is_needed = vpc in of_pair or any(other.startswith(prefix) for other in tags.keys() - {key})
+            if vpc in zone.vpcs and not is_needed:
+                route53.disassociate_vpc_from_hosted_zone(HostedZoneId=zone.id, VPC=vpc)
+            route53.change_tags_for_resource(**named, RemoveTagKeys=[key])
+            changed = True
+        return changed
 
     def _vpc(self, vpc_id: str) -> Vpc:
         return {"VPCRegion": self._owner.region, "VPCId": vpc_id}
@@ -172,6 +241,8 @@ class Zones:
         ):
             self.warning = f"{kept} it does not belong to this cluster."
             return
+        if self._share(zone, vpc, ()):
+            zone = self._describe(zone_id)
         records, apex = self._records(zone_id), (f"{self.recorded['name']}.", "A")
         if not CREATOR.match(zone.reference) and (neighbours := self._neighbours(vpc)):
             self.warning = (

@@ -221,7 +221,8 @@ class Simulation:
         _, partition, _, _, account, _ = self._caller.split(":", 5)
         request, cluster = self._request, self._owner.cluster
         names = {"path": request.get("iam_path", "/"), "prefix": request.get("iam_prefix", cluster)}
-        resource = kind.format_map(request | names | {"account": account, "balancer": name_of(cluster)})
+        balancer = name_of(cluster, "writer" if request.get("writer_balancer") else "reader")
+        resource = kind.format_map(request | names | {"account": account, "balancer": balancer})
         where = {"s3": "s3::", "iam": f"iam::{account}"}.get(
             service, f"{service.removesuffix('-instance-connect')}:{request['region']}:{account}"
         )

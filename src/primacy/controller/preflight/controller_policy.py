@@ -16,7 +16,7 @@ from primacy.controller.backup_copy import copy_names
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name
 from primacy.controller.partner.witness import table_name
 from primacy.controller.preflight import permissions
-from primacy.controller.reader_balancer import name_of
+from primacy.controller.reader_balancer import POLICIES, name_of
 from primacy.controller.verify_account import names as verify
 
 Json = dict[str, Any]
@@ -28,7 +28,7 @@ VARIABLES = (
     *("primacy_backup", "primacy_backup_bucket", "primacy_backup_copy_region", "primacy_kms_key"),
     *("primacy_secrets", "primacy_secrets_parameters", "primacy_monitoring", "primacy_reader_balancer"),
     *("primacy_fencing", "primacy_partner", "primacy_witness_region", "primacy_writer_dns"),
-    "ansible_ssh_common_args",
+    *("primacy_writer_balancer", "ansible_ssh_common_args"),
 )
 _DEFAULTS = {"primacy_store_table": "primacy", "primacy_iam_path": "/", "primacy_backup_bucket": "create"}
 _OF_INSTANCES = "ec2:StartInstances ec2:StopInstances ec2:TerminateInstances ec2:*Volume ec2:GetConsoleOutput"
@@ -73,7 +73,7 @@ class Settings:
             "own VPC": not self.text("vpc_id"),
             "own key": self.text("kms_key") == "create",
             "tunnel": "open-tunnel" in str(self._variables.get("ansible_ssh_common_args")),
-            "balancer": self.is_on("reader_balancer"),
+            "balancer": self.is_on("reader_balancer") or self.is_on("writer_balancer"),
             "policies": self.text("iam_policies"),
             "boundary": self.text("iam_boundary"),
             "bucket": has_bucket,
@@ -138,7 +138,7 @@ def _scopes(settings: Settings, restore_buckets: Sequence[str]) -> Iterator[Scop
     yield from _of_ec2(settings)
     yield from _of_iam(settings)
     yield from _of_storage(settings, restore_buckets)
-    cluster, arns, balancer = settings.cluster, settings.arns, name_of(settings.cluster)
+    cluster, arns = settings.cluster, settings.arns
     yield Scope("cloudformation:*", arns("cloudformation", f"stack/primacy-store-{settings.table}/*"))
     alarms = arns("cloudwatch", *(f"alarm:{alarm_name(cluster, alarm)}" for alarm in ALARMS))
     dashboard = arns("cloudwatch", f"dashboard/primacy-{cluster}-{settings.region}", region="")
@@ -146,7 +146,8 @@ def _scopes(settings: Settings, restore_buckets: Sequence[str]) -> Iterator[Scop
     yield Scope("logs:*", arns("logs", f"log-group:/primacy/{cluster}/*"))
     yield Scope("secretsmanager:*", arns("secretsmanager", f"secret:primacy/{cluster}/*"))
     yield Scope("ssm:*", arns("ssm", f"parameter/primacy/{cluster}/*"))
-    parts = (f"{kind}/{balancer}/*" for kind in ("listener/net", "loadbalancer/net", "targetgroup"))
+    kinds = ("listener/net", "loadbalancer/net", "targetgroup")
+    parts = (f"{kind}/{name_of(cluster, side)}/*" for side in POLICIES for kind in kinds)
     yield Scope("elasticloadbalancing:*", arns("elasticloadbalancing", *parts))
 
 

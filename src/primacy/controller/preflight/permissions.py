@@ -190,7 +190,7 @@ def wanted(request: dict[str, Any], *, cluster: bool, bucket: bool, connect_endp
         (WITH_POLICIES, cluster and request.get("iam_policies")),
         (WITH_A_TUNNEL, cluster and "ec2-instance-connect open-tunnel" in request["ssh_arguments"]),
         (WITH_A_CONNECT_ENDPOINT, connect_endpoint),
-        (WITH_A_BALANCER, request.get("reader_balancer")),
+        (WITH_A_BALANCER, request.get("reader_balancer") or request.get("writer_balancer")),
         (WITH_A_BUCKET, bucket),
         (WITH_A_TAGGED_BUCKET, bucket and request.get("tags")),
         (WITH_CLOUDWATCH, cluster and request.get("cloudwatch")),

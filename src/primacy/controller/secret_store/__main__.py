@@ -1,7 +1,7 @@
 """Run one step for roles/cluster_secrets. The result never contains a secret.
 
 The request has `region`, `cluster`, `directory`, `check_mode`, and for the steps that need them `roles`,
-`endpoints`, `writer_name`, `iam_prefix`, `iam_path`, `checks_permissions`, the fields of
+`endpoints`, `writer_name`, `writer_balancer`, `iam_prefix`, `iam_path`, `checks_permissions`, the fields of
 `applications.Server`, and the arguments of `applications.check`.
 """
 
@@ -35,9 +35,8 @@ def run(step: str, copy: WorkingCopy, request: dict[str, Any]) -> bool:
         # An outdated copy would publish an old password over a new one.
         copy.check_current()
         writer = next(one for one in request["endpoints"] if one.get("leads_to", "primary") == "primary")
-        host = (
-            request.get("writer_name") or writer["vip"]
-        )  # only the name follows a switchover between regions
+        # Only the name follows a switchover between regions, and the virtual IP does not cross a peering.
+        host = request.get("writer_name") or request.get("writer_balancer") or writer["vip"]
         names = applications.Names(
             request.get("iam_prefix") or copy.account.cluster, request.get("iam_path") or "/"
         )
