@@ -13,7 +13,11 @@ from tests.unit.ec2_lab.test_api_rights import refusal
 from ec2_lab.api import balancers, moto_state, seed, view
 from ec2_lab.vpc.balancers import ruleset
 from primacy.common.errors import Failure
+from primacy.common.ownership import Owner
 from primacy.controller import reader_balancer
+from primacy.controller.ownership import services
+from primacy.controller.ownership.guard import is_foreign
+from primacy.controller.preflight import controller_policy
 from primacy.controller.reader_balancer import Balancer, name_of
 
 CREATION = ("CreateTargetGroup", "ModifyTargetGroupAttributes", "CreateLoadBalancer", "CreateListener")
@@ -245,3 +249,25 @@ def test_only_a_standby_cluster_may_have_no_primary_behind_the_writers_balancer(
     assert account.run("register_standbys", node) == ["register_targets"]
     with pytest.raises(Failure, match=r"BalancerNotReady.*8010/primary"):
         account.run("register", node)
+
+
+def test_a_namesake_of_the_writers_balancer_is_found_before_anything_changes(account: Account) -> None:
+    account.elb.create_load_balancer(
+        Name=name_of("shop", "writer"), Type="network", Scheme="internal", Subnets=account.subnets
+    )
+    owner = Owner("shop", "eu-central-1")
+
+    def foreign(setting: str) -> list[str]:
+        found = services.resources(account.lab.client, owner, {setting: True})
+        return [one.kind for one in found if is_foreign(one, owner)]
+
+    assert (foreign("balancer"), foreign("writer_balancer")) == ([], ["load balancer"])
+
+
+def test_the_controllers_policy_covers_the_writers_balancer() -> None:
+    inventory = {"primacy_cluster": "shop", "primacy_region": "eu-central-1", "primacy_writer_balancer": True}
+
+    statements = controller_policy.build(controller_policy.Settings(inventory))["Statement"]
+
+    (found,) = (one for one in statements if "elasticloadbalancing:CreateLoadBalancer" in one["Action"])
+    assert any(arn.endswith(f"loadbalancer/net/{name_of('shop', 'writer')}/*") for arn in found["Resource"])
