@@ -159,9 +159,8 @@ class Balancer:
             if state != "active":
                 return f"it is {state}"
             states = self._states(group)
-            is_ready = (
-                "healthy" in states.values() or not needs_healthy
-            ) and "initial" not in states.values()
+            serves = "healthy" in states.values() or not needs_healthy
+            is_ready = serves and "initial" not in states.values()
             return "" if is_ready else f"its targets are {states}"
 
         check = f"{group['HealthCheckPort']}{self._policy.path}"

@@ -132,10 +132,8 @@ class Zones:
         route53, named = self._route53, {"ResourceType": "hostedzone", "ResourceId": zone.id}
         tags, suffix, changed = zone.resource.tags, f":{self._owner.cluster}", False
         # A partner that has the name associates its own VPC, which must outlast this cluster.
-        of_pair = [
-            own,
-            *([vpc_of(self._partner)] if self._partner and self._partner.get("writer_name") else []),
-        ]
+        partner = self._partner
+        of_pair = [own, vpc_of(partner)] if partner and partner.get("writer_name") else [own]
         wanted = {f"{LISTED}{vpc['VPCId']}{suffix}": vpc for vpc in others if vpc not in of_pair}
         for key, vpc in wanted.items():
             if key not in tags:
