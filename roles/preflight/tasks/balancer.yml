@@ -7,4 +7,4 @@
       EndpointTwice: primacy_endpoints has the name '{{ preflight__service }}', which a load balancer has in pg_service.conf. HINT:
       rename the endpoint.
   vars:
-    preflight__service: "{{ 'writer-balancer' if preflight__side | default('reader') == 'writer' else 'balancer' }}"
+    preflight__service: "{{ 'writer-balancer' if preflight__side == 'writer' else 'balancer' }}"

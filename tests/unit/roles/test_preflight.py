@@ -20,6 +20,7 @@ FINE: dict[str, Any] = {
     "preflight_asks_the_account": False,
     "preflight_asked_at_s": 1.7e9,
     "preflight_host_time_s": 1.7e9 + 4,
+    "preflight__side": "reader",
     "primacy_cluster": "primacy",
     "ha_stack": "pgpool",
     "primacy_profile": "balanced",
