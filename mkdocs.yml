@@ -34,6 +34,7 @@ nav:
       - how-to/maintenance.md
       - how-to/storage.md
       - how-to/update.md
+      - how-to/maintenance-window.md
       - how-to/upgrade-postgresql.md
       - how-to/blue-green.md
       - how-to/drills.md

@@ -53,7 +53,7 @@
   tasks:
     - name: Update the host
       ansible.builtin.include_role: {name: update, tasks_from: host}
-      when: update__found.due and not ansible_check_mode
+      when: update__found.due and not ansible_check_mode and not primacy_window_has_closed
 
 # Last, because an object of the user's can block it for good.
 - name: Update the extensions
@@ -64,6 +64,10 @@
   module_defaults:
     group/community.postgresql.all: {login_user: postgres, login_unix_socket: /run/postgresql}
   tasks:
+    - name: Leave the extensions to the next maintenance window
+      ansible.builtin.meta: end_play
+      when: primacy_window_has_closed
+
     - name: Update the extensions on the primary
       ansible.builtin.include_role: {name: update, tasks_from: extensions}
       when:

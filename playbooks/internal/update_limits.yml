@@ -8,6 +8,10 @@
   roles:
     - role: primacy # for its settings
   tasks:
+    - name: Leave the pools to the next maintenance window
+      ansible.builtin.meta: end_play
+      when: primacy_window_has_closed
+
     - name: Resize the pools
       when: >-
         not ansible_check_mode
@@ -33,6 +37,10 @@
   become: true
   gather_facts: false
   tasks:
+    - name: Leave the settings to the next maintenance window
+      ansible.builtin.meta: end_play
+      when: primacy_window_has_closed
+
     - name: Restart the primary in place if it has a setting to lower
       ansible.builtin.include_role: {name: update, tasks_from: lower}
       when: update__found.lower | length > 0 and not ansible_check_mode

@@ -34,6 +34,9 @@
       - path: "{{ monitor__folder }}/monitor.yml"
         content: "{{ monitor__settings }}"
         validate: "{{ omit if ansible_check_mode else monitor__program ~ ' --check --config %s' }}"
+      - path: "{{ monitor__folder }}/maintenance-window"
+        state: "{{ 'file' if primacy_maintenance_window else 'absent' }}"
+        content: "{{ primacy_maintenance_window | default('', true) }}\n"
       - path: /etc/systemd/system/failover-monitor.service
         content: "{{ lookup('ansible.builtin.template', 'failover-monitor.service.j2') }}"
 

@@ -11,6 +11,7 @@ preflight_max_connections: "{{ postgresql_max_connections | default(200) }}"
 preflight_poolers: "{{ groups['pool'] | default([]) | length or preflight_node_count }}"
 preflight_backup_retention_days: "{{ primacy_backup_retention_days }}"
 preflight_drill_window: "{{ primacy_drill_window }}"
+preflight_maintenance_window: "{{ primacy_maintenance_window | default('') }}"
 preflight_backup_window: "{{ primacy_backup_window }}"
 preflight_archive_commands: "{{ [postgresql_archive_command | default('', true), postgresql_restore_command | default('', true)] }}"
 preflight_mode: "{{ primacy_mode | default('quorum', true) }}" # the real default depends on the node count; both are valid

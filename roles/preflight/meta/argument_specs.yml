@@ -13,6 +13,7 @@ argument_specs:
       preflight_poolers: {type: int, description: "Number of hosts with a pooler."}
       preflight_backup_retention_days: {type: int, description: "Backup retention in days (primacy_backup_retention_days)."}
       preflight_drill_window: {type: str, description: "The drill window (primacy_drill_window)."}
+      preflight_maintenance_window: {type: str, description: "The maintenance window (primacy_maintenance_window)."}
       preflight_backup_window: {type: str, description: "The backup window (primacy_backup_window)."}
       preflight_archive_commands:
         type: list

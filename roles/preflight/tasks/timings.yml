@@ -31,3 +31,12 @@
     fail_msg: >-
       DrillWindowImpossible: primacy_drill_window: {{ preflight_drill_window | primacy.primacy.window_complaint(weekly=true) }}. HINT: use
       a quoted UTC range such as "Sun 03:00-04:00", or remove the setting.
+
+- name: Check the maintenance window
+  ansible.builtin.assert:
+    that: preflight_maintenance_window | primacy.primacy.window_complaint(weekly=true) == ''
+    quiet: true
+    fail_msg: >-
+      MaintenanceWindowImpossible: primacy_maintenance_window:
+      {{ preflight_maintenance_window | primacy.primacy.window_complaint(weekly=true) }}. HINT: use a quoted UTC range such as
+      "Sun 03:00-05:00", or remove the setting.

@@ -254,6 +254,12 @@ argument_specs:
         description:
           - "Time range (UTC) in which one switchover drill runs, such as `Sun 03:00-04:00`; daily without a day. Empty: none."
           - Restarts nothing.
+      primacy_maintenance_window:
+        type: str
+        default: empty
+        description:
+          - "Time range (UTC) in which `primacy maintain` works, such as `Sun 03:00-05:00`; daily without a day. Empty: none."
+          - Restarts the monitors.
       primacy_replication_auth:
         type: str
         choices: [password, certificate]

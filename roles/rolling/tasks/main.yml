@@ -18,4 +18,6 @@
 
 - name: Process this node
   ansible.builtin.include_tasks: node.yml
-  when: rolling_last or not rolling__is_primary
+  when:
+    - rolling_last or not rolling__is_primary
+    - not primacy_window_has_closed | default(false)

@@ -119,6 +119,14 @@ class Cluster:
     def replicas(self) -> list[Host]:
         return [host for host in self.hosts if host.is_replica]
 
+    @property
+    def is_stopped(self) -> bool:
+        return all(node.is_off for node in self.nodes)
+
+    def setting(self, name: str) -> Any:
+        """Return the inventory's value of one of `inventory.SETTINGS`, or None."""
+        return self._read().settings[name]
+
     def host(self, name: str) -> Host:
         """Return the host of this name, or raise Failure."""
         return _named(name, self.hosts, "host")

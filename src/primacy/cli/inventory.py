@@ -15,7 +15,7 @@ import shlex
 import sys
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +29,9 @@ FRESH_S = 60.0
 KEEP_S = 30 * 86400
 RENDER_TIMEOUT_S = 120.0
 RENDER_AGAIN_TIMEOUT_S = 20.0  # shorter, because the last result can stand in
+SETTINGS = ("primacy_maintenance_window", "cluster_secrets_renew_days")  # without the roles' defaults
 VARIABLES = (
+    *SETTINGS,
     *("primacy_cluster", "primacy_region", "primacy_secrets_dir", "primacy_role", "primacy_az"),
     *("primacy_instance", "ec2_state", "group_names", "ansible_host", "ansible_port", "ansible_user"),
     *("ansible_ssh_private_key_file", "ansible_private_key_file", "ansible_ssh_common_args"),
@@ -43,7 +45,10 @@ FIND_HOSTS = (
     "{% set _ = values.update({name: hostvars[host][name]}) %}{% endfor %}"
     "{% set _ = found.update({host: values}) %}{% endfor %}"
 )
-NO_NODES = "site.yml builds the cluster. If it exists, check -i, its name and region, and the AWS account."
+NO_NODES = (
+    "site.yml builds the cluster. If it exists, `primacy list` shows its name and region: compare them with"
+    " the inventory's, and check -i and the AWS account."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +67,10 @@ class Host:
     private_ip: str = ""
 
     @property
+    def is_off(self) -> bool:
+        return self.state in ("stopping", "stopped")
+
+    @property
     def is_replica(self) -> bool:
         return self.group == "db" and re.fullmatch(r"read\d+", self.name) is not None
 
@@ -76,6 +85,7 @@ class Inventory:
     hosts: tuple[Host, ...]
     store_table: str = "primacy"
     sources: tuple[str, ...] = ()  # as Ansible found them
+    settings: Mapping[str, Any] = field(default_factory=dict)
 
     def of_next_generation(self) -> Inventory:
         """Return the same inventory with the next generation's nodes as the database nodes."""
@@ -142,7 +152,8 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
         replace(h, group="db_next") if h.group == "db" and h.generation > current else h for h in hosts
     )
     name, region = node.get("primacy_cluster", ""), node.get("primacy_region", "")
-    return Inventory(name, region, secrets, hosts, table, tuple(node.get("ansible_inventory_sources", ())))
+    sources = tuple(node.get("ansible_inventory_sources", ()))
+    return Inventory(name, region, secrets, hosts, table, sources, {key: node.get(key) for key in SETTINGS})
 
 
 def _fetch_secrets(inventory: Inventory) -> None:
@@ -189,9 +200,17 @@ def _host(name: str, values: Mapping[str, Any]) -> Host:
 def _render(sources: Sequence[str], timeout_s: float) -> dict[str, dict[str, Any]]:
     args = ("all[0]", *WITH_COLLECTION, *inventory_options(sources))
     variables, output = render(FIND_HOSTS, "found", args, {}, timeout_s)
+    if not variables and re.search("No inventory was parsed", output) and not _is_named(sources, output):
+        hint = "Name one with -i or ANSIBLE_INVENTORY. `primacy init` writes one for a new cluster."
+        raise Failure("NoInventory", "no inventory is named, and Ansible has no default here", hint)
     if variables is None or (not variables and re.search("(Unable|Failed) to parse", output)):
         raise _unreadable(output)
     return dict(variables)
+
+
+def _is_named(sources: Sequence[str], output: str) -> bool:
+    """True unless Ansible has only missed its built-in default. It warns of any other that it cannot read."""
+    return bool(sources or re.search("(Unable|Failed) to parse (?!/etc/ansible/hosts)", output))
 
 
 def _unreadable(output: str) -> Failure:

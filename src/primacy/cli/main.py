@@ -10,24 +10,30 @@ from pathlib import Path
 import click
 
 from primacy.cli.bundle import bundle
+from primacy.cli.clusters import list_clusters
 from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
 from primacy.cli.drill.command import drill
 from primacy.cli.explain import explain
+from primacy.cli.help import SectionedGroup
 from primacy.cli.history import history
 from primacy.cli.iam_policy import iam_policy
 from primacy.cli.logs import logs
+from primacy.cli.maintain.command import maintain
 from primacy.cli.migrate.command import migrate
 from primacy.cli.page.command import page
 from primacy.cli.prometheus import prometheus
 from primacy.cli.rotate import rotate
+from primacy.cli.shell import ssh
+from primacy.cli.status import status
 from primacy.cli.token import token
 from primacy.cli.upgrade import upgrade
 from primacy.cli.version import print_version
 
 LOCAL = (completion, explain, history, iam_policy, token)
 OVER_SSH = (bundle, ctl, drill, logs, migrate, page, prometheus, psql, rotate, upgrade)
+DAILY = (list_clusters, maintain, ssh, status)
 
 
 def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
@@ -35,7 +41,11 @@ def _use_vault_password(_context: click.Context, _option: click.Parameter, file:
         os.environ["ANSIBLE_VAULT_PASSWORD_FILE"] = file
 
 
-@click.group(commands=[*LOCAL, *OVER_SSH], context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(
+    cls=SectionedGroup,
+    commands=[*LOCAL, *OVER_SSH, *DAILY],
+    context_settings={"help_option_names": ["-h", "--help"]},
+)
 @click.option(
     "-i",
     "--inventory",

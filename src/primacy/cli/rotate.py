@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shlex
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -17,7 +16,7 @@ from primacy.cli.ctl import AS_POSTGRES
 from primacy.cli.errors import Failure, Interrupted
 from primacy.cli.remote import PYTHON
 from primacy.cli.run_ansible import play, playbook_argv
-from primacy.cli.text import printable
+from primacy.cli.text import printable, utc
 
 SETTINGS = "/etc/primacy/rotation.json"
 PROGRAM = (*AS_POSTGRES, *PYTHON, "-m", "failover_agent.rotation")
@@ -76,17 +75,13 @@ def _passwords(cluster: Cluster, roles: Sequence[str], yes: bool) -> None:
 
 def _described(plans: Sequence[Mapping[str, Any]]) -> Iterator[str]:
     for plan in plans:
-        due = _time(plan["due_at"]) if plan["due_at"] else "now"
-        yield f"{plan['role']}: {plan['current']} since {_time(plan['rotated_at'])}; due {due}."
+        due = utc(plan["due_at"]) if plan["due_at"] else "now"
+        yield f"{plan['role']}: {plan['current']} since {utc(plan['rotated_at'])}; due {due}."
         yield f"  Would give {plan['next']} a new password and publish it. {plan['current']} keeps working."
         if plan["replaces_previous"]:
             yield f"  Clients that still log in as {plan['next']} would be refused."
         if plan["last_failure"]:
             yield f"  The last run failed: {plan['last_failure']}"
-
-
-def _time(at: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(at))
 
 
 def _certificates(cluster: Cluster, what: str, extra: Sequence[str], yes: bool) -> None:

@@ -182,7 +182,7 @@ class Link:
                 f"the host key of {error.hostname} differs from the one in the inventory's known_hosts file",
                 f"Find out why. If you replaced the key: ssh-keygen -R {error.hostname} -f KNOWN_HOSTS",
             )
-        if self.host.state in ("stopping", "stopped"):
+        if self.host.is_off:
             return Unreachable(name, f"the instance is {self.host.state}", "Start the instance.")
         if self.closed.is_set() or isinstance(error, TimeoutError):
             return Unreachable(name, f"no answer to SSH in {timeout_s:.3g} s")

@@ -37,7 +37,7 @@ PATIENT = profile(10, 60, attempts=6)  # for calls that a run cannot do without
 BRIEF = profile(5, 8, attempts=2)  # for a region or service that may be down, and must not hold up a run
 
 
-def session(region: str) -> Any:
+def session(region: str | None) -> Any:
     return boto3.session.Session(region_name=region)
 
 

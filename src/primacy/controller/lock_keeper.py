@@ -59,7 +59,7 @@ def take(lock: Lock) -> tuple[str, str]:
     if other is None:
         return "held", ""
     return "taken", (
-        f"ClusterLocked: {_holder(other)} is changing the cluster '{lock.cluster}'. Nothing was changed."
+        f"ClusterLocked: {describe(other)} is changing the cluster '{lock.cluster}'. Nothing was changed."
         " HINT: wait for that run or interrupt it, then run this playbook again. If its controller is gone,"
         f" the lock expires in {max(other.expires - other.now, 0)} s."
     )
@@ -100,7 +100,9 @@ def keep(lock: Lock, request: Request) -> None:
 
 
 def _terminate(lock: Lock, instead: Seen) -> None:
-    why = f"{_holder(instead)} has it now" if instead.holder else "it was deleted, or another run has used it"
+    why = (
+        f"{describe(instead)} has it now" if instead.holder else "it was deleted, or another run has used it"
+    )
     if processes.is_running(lock.run.process):
         processes.tell(
             lock.run.process,
@@ -111,7 +113,7 @@ def _terminate(lock: Lock, instead: Seen) -> None:
             os.kill(processes.pid_of(lock.run.process), signal.SIGTERM)
 
 
-def _holder(seen: Seen) -> str:
+def describe(seen: Seen) -> str:
     assert seen.holder is not None, "only a lock that exists has a holder"
     run, since = seen.holder, time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seen.since))
     return f"{run.playbook} ({run.user}@{run.host}, process {processes.pid_of(run.process)}, since {since})"

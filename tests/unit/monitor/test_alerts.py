@@ -74,6 +74,7 @@ HEALTHY = Seen(
     failing_targets=[],
     scheduled={"switchover": None, "stale": False},
     drills={},
+    maintenance={},
     updates={},
 )
 NOTHING_KNOWN = Seen(NOW, "db2", agents={"db1": None, "db2": False, "db3": None})
@@ -111,6 +112,14 @@ def scheduled(state: str, hours_ago: float = 1) -> Seen:
 def drilled(scheduled_days_ago: float, passed_days_ago: float) -> Seen:
     scheduled_at, passed_at = (NOW - days * DAY_S for days in (scheduled_days_ago, passed_days_ago))
     return but("drills", scheduled_at=scheduled_at, passed_at=passed_at)
+
+
+def maintained(set_days_ago: float, completed_days_ago: float) -> Seen:
+    """A daily window that closed an hour or two ago."""
+    since, completed_at = (NOW - days * DAY_S for days in (set_days_ago, completed_days_ago))
+    hour = int(NOW // HOUR_S)
+    window = f"{(hour - 2) % 24:02}:00-{(hour - 1) % 24:02}:00"
+    return but("maintenance", window=window, since=since, record={"completed_at": completed_at, "left": []})
 
 
 def due(security_days: float = 0, lists_days: float | None = 0, first_days: float = 99) -> Seen:
@@ -173,6 +182,8 @@ CASES: list[tuple[str, Seen, Seen]] = [
         "rotation-overdue",
         *(replace(HEALTHY, rotations={"failing": {"app": (NOW - h * 3600, "why")}}) for h in (7, 5)),
     ),
+    ("maintenance-missed", maintained(99, 1.5), maintained(99, 0.9)),
+    ("maintenance-missed", maintained(1.5, 99), maintained(0.9, 99)),
     ("security-updates-overdue", due(security_days=8), due(security_days=6)),
     ("package-lists-outdated", due(lists_days=4), due(lists_days=2)),
     ("package-lists-outdated", due(lists_days=None, first_days=4), due(lists_days=None, first_days=2)),

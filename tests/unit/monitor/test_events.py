@@ -3,6 +3,7 @@
 import json
 import threading
 import time
+from dataclasses import asdict
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
@@ -10,6 +11,7 @@ import pytest
 from tests.support import pair_status
 
 from primacy.common.errors import Failure
+from primacy.node.maintenance import Record
 from primacy.node.monitor.alerts.tracking import Active, described
 from primacy.node.monitor.events import deliver, notice_changes
 from primacy.node.monitor.events.outbox import MOST, RESOLVED_AFTER_S, Outbox
@@ -261,3 +263,18 @@ def test_a_new_writer_is_reported_once_when_it_has_taken_over_also_across_a_rest
     assert notice(1, "standby", 2) == notice(2, "taking over", 3) == ["test"]
     assert notice(3, "writer", 3) == notice(4, "writer", 3) == ["test", "writer-changed"]
     assert (receiver.received[-1]["writer"], receiver.received[-1]["term"]) == ("shop", 3)
+
+
+def test_each_event_of_maintenance_is_sent_once_also_after_a_restart(tmp_path, receiver):
+    monitors = Monitors(tmp_path, Events(webhook_url=receiver.url))
+    record = Record().with_event(T0 - 60, "finished", "before the target was set", "ann")
+    for state in ("started", "failed", "started", "finished"):  # within one second
+        record = record.with_event(T0 + 1, state, "updates", "ann")
+        for node in NODES:
+            monitors.start(node)
+            monitors.running[node].notice_maintenance({"record": asdict(record)}, T0 + 2)
+        monitors.deliver()
+
+    states = [state.removeprefix("maintenance-") for state in receiver.states()]
+    assert states == ["test", "started", "failed", "started", "finished"]
+    assert receiver.received[-1]["text"] == "[shop] maintenance finished\nupdates"

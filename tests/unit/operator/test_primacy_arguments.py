@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 
 import click
 import pytest
 from click.shell_completion import ShellComplete
+from click.testing import CliRunner
 
 from primacy.cli import inventory
 from primacy.cli.ctl import take_node
+from primacy.cli.help import SECTIONS
 from primacy.cli.logs import Entry, logs
 from primacy.cli.main import main
 
@@ -85,3 +88,11 @@ def test_an_entry_is_one_line_that_cannot_control_the_terminal() -> None:
     assert entry.line(False) == r"1970-01-01T00:00:01.500Z db1 a: größe\x1b[2J\r\nforged\x9b\u202e"
     assert entry.line(True).isascii()
     assert json.loads(entry.line(True))["message"] == message
+
+
+def test_the_help_has_a_section_for_every_command_and_cuts_no_summary() -> None:
+    _, _, listed = CliRunner().invoke(main, ["--help"]).stdout.partition("\nCreate:\n")
+
+    assert set(main.commands) <= {name for names in SECTIONS.values() for name in names}
+    assert set(re.findall(r"^  (\S+)", listed, re.MULTILINE)) == set(main.commands)
+    assert "..." not in listed

@@ -158,6 +158,8 @@ primacy_has_aws_s3: >-
   or postgresql_extensions | default([], true) | map(attribute='name') | intersect(['aws_s3', 'aws_commons']) | length > 0 }}
 primacy_s3_statements: "{{ primacy_s3_import_buckets | primacy.primacy.s3_statements(primacy_s3_export_buckets, primacy_s3_kms_keys) }}"
 primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(17) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"
+# `primacy maintain` gives update.yml the end of its window, in seconds since 1970. Each use reads the clock again.
+primacy_window_has_closed: "{{ 0 < update_until | default(0) | int <= now().timestamp() }}"
 primacy_is_sized: "{{ primacy_sizing | default('none') == 'auto' }}"
 # {memory_mib, vcpus} of this host's type, looked up by playbooks/internal/check_inventory.yml. 0: unknown.
 primacy_instance_size: >-

@@ -43,6 +43,7 @@ primacy_pooler: "{{ 'pgpool' if ha_stack | default('pgpool') == 'pgpool' else 'n
 # The rest is left for agents, operators and direct clients.
 primacy_pool_connections: "{{ (postgresql_max_connections | default(200, true) | int - 20) * 3 // 4 }}"
 primacy_drill_window: ""
+primacy_maintenance_window: ""
 primacy_prewarm: false
 primacy_sizing: none
 primacy_audit: false

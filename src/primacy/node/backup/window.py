@@ -1,4 +1,4 @@
-"""The windows in which backups and drills start. Playbooks load this often, so it has no dependencies."""
+"""The windows in which backups, drills and maintenance start. Playbooks load it, so it imports little."""
 
 from __future__ import annotations
 
@@ -28,6 +28,11 @@ class Window:
         """Return when the window opened, or None if it closed more than `late_s` before this time."""
         since_open = (int(moment) - self.opens_s) % self.every_s
         return int(moment) - since_open if since_open < self.lasts_s + late_s else None
+
+    def count_between(self, since: float, until: float) -> int:
+        """Return how many windows opened after `since`, and have closed by `until`."""
+        last, first = ((at - self.opens_s) // self.every_s for at in (until - self.lasts_s, since))
+        return max(int(last - first), 0)
 
 
 def parse_window(text: str) -> Window:

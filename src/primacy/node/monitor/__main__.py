@@ -23,6 +23,7 @@ from primacy.node.monitor.context import Monitor
 PARTS: tuple[str, ...] = (
     "load",
     "scheduled",
+    "maintenance",
     "history",
     "replicas.autoscaler",
     "alerts.watcher",

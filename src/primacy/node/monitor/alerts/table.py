@@ -6,6 +6,7 @@ from primacy.node.monitor.alerts import (
     conditions,
     ldap_sync,
     logins,
+    maintenance,
     migration,
     partner,
     pending_updates,
@@ -390,7 +391,7 @@ _TABLE = (
 )
 _FEATURES = (
     *(logins, pending_updates, rotations, ldap_sync, storage),
-    *(replicas, migration, partner, verification, prometheus),
+    *(replicas, migration, partner, verification, prometheus, maintenance),
 )
 ALERTS: dict[str, Alert] = {alert.name: alert for alert in _TABLE}
 ALERTS |= {alert.name: alert for feature in _FEATURES for alert in feature.ALERTS}

@@ -224,6 +224,7 @@ class Watcher:
             failing_targets=monitor.get("/events/failing") or [],
             scheduled=monitor.guarded("reading the schedule", lambda: monitor.get("/scheduled", cached=1)),
             drills=self._drills.facts,
+            maintenance=monitor.get("/maintenance"),
             updates=updates.read(self._updates_dir),
             rotations=monitor.guarded("reading rotations", lambda: self._rotations.read(agent, now)),
             autoscaling=monitor.get("/replicas"),

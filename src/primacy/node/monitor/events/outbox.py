@@ -72,6 +72,18 @@ class Outbox:
             self._state["term"] = term
             self._save()
 
+    def notice_maintenance(self, facts: Json, now: float) -> None:
+        """Queue the events of `primacy maintain` that are new, unless they are older than this queue."""
+        with self._lock:
+            for event in (facts["record"] or {}).get("events", ()):
+                if (at := event["at"]) > self._state.get("maintenance", self._state["since"]):
+                    fields = {name: event[name] for name in ("summary", "by")}
+                    self._enqueue(
+                        self._event(f"maintenance/{at}", f"maintenance-{event['state']}", at, now, fields)
+                    )
+                    self._state["maintenance"] = at
+            self._save()
+
     def _enqueue(self, *events: Json) -> None:
         for queue in self._state["targets"].values():
             queue["waiting"] = [*queue["waiting"], *events][-MOST:]

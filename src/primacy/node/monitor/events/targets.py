@@ -67,6 +67,8 @@ def text(event: Json) -> str:
     cluster, state = event["cluster"], event["state"]
     if state == "test":
         return f"[{cluster}] TEST: {event['summary']}"
+    if state.startswith("maintenance-"):
+        return f"[{cluster}] {state.replace('-', ' ')}\n{event['summary']}"
     if state == "writer-changed":
         return f"[{cluster}] the writing region has changed: {event['writer']} writes in term {event['term']}"
     if role := {"primary-changed": "primary", "leader-changed": "standby leader"}.get(state):

@@ -1,0 +1,63 @@
+"""`primacy maintain`: its options, and the window."""
+
+from __future__ import annotations
+
+import math
+import signal
+import sys
+import time
+from collections.abc import Sequence
+
+import click
+
+from primacy.cli import pair
+from primacy.cli.connection import Cluster
+from primacy.cli.errors import Failure
+from primacy.cli.text import utc
+from primacy.node.backup.window import Window, parse_weekly_window
+
+SET_IT = 'Set primacy_maintenance_window to a UTC range such as "Sun 03:00-05:00", and run site.yml.'
+
+
+@click.command()
+@click.option("--dry-run", is_flag=True, help="Only show what is due, also outside the window.")
+@click.option("--now", "at_once", is_flag=True, help="Ignore the window: do all that is due, at once.")
+@pair.extra_vars_option
+@click.pass_obj
+def maintain(cluster: Cluster, dry_run: bool, at_once: bool, extra: Sequence[str]) -> None:
+    """Do what is due, if the maintenance window is open.
+
+    That is update.yml, new certificates, `failoverctl verify` and the restore test. Run it every half hour.
+    The exit status is 0 unless something has failed or was refused. Updates include a switchover.
+    """
+    window, now = _window(cluster, is_needed=not (at_once or dry_run)), time.time()
+    opened_at, closes_at = now, math.inf
+    if window and not at_once:
+        opened_at = window.opened_at(now) or round(window.next_in(now))
+        closes_at = opened_at + window.lasts_s
+        click.echo(f"The window of {cluster.name} is from {utc(opened_at)} to {utc(closes_at)}.")
+    if not dry_run and now < opened_at:
+        click.echo("Nothing to do until then.")
+        return
+    if cluster.is_stopped:
+        click.echo("Nothing to do: the cluster is stopped.")
+        return
+    from primacy.cli.maintain.run import Run  # imports boto3
+
+    run = Run(cluster, extra, closes_at)
+    if dry_run:
+        run.show(opened_at)
+        return
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # so that the end is recorded
+    run.perform(opened_at)
+
+
+def _window(cluster: Cluster, is_needed: bool) -> Window | None:
+    if not (text := str(cluster.setting("primacy_maintenance_window") or "")):
+        if is_needed:
+            raise Failure("NotConfigured", f"the cluster {cluster.name} has no maintenance window", SET_IT)
+        return None
+    try:
+        return parse_weekly_window(text)
+    except ValueError as error:
+        raise Failure("MaintenanceWindowImpossible", f"primacy_maintenance_window: {error}", SET_IT) from None

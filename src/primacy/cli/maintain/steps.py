@@ -1,0 +1,54 @@
+"""Performs the steps of maintenance. Each can be repeated after an interruption."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Sequence
+
+from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary
+from primacy.cli.connection import Cluster
+from primacy.cli.errors import Failure, Unreachable
+from primacy.cli.maintain.due import CERTIFICATES, RESTORE_TEST, SEE_STATUS, UPDATES, VERIFY
+from primacy.cli.run_ansible import PLAYBOOK_S, play
+from primacy.common.wait import call_with_retry, poll
+
+PLAYBOOKS = {UPDATES: "update", CERTIFICATES: "rotate_certificates", RESTORE_TEST: "prove_backup"}
+UNIT = "primacy-maintain-verify.service"
+# In a unit, because it can take longer than an SSH tunnel lasts. One that is still running is awaited.
+START_VERIFY = f"""
+[ "$(systemctl show -P SubState {UNIT})" = running ] && exit
+systemctl stop {UNIT} 2>/dev/null; systemctl reset-failed {UNIT} 2>/dev/null
+exec systemd-run --quiet --unit={UNIT} --remain-after-exit failoverctl verify
+"""
+POLL_S, SILENT_S = 5.0, 300.0
+
+
+def perform(cluster: Cluster, step: str, extra: Sequence[str], closes_at: float) -> None:
+    """Raises Failure."""
+    if step == VERIFY:
+        _verify(cluster)
+        return
+    variables: dict[str, object] = {"rotate_keeps_release": True} if step == CERTIFICATES else {}
+    if step == UPDATES and closes_at < math.inf:
+        variables["update_until"] = int(closes_at)
+    play(PLAYBOOKS[step], cluster.inventory, *extra, "-e", json.dumps(variables), as_typed=True)
+
+
+def _verify(cluster: Cluster) -> None:
+    node = require_primary(cluster, SEE_STATUS, STATUS_TIMEOUT_S)
+    if not (started := cluster.run(node, ["sh", "-c", START_VERIFY])).ok:
+        raise Failure("RemoteCommandFailed", f"cannot start {UNIT}: {started.error_line}", SEE_STATUS)
+
+    def read_state() -> str:
+        return cluster.run(node, ["systemctl", "show", "-P", "SubState", UNIT]).stdout.strip()
+
+    for _ in poll(PLAYBOOK_S, POLL_S):
+        state = call_with_retry(read_state, lambda error: isinstance(error, Unreachable), SILENT_S, POLL_S)
+        if state == "exited":
+            return
+        if state in ("failed", "dead"):
+            break
+    log = cluster.run(node, ["journalctl", "-u", UNIT, "-o", "cat", "-n", "12"]).stdout.strip()
+    hint = "Run `primacy ctl verify`, which shows the whole result."
+    raise Failure("MaintenanceFailed", f"`failoverctl verify` did not pass on {node.name}:\n{log}", hint)

@@ -1,0 +1,88 @@
+"""`primacy status`: `failoverctl status`, completed by the alerts, the stopped instances and the window."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import sys
+import time
+from collections.abc import Iterator
+
+import click
+
+from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S, choose
+from primacy.cli.connection import Cluster, Host
+from primacy.cli.errors import Failure, Unreachable
+from primacy.cli.remote import Json, answer_of
+from primacy.cli.terminal import attach
+from primacy.cli.text import note, printable, utc
+
+
+@click.command()
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON document.")
+@click.pass_obj
+def status(cluster: Cluster, as_json: bool) -> None:
+    """Show the nodes, their lag, the alerts and the next maintenance window.
+
+    The JSON is that of `failoverctl status`, with `alerts` (null if the monitor does not answer), `stopped`
+    and `maintenance`. To watch a cluster, use `primacy ctl status --watch` or `primacy page`.
+    """
+    if cluster.is_stopped:
+        hint = "\n".join(["After `primacy stop`, run `primacy start`. Otherwise:", *_how_to_start(cluster)])
+        raise Unreachable(f"cluster {cluster.name}", "all nodes are stopped", hint)
+    try:
+        choice = choose(cluster)
+    except Unreachable as silent:
+        raise silent.with_hint("\n".join([silent.hint, *_how_to_start(cluster)])) from None
+    if choice.why_not_primary:
+        note(f"{choice.why_not_primary}; using {choice.node.name}")
+    more = _beyond_the_agent(cluster, choice.node)
+    if as_json:
+        of_agent = answer_of(cluster.run(choice.node, STATUS, STATUS_TIMEOUT_S), "failoverctl")
+        click.echo(json.dumps(of_agent | more, indent=2))
+        return
+    exit_status = attach(cluster.link(choice.node), ["env", "LC_ALL=C.UTF-8", "failoverctl", "status"])
+    click.echo("\n".join(["", *map(printable, (*_how_to_start(cluster), *_lines(more)))]))
+    sys.exit(exit_status)
+
+
+def _beyond_the_agent(cluster: Cluster, node: Host) -> Json:
+    def ask(path: str) -> Json:
+        with contextlib.suppress(Failure):  # the monitor is down, or of an earlier release
+            return dict(cluster.monitor(node, path))
+        return {}
+
+    found: Json = {"alerts": ask("/alerts").get("alerts"), "stopped": _stopped(cluster), "maintenance": None}
+    if facts := ask("/maintenance"):
+        from primacy.node.backup.window import parse_weekly_window
+
+        window, now = parse_weekly_window(facts["window"]), time.time()
+        found["maintenance"] = facts | {"opens_at": window.opened_at(now) or round(window.next_in(now))}
+    return found
+
+
+def _stopped(cluster: Cluster) -> dict[str, str]:
+    """Return the IDs of the instances that should run, by name."""
+    needed = (host for host in cluster.hosts if not host.is_replica and host.group != "db_retired")
+    return {host.name: host.instance_id for host in needed if host.is_off}
+
+
+def _how_to_start(cluster: Cluster) -> Iterator[str]:
+    for name, its_id in _stopped(cluster).items():
+        yield f"{name} is stopped: aws ec2 start-instances --region {cluster.region} --instance-ids {its_id}"
+
+
+def _lines(more: Json) -> Iterator[str]:
+    if not more["alerts"]:
+        yield (
+            "alerts: unknown, because the monitor does not answer" if more["alerts"] is None else "no alerts"
+        )
+    for alert in more["alerts"] or ():
+        where = f" ({alert['node']})" if alert["node"] else ""
+        yield f"{alert['severity']} {alert['name']}{where}: {alert['detail']}"
+        yield f"  → {alert['action']}"
+    if facts := more["maintenance"]:
+        when = "open since" if facts["opens_at"] <= time.time() else "next on"
+        yield f"maintenance window {facts['window']}: {when} {utc(facts['opens_at'])}"
+        for event in (facts["record"] or {}).get("events", [])[-1:]:
+            yield f"  {event['state']} on {utc(event['at'])}: {event['summary']}"

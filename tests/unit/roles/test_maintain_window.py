@@ -1,0 +1,54 @@
+"""After the end of the maintenance window, a rolling step finishes its host and begins no other."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+# The window ends between the step's two tasks.
+STEP = """
+- ansible.builtin.copy: {dest: "{{ here }}/until", content: "1"}
+- ansible.builtin.copy: {dest: "{{ here }}/{{ inventory_hostname }}.done", content: ""}
+"""
+
+
+@pytest.mark.playbook
+def test_the_host_in_progress_is_finished_and_no_other_is_begun(tmp_path: Path) -> None:
+    (tmp_path / "step/tasks").mkdir(parents=True)
+    (tmp_path / "step/tasks/main.yml").write_text(STEP)
+    (tmp_path / "until").write_text(str(int(time.time()) + 3600))
+    (tmp_path / "failoverctl").write_text("""#!/bin/sh\necho '{"holder": "db1"}'\n""")
+    (tmp_path / "failoverctl").chmod(0o755)
+    variables = {
+        "ansible_connection": "local",
+        "ansible_become": False,
+        "here": str(tmp_path),
+        "ansible_python_interpreter": sys.executable,
+        "primacy_node_hosts": [],
+        "rolling_hosts": "all",
+        "rolling_role": f"{tmp_path}/step",
+        "rolling_tasks": "main",
+        "rolling_stops_postgresql": False,
+        "update_until": "{{ lookup('ansible.builtin.file', here ~ '/until') }}",
+    }
+    program = str(Path(sys.executable).with_name("ansible-playbook"))
+
+    done = subprocess.run(
+        [program, "playbooks/internal/rolling.yml", "-i", "db1,db2,db3", "-e", json.dumps(variables)],
+        cwd=ROOT,
+        env=os.environ
+        | {"PATH": f"{tmp_path}:{os.environ['PATH']}", "ANSIBLE_INVENTORY_ENABLED": "host_list"},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+    )
+
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert [file.stem for file in tmp_path.glob("*.done")] == ["db2"]
