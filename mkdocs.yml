@@ -29,6 +29,7 @@ nav:
       - how-to/databases.md
       - how-to/sizing.md
       - how-to/backup-and-pitr.md
+      - how-to/staging.md
       - how-to/second-region.md
       - how-to/governed-accounts.md
       - how-to/maintenance.md

@@ -42,6 +42,8 @@ postgresql_ldap_ca_file: ""
 postgresql_ldap_sync: {}
 # Directories outside the data volume that the server may write to.
 postgresql_writable_paths: []
+# Whether the server exchanges packets only with its VPC and its clients' networks.
+postgresql_confined: false
 # Debian packages of extensions, on every node.
 postgresql_extension_packages: []
 # Applied on the current primary (tasks/objects.yml). Nothing is ever dropped.

@@ -108,6 +108,11 @@ argument_specs:
       postgresql_ldap_sync:
         type: dict
         description: Create and disable login roles to follow [LDAP groups](../how-to/directory-logins.md#roles-that-follow-groups).
+      postgresql_confined:
+        type: bool
+        description:
+          - Whether PostgreSQL and its child processes reach only the VPC and the networks of its clients. `primacy clone` sets it.
+          - Needs a PostgreSQL restart.
       postgresql_writable_paths:
         type: list
         elements: str

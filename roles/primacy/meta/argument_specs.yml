@@ -75,6 +75,10 @@ argument_specs:
         type: bool
         default: "`false`"
         description: Whether the database nodes have termination protection, and `teardown.yml` is refused.
+      primacy_copy_of:
+        type: str
+        default: empty
+        description: The source of a [copy](../how-to/staging.md). `primacy clone` sets it, and it becomes the tag `primacy:copy-of`.
       primacy_node_count:
         type: int
         description:

@@ -11,6 +11,7 @@ restore_snapshot: ""
 restore_timeline: ""
 restore_base_backup: ""
 restore_allow_invalid_databases: false
+restore_masking: {}
 restore_bucket: ""
 restore_kms_key: "{{ primacy_backup_kms_key }}"
 restore_data_dir: "{{ postgresql_data_dir | default('/srv/postgresql/' ~ (postgresql_version | default(17)) ~ '/main') }}"

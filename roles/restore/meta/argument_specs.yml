@@ -15,6 +15,8 @@ argument_specs:
       restore_timeline: {type: raw, description: "The timeline of the target. Empty: the current one."}
       restore_base_backup: {type: str, description: "Label of the base backup to start from. Empty: the newest suitable one."}
       restore_allow_invalid_databases: {type: bool, description: "Accept databases that were being dropped at the target."}
+      restore_masking:
+        {type: dict, description: "By database, a SQL script that runs before clients are admitted. Paths are relative to the inventory."}
       restore_bucket:
         {type: str, description: "The bucket with the backups, in any region. Empty: the one that Primacy created in this region."}
       restore_kms_key:

@@ -35,5 +35,12 @@ restore__request:
     {{- names.append(role.name) -}}
     {%- endfor -%}
     {{ names }}
+  is_copy: "{{ primacy_copy_of is truthy and restore__proof is not defined }}"
+  masking: >-
+    {%- set scripts = {} -%}
+    {%- for database, file in restore_masking.items() if restore__proof is not defined -%}
+    {{- scripts.update({database: lookup('ansible.builtin.file', [inventory_dir, file] | path_join)}) -}}
+    {%- endfor -%}
+    {{ scripts }}
   options: "{{ restore__options | default([]) }}"
   proof: "{{ restore__proof | default({}) }}" # extra checks for playbooks/prove_backup.yml

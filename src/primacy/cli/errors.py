@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
+
 import click
 
 from primacy.cli.text import printable
@@ -48,6 +51,15 @@ class SessionLost(Interrupted):
 
 class NoMonitor(Unreachable):
     """The node answers, but its monitor does not."""
+
+
+@contextlib.contextmanager
+def reported() -> Iterator[None]:
+    """Turn the failures of the controller's programs into those that Click prints."""
+    try:
+        yield
+    except errors.Failure as failure:
+        raise Failure(failure.name, failure.message, failure.hint) from None
 
 
 def not_written(file: object, error: OSError, hint: str = "") -> Failure:

@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 
 from primacy.cli.bundle import bundle
+from primacy.cli.clone import clone
 from primacy.cli.clusters import list_clusters
 from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
@@ -23,6 +24,7 @@ from primacy.cli.logs import logs
 from primacy.cli.maintain.command import maintain
 from primacy.cli.migrate.command import migrate
 from primacy.cli.page.command import page
+from primacy.cli.power import start, stop
 from primacy.cli.prometheus import prometheus
 from primacy.cli.rotate import rotate
 from primacy.cli.shell import ssh
@@ -32,8 +34,8 @@ from primacy.cli.upgrade import upgrade
 from primacy.cli.version import print_version
 
 LOCAL = (completion, explain, history, iam_policy, token)
-OVER_SSH = (bundle, ctl, drill, logs, migrate, page, prometheus, psql, rotate, upgrade)
 DAILY = (list_clusters, maintain, ssh, status)
+OVER_SSH = (bundle, clone, ctl, drill, logs, migrate, page, prometheus, psql, rotate, start, stop, upgrade)
 
 
 def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:

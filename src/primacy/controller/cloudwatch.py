@@ -57,6 +57,11 @@ class CloudWatch:
         if (body := self._found_dashboard()) is not None:
             yield self._board(body)
 
+    def own_alarms(self) -> dict[str, dict[str, Any]]:
+        """Return the alarms that are the cluster's, by name. A caller that may not read any has made none."""
+        found = unless(self._found_alarms, *aws.DENIED) or {}
+        return {name: alarm for name, alarm in found.items() if is_ours(self._alarm(alarm), self._owner)}
+
     def prepare(self) -> None:
         """Create the log groups. Raises Taken."""
         found, days = self._found_groups(), self._request.retention_days

@@ -126,11 +126,15 @@ def _user() -> str:
         return str(os.getuid())
 
 
-def main() -> None:
-    request = Request(**json.loads(sys.argv[1]))
+def lock_for(request: Request) -> Lock:
     run = Run(_user(), socket.gethostname(), request.playbook, processes.scope(), request.process)
     dynamodb = aws.client("dynamodb", request.region, aws.profile(5, 10, attempts=3))  # less than the TTL
-    lock = Lock(dynamodb, request.table, request.cluster, run)
+    return Lock(dynamodb, request.table, request.cluster, run)
+
+
+def main() -> None:
+    request = Request(**json.loads(sys.argv[1]))
+    lock = lock_for(request)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     state, message = take(lock)
     try:

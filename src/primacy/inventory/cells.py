@@ -58,6 +58,8 @@ OPERATIONS = {
     "remove-standby": Operation("removing Primacy from a standby", "playbooks/remove.yml -e remove_hosts=…"),
     "remove": Operation("removing Primacy", "playbooks/remove.yml"),
     "teardown": Operation("a teardown", "playbooks/teardown.yml"),
+    "clone": Operation("a copy for staging", "primacy clone"),
+    "stop": Operation("stopping the cluster", "primacy stop"),
 }
 
 _SITE = "run `playbooks/site.yml`"
@@ -161,9 +163,35 @@ _OPERATIONS = (
          "run `failoverctl region detach` in the cluster that remains"),
         ("roles/partner/tasks/require_detached.yml", "StillAttached"),
     ),
+    Cell(
+        "clone", "no-backups", "RestoreRefused", Basis.PRECONDITION,
+        "a copy is restored from the backups",
+        (_BACKUPS, "run `playbooks/backup.yml`"),
+    ),
+    Cell(
+        "stop", "partner", "NotInAPair", Basis.PRECONDITION,
+        "the partner would report the loss of this region",
+        _DETACH,
+    ),
+    Cell(
+        "stop", "pacemaker", "PacemakerDecides", Basis.UNSUPPORTED,
+        "while failover is paused, Pacemaker starts no primary",
+        _LEAVE_PACEMAKER,
+    ),
+    Cell(
+        "stop", "migration", "MigrationInProgress", Basis.POSTGRESQL,
+        "the other side's replication slots would keep all its WAL meanwhile",
+        ("run `primacy migrate finish` or `primacy migrate abort`",),
+        ("src/primacy/cli/power.py", '{"migration": '),
+    ),
 )
 
 _FEATURES = (
+    Cell(
+        "confined", "backups", "InventoryRefused", Basis.PRECONDITION,
+        "its archive command could not reach S3",
+        ("set `postgresql_confined: false`",),
+    ),
     Cell(
         "rotation", "secrets-directory", "RotationRefused", Basis.PRECONDITION,
         "there is no secret to publish the passwords in",

@@ -57,7 +57,7 @@ _APPLIED = """
     app_host_tcp_retries2 cluster_secrets_renew_days primacy_replication_auth primacy_certificate_names
     primacy_secrets_parameters primacy_writer_dns
     primacy_tags primacy_iam_boundary primacy_iam_policies primacy_security_group_ids
-    primacy_deletion_protection
+    primacy_deletion_protection postgresql_confined
     primacy_sizing primacy_backup_processes
     primacy_data_volume_max_gib primacy_data_volume_iops primacy_data_volume_throughput
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
@@ -74,7 +74,7 @@ _ARGUMENTS = """
     prove_backup_limit_h remove_confirm remove_hosts remove_standbys remove_vip remove_backup
     restore_generation
     restore_cluster restore_to restore_to_name restore_to_xid restore_to_lsn restore_snapshot restore_timeline
-    restore_base_backup restore_allow_invalid_databases restore_bucket restore_kms_key
+    restore_base_backup restore_allow_invalid_databases restore_bucket restore_kms_key restore_masking
     upgrade_check_only upgrade_without_backup upgrade_allow_reindex upgrade_hold_back upgrade_join
     upgrade_go_back upgrade_remove_old upgrade_verify_max_rate
     upgrade_discard_standby upgrade_pair_part upgrade_pair_copies
@@ -173,6 +173,7 @@ _ROWS = (
         Kind.CREATION,
         "Applies to new instances; replace the others.",
     ),
+    ("primacy_copy_of", Kind.CREATION, "Existing volumes do not get the tag."),
     ("cluster_secrets_node_days cluster_secrets_ca_days", Kind.CREATION, "Applies to new certificates."),
     (
         "postgresql_adopt_host postgresql_adopt_data_dir postgresql_adopt_stop",

@@ -14,7 +14,7 @@ from typing import Any
 Values = Mapping[str, Any]
 
 VARIABLES = (
-    *("ha_stack", "postgresql_iam_logins", "postgresql_roles"),
+    *("ha_stack", "postgresql_confined", "postgresql_iam_logins", "postgresql_roles"),
     *("postgresql_version", "primacy_backup", "primacy_check_port", "primacy_fencing"),
     *("primacy_partner", "primacy_reader_balancer", "primacy_replicas", "primacy_secrets"),
     *("primacy_way_out", "primacy_witness_region", "primacy_writer_balancer", "primacy_writer_dns"),
@@ -83,6 +83,8 @@ FEATURES = {
     "iam-logins": Feature("IAM logins", _entries("postgresql_iam_logins", "role", "role")),
     "isolate": Feature("fencing by isolation", _when("primacy_fencing.method", lambda is_: is_ == "isolate")),
     "no-backups": Feature("backups turned off", _when("primacy_backup", lambda on: not is_true(on), "false")),
+    "backups": Feature("backups", _when("primacy_backup", is_true)),
+    "confined": Feature("a confined PostgreSQL", _when("postgresql_confined", is_true)),
     "witness": Feature("a pair's witness", _witness),
     "writer-dns": Feature("the writer's DNS name", _when("primacy_writer_dns.name")),
     "no-egress": Feature("egress by VPC endpoints", _when("primacy_way_out", lambda is_: is_ == "endpoints")),
@@ -94,6 +96,7 @@ FEATURES = {
         "secrets in a directory", _when("primacy_secrets", lambda is_: is_ != "secrets-manager", "directory")
     ),
     "postgresql-13": Feature("PostgreSQL 13", _when("postgresql_version", lambda is_: str(is_) == "13")),
+    "migration": Feature("a migration or a blue/green upgrade in progress"),
     "old-pgbouncer": Feature("PgBouncer before 1.20"),
     "archive-command": Feature("one WAL archive of your own for all generations"),
     "debian-12": Feature("Debian 12 or older"),

@@ -24,7 +24,8 @@ def refusals(operation: str, features: Mapping[str, str]) -> list[Refused]:
     return [
         _refused(cell, f"{title} is not possible", features)
         for cell in CELLS
-        if cell.subject == operation and cell.feature in features and not cell.raised_by
+        if cell.subject == operation and cell.feature in features
+        if not (cell.raised_by and FEATURES[cell.feature].declared)  # otherwise the caller has asked a node
     ]
 
 

@@ -57,15 +57,19 @@ class Account:
         assert history
         return any(json.loads(item["HistoryData"])["newState"]["stateValue"] == "ALARM" for item in history)
 
-    def paged(self) -> list[str]:
-        """Return the alarms that have published the state ALARM."""
+    def published(self) -> list[dict[str, Any]]:
+        """Return all messages of the topic so far."""
         while found := self._sqs.receive_message(QueueUrl=self._queue, MaxNumberOfMessages=10).get(
             "Messages"
         ):
             for message in found:
                 self._published.append(json.loads(message["Body"]))
                 self._sqs.delete_message(QueueUrl=self._queue, ReceiptHandle=message["ReceiptHandle"])
-        return [one["AlarmName"] for one in self._published if one.get("NewStateValue") == "ALARM"]
+        return list(self._published)
+
+    def paged(self) -> list[str]:
+        """Return the alarms that have published the state ALARM."""
+        return [one["AlarmName"] for one in self.published() if one.get("NewStateValue") == "ALARM"]
 
     def values(self, metric: str, node: str = "", since: float = 0) -> list[float]:
         points = self.cloudwatch.get_metric_statistics(

@@ -44,6 +44,8 @@ WITH: dict[str, dict[str, Any]] = {
     },
     "isolate": {"primacy_fencing": {"method": "isolate"}},
     "no-backups": {"primacy_backup": False},
+    "backups": {"primacy_backup": True},
+    "confined": {"postgresql_confined": True},
     "witness": PARTNER | {"primacy_witness_region": "eu-north-1"},
     "writer-dns": {"primacy_writer_dns": {"name": "shop.db.internal"}},
     "no-egress": {"primacy_way_out": "endpoints"},

@@ -13,6 +13,7 @@ primacy_security_group_ids: []
 primacy_image_id: ""
 primacy_app_host: true
 primacy_deletion_protection: false
+primacy_copy_of: ""
 primacy_secrets: directory
 primacy_secrets_parameters: []
 primacy_check_port: 0

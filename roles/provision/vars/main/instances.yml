@@ -9,7 +9,8 @@ provision_node_names: >-
   {{ range(first, first + provision_node_count | int) | map('regex_replace', '^', 'db') | list }}
 provision_node_tags: >-
   {{ ({'primacy:generation': primacy_generation | string} if primacy_generation > 1 else {})
-  | combine({'primacy:role': 'db_next'} if primacy_builds_next_generation else {}) }}
+  | combine({'primacy:role': 'db_next'} if primacy_builds_next_generation else {})
+  | combine({'primacy:copy-of': primacy_copy_of | string} if primacy_copy_of | default('') else {}) }}
 provision_node_azs: >-
   {{ provision_node_names | primacy.primacy.node_zones(provision_azs, provision_node_zones, primacy_other_hosts | default([])) }}
 provision_has_replicas: "{{ (primacy_replica_names | default([]) + primacy_replica_hosts | default([])) | length > 0 }}"

@@ -117,6 +117,7 @@ UNCHECKED: Rows = {
         ),
     ),
     "switching CloudWatch off": ("cloudwatch", _of(cloudwatch="DeleteAlarms DeleteDashboards")),
+    "`primacy stop`": ("cloudwatch", _of(cloudwatch="DisableAlarmActions EnableAlarmActions")),
     "your own KMS key": ("", _of(kms="CreateGrant Decrypt GenerateDataKey* ReEncrypt*")),
     "`primacy_way_out: endpoints`": ("endpoints", _of(route53=_ZONES)),
     "backup copy": (

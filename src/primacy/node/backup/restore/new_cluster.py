@@ -31,7 +31,7 @@ from primacy.common import files, programs, session_options
 from primacy.node.backup import markers
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
-from primacy.node.backup.restore import planner, targets, times, versions
+from primacy.node.backup.restore import planner, staging, targets, times, versions
 from primacy.node.backup.restore.plan import Refusal
 from primacy.node.backup.settings import Settings
 
@@ -75,6 +75,8 @@ class Request:
     proof: Mapping[str, Any] = field(default_factory=dict)  # of a restore test: `ledger`, `limit_s`
     user: str = "postgres"
     replaced_passwords: tuple[str, ...] = ()  # the roles for which the inventory has a password, or NULL
+    is_copy: bool = False  # for `primacy clone`
+    masking: Mapping[str, str] = field(default_factory=dict)  # SQL scripts, by database
 
 
 class NewCluster:
@@ -90,6 +92,8 @@ class NewCluster:
         request = self._request
         config = Path(request.config).read_text()
         source = {"cluster": request.cluster, "repository": config, **request.target}
+        if request.is_copy or request.masking:
+            source["copy"] = json.dumps([request.is_copy, request.masking], sort_keys=True)
         done = self._earlier_result()
         has_started = bool(done) and (self._data / "standby.signal").exists()
         if done.get("asked") == source and (has_started or request.target.get("time") != "latest"):
@@ -199,6 +203,9 @@ class NewCluster:
                         sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(subscription))
                     )
                     disabled.append(f"{subscription} in {database}")
+        if self._request.is_copy:
+            staging.detach(self._connect, databases)
+            prepared, disabled = [], []
         found = {
             "system_identifier": self._control().system_identifier,
             "last_commit": position.last_commit,
@@ -206,6 +213,7 @@ class NewCluster:
             "subscriptions": disabled,
             "old_logins": self._end_replaced_logins(),
         }
+        staging.mask(str(self._bin / "psql"), self._conninfo, self._request.masking, self._request.user)
         return found | (self._read_all_rows(databases) if self._request.proof else {})
 
     def _end_replaced_logins(self) -> list[str]:

@@ -14,6 +14,7 @@ from failover_agent.core.replication.slots import PREFIX
 from primacy.common.units import duration, size
 from primacy.node import schedule
 from primacy.node.monitor import pair
+from primacy.node.monitor.alerts.stops import running_s
 
 Json = pair.Json
 HOUR_S, DAY_S = 3600.0, 86400.0
@@ -56,6 +57,11 @@ class Seen:
     migration: Json | None = None  # empty on a standby, and without a migration
     partner: Json | None = None  # of `cluster`, with `lag_s`; empty without a partner
     writer_dns: str | None = None  # why this node could not set the writer's DNS name; empty if it need not
+    stops: Mapping[float, float] = field(default_factory=dict)
+
+    def age_s(self, since: float) -> float:
+        """Return the time since then, without that in which the cluster was stopped."""
+        return running_s(self.stops, since, self.now)
 
 
 @dataclass(frozen=True, slots=True)
@@ -274,8 +280,9 @@ def backup_overdue(seen: Seen, hours: float) -> Findings:
     if not seen.backups["last"]:
         is_late = seen.backups["looked_at"] and seen.backups_unseen_s > FIRST_BACKUP_S
         return [Finding(seen.me, "there is no backup yet")] if is_late else None
-    age_s = seen.now - seen.backups["last"]
-    return _here(seen, age_s > hours * HOUR_S, f"the last backup ended {duration(age_s)} ago")
+    last = seen.backups["last"]
+    detail = f"the last backup ended {duration(seen.now - last)} ago"
+    return _here(seen, seen.age_s(last) > hours * HOUR_S, detail)
 
 
 @needs("backups")
@@ -293,15 +300,16 @@ def backup_check_failed(seen: Seen, backups: Json, _: float) -> Findings:
 @needs("backups")
 def verification_overdue(seen: Seen, backups: Json, days: float) -> Findings:
     verified = backups.get("checked", {}).get("verify")
-    age_s = seen.now - (verified[0] if verified else backups.get("earliest") or seen.now)
+    age_s = seen.age_s(verified[0] if verified else backups.get("earliest") or seen.now)
     return _here(seen, age_s > days * DAY_S, f"no verification has finished for {duration(age_s)}")
 
 
 @needs("backups")
 def restore_test_overdue(seen: Seen, backups: Json, days: float) -> Findings:
     """Restore tests are optional, so they are only expected once one has run."""
-    age_s = seen.now - backups.get("checked", {}).get("proof", (seen.now,))[0]
-    return _here(seen, age_s > days * DAY_S, f"the last restore test ended {duration(age_s)} ago")
+    last = backups.get("checked", {}).get("proof", (seen.now,))[0]
+    detail = f"the last restore test ended {duration(seen.now - last)} ago"
+    return _here(seen, seen.age_s(last) > days * DAY_S, detail)
 
 
 @needs("postgres")
@@ -364,7 +372,7 @@ def scheduled_switchover_failed(seen: Seen, scheduled: Json, _: float) -> Findin
 @needs("drills")
 def drill_overdue(seen: Seen, drills: Json, days: float) -> Findings:
     is_due = drills and not pair.is_standby_cluster(seen.cluster)
-    age_s = seen.now - max(drills["scheduled_at"], drills["passed_at"]) if is_due else 0
+    age_s = seen.age_s(max(drills["scheduled_at"], drills["passed_at"])) if is_due else 0
     return [Finding("", f"no drill has passed for {duration(age_s)}")] if age_s > days * DAY_S else []
 
 

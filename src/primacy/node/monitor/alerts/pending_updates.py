@@ -20,7 +20,7 @@ def security_updates_overdue(seen: Seen, due: Json, days: float) -> Findings:
 
 @needs("updates")
 def package_lists_outdated(seen: Seen, due: Json, days: float) -> Findings:
-    age_s = seen.now - (due["lists_refreshed_at"] or due["first_checked_at"]) if due else 0
+    age_s = seen.age_s(due["lists_refreshed_at"] or due["first_checked_at"]) if due else 0
     return [Finding(seen.me, f"not refreshed for {duration(age_s)}")] if age_s > days * DAY_S else []
 
 

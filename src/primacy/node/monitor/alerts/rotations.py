@@ -45,7 +45,7 @@ def rotation_overdue(seen: Seen, rotations: Json, hours: float) -> Findings:
     return [
         Finding(seen.me, f"the role {name}, for {duration(seen.now - since)}: {why}", name)
         for name, (since, why) in rotations.get("failing", {}).items()
-        if seen.now - since > hours * HOUR_S
+        if seen.age_s(since) > hours * HOUR_S
     ]
 
 

@@ -30,6 +30,7 @@ from primacy.node.monitor.alerts import (
     partner,
     prometheus,
     rotations,
+    stops,
     storage,
     tracking,
 )
@@ -233,6 +234,7 @@ class Watcher:
             migration=monitor.guarded("reading the migration", migration.read),
             partner=self.partner(cluster),
             writer_dns=(monitor.get("/writer-dns") or {}).get("problem", ""),
+            stops=stops.read(),
         )
 
     def _failed_logins(self, now: float) -> Json | None:

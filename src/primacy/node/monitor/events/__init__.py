@@ -12,6 +12,7 @@ from functools import partial
 
 from prometheus_client.core import Metric
 
+from primacy.node.monitor.alerts import stops
 from primacy.node.monitor.context import Monitor, gauge
 from primacy.node.monitor.events.outbox import Outbox
 from primacy.node.monitor.events.targets import Events, Rejected, Target, configured
@@ -31,6 +32,7 @@ def start(monitor: Monitor) -> None:
         return
     ids = [target.id for target in targets]
     outbox = Outbox(config.state_dir / "events.json", config.cluster, ids, time.time())
+    outbox.skip_changes_before(max(stops.read().values(), default=0))
     monitor.route(DELIVERED, lambda query: outbox.delivered(query.get("target", "")))
     monitor.route("/events/failing", lambda _: [t.name for t in targets if monitor.is_failing(_task(t))])
     monitor.collectors.append(partial(_metrics, outbox, targets))

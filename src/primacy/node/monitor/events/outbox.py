@@ -42,6 +42,10 @@ class Outbox:
         queues = self._state["targets"]
         self._state["targets"] = {name: queues.get(name) or self._new_queue(now) for name in targets}
 
+    def skip_changes_before(self, time: float) -> None:
+        """Send no event for an earlier change of primary, such as the restart by `primacy start`."""
+        self._state["since"] = max(self._state["since"], time)
+
     def _new_queue(self, now: float) -> Json:
         """Begin with a test event, which shows that the target works, and with the alerts that are firing."""
         test = self._event(

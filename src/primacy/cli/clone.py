@@ -1,0 +1,205 @@
+"""`primacy clone`: writes a copy's inventory, and restores the cluster's backups into it.
+
+Of the source, it reads only the inventory and the backups.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+import yaml
+
+from primacy.cli import operations
+from primacy.cli.connection import Cluster
+from primacy.cli.errors import Failure, not_written, reported
+from primacy.cli.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, play, render
+from primacy.cli.text import printable, progress
+from primacy.inventory import copies, definitions, features
+
+RENDER_S = 120.0
+PLUGIN = "primacy.primacy.cluster"
+CONTROLLER = {"ansible_connection": "local", "ansible_python_interpreter": "{{ ansible_playbook_python }}"}
+CONTROLLER |= {"ansible_become": "false"}
+MASKING = "group_vars/all/masking.yml"
+OF_SOURCE = (*copies.READ, "ec2_owner_id", "primacy_backup_bucket", "primacy_backup_kms_key")
+OF_COPY = ("primacy_cluster", "primacy_copy_of", "primacy_region", "primacy_secrets", "primacy_secrets_dir")
+MASK_HELP = "Run this SQL script before clients are admitted, also at every refresh."
+Values = Mapping[str, Any]
+
+
+def _scripts(_context: click.Context, _option: click.Parameter, given: Sequence[str]) -> dict[str, Path]:
+    found = {database: Path(file) for database, _, file in (one.partition("=") for one in given)}
+    if len(found) < len(given) or not all(database and file.is_file() for database, file in found.items()):
+        raise click.BadParameter("name each database once, and a file that exists: --mask app=mask.sql")
+    return found
+
+
+@click.command(short_help="Create or refresh a copy for staging, from the backups.")
+@click.argument("new")
+@click.option("--to", "time", default="", metavar="TIME", help="Target time. Default: the archive's end.")
+@click.option("--mask", multiple=True, metavar="DATABASE=FILE", callback=_scripts, help=MASK_HELP)
+@click.option("--directory", type=Path, metavar="PATH", help="For the inventory. Default: beside this one.")
+@click.option("--inventory-only", is_flag=True, help="Only write the inventory, so that you can edit it.")
+@click.option("--refresh", is_flag=True, help="Delete the copy with its data, and restore it again.")
+@click.option("--yes", is_flag=True, help="Confirm --refresh. Without it, only show what would be deleted.")
+@click.pass_obj
+def clone(cluster: Cluster, new: str, *, time: str, directory: Path | None, **options: Any) -> None:
+    """Restore this cluster's backups into NEW, a cluster of one node in a VPC of its own.
+
+    The copy has none of this cluster's passwords, names, alert targets and connections, and its pg_cron jobs
+    are inactive. If the command is interrupted, run it again.
+    """
+    if not copies.NAME.fullmatch(new) or new == cluster.name:
+        hint = f"Choose up to 40 lowercase letters, digits and hyphens, other than {cluster.name}."
+        raise Failure("BadArgument", f"a copy cannot be named {new!r}", hint)
+    directory = (directory or _directory_of(cluster.sources[0]).with_name(new)).resolve()
+    values = _rendered(cluster.sources, (*OF_SOURCE, *features.VARIABLES))
+    operations.require(cluster, "clone", features.declared(values))
+    if exists := directory.is_dir() and any(directory.iterdir()):
+        copy = _existing(directory, new, cluster.name)
+    elif options["refresh"]:
+        raise Failure("NotACopy", f"there is no inventory {directory}", "Omit --refresh, or use --directory.")
+    else:
+        copy = copies.settings(new, cluster.name, values) | {"primacy_secrets_dir": directory / ".secrets"}
+    secrets = Path(copy["primacy_secrets_dir"]).expanduser()
+    if (secrets / "system-identifier").exists() and not options["refresh"]:
+        hint = "To replace its data, or after a failure in the last steps, add --refresh."
+        raise Failure("RestoreRefused", f"the copy {new} already has data", hint)
+    masking = _masking(directory, copy, options["mask"])
+    volumes, restore = _plan(cluster, values, copy, time)
+    if options["refresh"] and not options["yes"]:
+        what = f"the instances of {new} would be terminated, and its data deleted: {', '.join(volumes)}"
+        raise Failure("NotConfirmed", what, "Confirm that with --yes.")
+    try:
+        if not exists:
+            _write_inventory(directory, copies.settings(new, cluster.name, values), cluster.sources, masking)
+        elif options["mask"]:
+            (directory / MASKING).write_text(_yaml({"restore_masking": masking}))
+    except OSError as error:
+        raise not_written(directory, error, "Name another place with --directory.") from None
+    if options["inventory_only"]:
+        click.echo(printable(f"Edit {directory}, then run this command without --inventory-only."))
+        return
+    if options["refresh"]:
+        _delete(directory, copy, volumes, secrets)
+    progress(f"Restoring {cluster.name} into {new}")
+    play("restore", [str(directory)], "-e", json.dumps(restore))
+    click.echo(printable(f"{new} is a copy of {cluster.name}. See `primacy -i {directory} ctl status`."))
+
+
+def _existing(directory: Path, new: str, source: str) -> dict[str, Any]:
+    copy = _rendered([str(directory)], (*OF_COPY, "postgresql_version", "restore_masking"))
+    if [str(copy.get(name)) for name in OF_COPY[:2]] != [new, source]:
+        message = f"{directory} is not the inventory of {new} with primacy_copy_of: {source}"
+        raise Failure("NotACopy", message, "Choose another name, or another --directory.")
+    return copy
+
+
+def _masking(directory: Path, copy: Values, scripts: Mapping[str, Path]) -> dict[str, str]:
+    """Return the scripts by database, relative to the inventory. A refresh never drops one."""
+    given = {name: os.path.relpath(file.resolve(), directory) for name, file in scripts.items()}
+    masking = dict(copy.get("restore_masking") or {}) | given
+    for database, file in masking.items():
+        if not (directory / file).resolve().is_file():
+            hint = f"Name it with --mask, or remove it from {directory / MASKING}."
+            raise Failure("BadArgument", f"the masking script {file} of {database} is missing", hint)
+    return masking
+
+
+def _plan(cluster: Cluster, values: Values, copy: Values, time: str) -> tuple[list[str], dict[str, object]]:
+    """Return the copy's data volumes and restore.yml's arguments. Refuses before anything is deleted."""
+    from primacy.controller import aws, plan_restore  # slow to import
+    from primacy.controller import copies as in_aws
+
+    new, region = str(copy["primacy_cluster"]), copy["primacy_region"]
+    bucket, generation = values.get("primacy_backup_bucket", "create"), cluster.nodes[0].generation
+    if bucket == "create":
+        bucket = f"primacy-{cluster.name}-{values['ec2_owner_id']}-{cluster.region}"
+    with reported(), aws.failing_as("AwsCallFailed", "Check your AWS credentials, and repeat the command."):
+        volumes = in_aws.data_volumes(aws.client("ec2", region), new, cluster.name)
+        where = {"region": region, "buckets": [bucket], "cluster": cluster.name, "generation": generation}
+        version = str(copy.get("postgresql_version", 17))
+        found: Any = plan_restore.main("preview", **where, typed={"time": time}, major_version=version)
+    if found["refused"]:
+        message, _, hint = found["refused"].partition(". HINT: ")
+        raise Failure("RestoreRefused", message.replace("restore_to=", "--to "), hint)
+    progress(found["answer"]["summary"])
+    return volumes, {
+        "restore_cluster": cluster.name,
+        "restore_generation": generation,
+        "restore_bucket": bucket,
+        "restore_kms_key": values.get("primacy_backup_kms_key") or "",
+        "restore_to": time and found["answer"]["target"]["time"],  # a relative time would move meanwhile
+    }
+
+
+def _delete(directory: Path, copy: Values, volumes: Sequence[str], secrets: Path) -> None:
+    """Tear the copy down. Its passwords and its CA stay, unless they are in Secrets Manager."""
+    progress(f"Deleting {copy['primacy_cluster']}")
+    request = {
+        "teardown_confirm": str(copy["primacy_cluster"]),
+        "teardown_data_volumes": volumes,
+        "teardown_final_snapshot": False,
+        "teardown_secrets": copy.get("primacy_secrets") == "secrets-manager",
+    }
+    play("teardown", [str(directory)], "-e", json.dumps(request))
+    shutil.rmtree(secrets / "generations", ignore_errors=True)
+    for record in ("adopting", "system-identifier"):
+        (secrets / record).unlink(missing_ok=True)
+
+
+def _write_inventory(directory: Path, settings: Values, sources: Sequence[str], masking: Values) -> None:
+    """Write all files or none, so that an interruption cannot lose the masking."""
+    of_all = (file for file in definitions.variables_files(sources) if file.entity == "all")
+    written = {name: value for file in of_all for name, value in file.values.items()}
+    plugins = (file.read_text() for one in sources for file in _directory_of(one).glob("*.y*ml"))
+    lookup = next((yaml.safe_load(text) for text in plugins if f"plugin: {PLUGIN}" in text), {})
+    guard = {key: lookup[key] for key in ("api_networks",) if key in lookup}
+    files = {
+        "aws_ec2.yml": _yaml({"plugin": PLUGIN, **guard}),
+        "controller.yml": _yaml({"all": {"hosts": {"localhost": CONTROLLER}}}, has_templates=True),
+        "group_vars/all/cluster.yml": _yaml(settings),
+        "group_vars/all/connection.yml": _yaml(copies.connection(written), has_templates=True),
+        MASKING: _yaml({"restore_masking": masking}),
+    }
+    with tempfile.TemporaryDirectory(prefix=".", dir=directory.parent) as place:
+        (Path(place) / "new/group_vars/all").mkdir(parents=True)
+        for name, text in files.items():
+            Path(place, "new", name).write_text(text)
+        Path(place, "new").rename(directory)
+    progress(f"Wrote {directory}")
+
+
+def _yaml(values: Values, *, has_templates: bool = False) -> str:
+    def text(dumper: yaml.SafeDumper, value: str) -> yaml.Node:
+        is_literal = not has_templates and any(mark in value for mark in ("{{", "{%", "{#"))
+        return dumper.represent_scalar("!unsafe" if is_literal else "tag:yaml.org,2002:str", value)
+
+    dumper: Any = type("Dumper", (yaml.SafeDumper,), {})
+    dumper.add_representer(str, text)
+    return str(yaml.dump(dict(values), Dumper=dumper, explicit_start=True, sort_keys=False, width=500))
+
+
+def _rendered(sources: Sequence[str], names: Sequence[str]) -> dict[str, Any]:
+    """Return these variables of the first node, or of the controller while there is none."""
+    statements = (
+        "{% set host = hostvars[(groups.db | default([]) | sort + ['localhost']) | first] %}"
+        f"{{% set names = {list(names)} | select('in', host) | list %}}"
+    )
+    args = ("localhost", *WITH_COLLECTION, *inventory_options(sources))
+    values, output = render(statements, "dict(names | zip(names | map('extract', host)))", args, {}, RENDER_S)
+    if values is None:
+        message = f"Ansible could not read {', '.join(sources)}:\n{output.strip()[-1500:]}"
+        raise Failure("InventoryUnreadable", message, NAME_IT)
+    return dict(values)
+
+
+def _directory_of(source: str) -> Path:
+    return path if (path := Path(source).resolve()).is_dir() else path.parent

@@ -1,0 +1,125 @@
+"""The AWS side of `primacy stop` and `primacy start`: instances, alarms, and the record of a stop.
+
+The record is written before anything else changes and deleted last, so either command can follow an
+interrupted one. It has a partition of its own, `CLUSTER#stop`, which `forget_cluster` deletes.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from botocore.exceptions import ClientError
+
+from primacy.common.errors import Failure
+from primacy.common.ownership import Owner, tag_of
+from primacy.common.wait import poll, wait_until
+from primacy.controller import aws, cloudwatch, read_cluster
+from primacy.controller.network import routes
+from primacy.controller.network.dependents import Dependents
+from primacy.controller.network.vpc import Vpc
+
+CHANGE_S = 900.0
+STALE_S = 60.0  # for this long after a start, EC2 may still report the instance as stopped
+ALARMS_S = 300.0
+POLL_S = 2.0
+
+
+@dataclass(frozen=True, slots=True)
+class Stop:
+    """The state that `primacy start` brings back."""
+
+    at: float
+    primary: str
+    was_paused: bool
+    instances: dict[str, list[str]]  # the name and the role of those that ran, by ID
+    alarms: list[str]  # whose actions were enabled
+    is_quiet: bool = False  # failover is paused, and the monitors are stopped
+
+    def ids(self, *roles: str, but: Collection[str] = ()) -> list[str]:
+        """Return the instances of these roles, or of all `but` some. The primary comes first."""
+        chosen = (one for one, (_, role) in self.instances.items() if role in (roles or {role} - {*but}))
+        return sorted(chosen, key=lambda one: self.instances[one][0] != self.primary)
+
+
+class Power:
+    """Every method raises ClientError or BotoCoreError if AWS refuses or does not answer."""
+
+    def __init__(self, client: aws.Client, owner: Owner, table: str) -> None:
+        self._client, self._owner, self._ec2 = client, owner, client("ec2")
+        key = {"cluster": {"S": f"{owner.cluster}#stop"}, "item": {"S": "stop"}}
+        self._item = {"TableName": table, "Key": key}
+
+    def recorded(self) -> Stop | None:
+        item = self._client("dynamodb").get_item(**self._item, ConsistentRead=True).get("Item")
+        return Stop(**json.loads(item["stop_json"]["S"])) if item else None
+
+    def record(self, stop: Stop) -> None:
+        values = {"ExpressionAttributeValues": {":text": {"S": json.dumps(asdict(stop))}}}
+        self._client("dynamodb").update_item(**self._item, UpdateExpression="SET stop_json = :text", **values)
+
+    def forget(self) -> None:
+        self._client("dynamodb").delete_item(**self._item)
+
+    def running(self) -> dict[str, list[str]]:
+        """Return the name and the role of each instance that runs, by ID."""
+        up = (one for one in self._instances() if one["State"]["Name"] in ("pending", "running"))
+        return {one["InstanceId"]: [tag_of(one, "Name"), tag_of(one, "primacy:role")] for one in up}
+
+    def egress_users(self) -> list[str]:
+        """Return the neighbours whose egress goes through the cluster's NAT instances."""
+        vpcs = (Vpc(self._ec2, one) for one in {instance["VpcId"] for instance in self._instances()})
+        return [user for vpc in vpcs for user in routes.cut_off(Dependents(vpc, self._owner, (), ()))]
+
+    def switch(self, ids: Collection[str], *, on: bool) -> None:
+        """Start or stop these instances, and wait. One that fails holds up no other. Raises Failure."""
+        wanted, opposite = ("running", "stopped") if on else ("stopped", "running")
+        change = self._ec2.start_instances if on else self._ec2.stop_instances
+        asked_at: dict[str, float] = {}
+        failed: dict[str, str] = {}
+        for left_s in poll(CHANGE_S, POLL_S):
+            found = {one["InstanceId"]: one for one in self._instances() if one["InstanceId"] in ids}
+            states = {one: found[one]["State"]["Name"] for one in ids if one in found and one not in failed}
+            for one in (one for one, state in states.items() if state == opposite):
+                try:
+                    if one not in asked_at:
+                        asked_at[one] = left_s
+                        change(InstanceIds=[one])
+                    elif on and asked_at[one] - left_s > STALE_S:
+                        failed[one] = "EC2 stopped it again; check your permissions on the volumes' KMS key"
+                except ClientError as error:
+                    failed[one] = str(error)
+            if not (waiting := {one: f"it is {state}" for one, state in states.items() if state != wanted}):
+                break
+        if problems := waiting | failed:
+            named = "; ".join(f"{tag_of(found[one], 'Name')} ({one}): {why}" for one, why in problems.items())
+            raise Failure("AwsCallFailed", f"not {wanted}: {named}", "Remove the cause, and run this again.")
+
+    def enabled_alarms(self) -> list[str]:
+        return [name for name, alarm in self._alarms().items() if alarm["ActionsEnabled"]]
+
+    def mute(self, alarms: Collection[str]) -> None:
+        if alarms:
+            self._client("cloudwatch").disable_alarm_actions(AlarmNames=list(alarms))
+
+    def unmute(self, alarms: Collection[str]) -> list[str]:
+        """Enable the actions once the alarms are over, whose end would notify too. Returns those left."""
+
+        def firing() -> list[str]:
+            found = self._alarms().items()
+            return [n for n, one in found if n in alarms and one["OKActions"] and one["StateValue"] != "OK"]
+
+        if not alarms:
+            return []
+        wait_until(lambda: not firing(), ALARMS_S, POLL_S)
+        self._client("cloudwatch").enable_alarm_actions(AlarmNames=list(alarms))
+        return firing()
+
+    def _instances(self) -> list[dict[str, Any]]:
+        return read_cluster.instances(self._ec2, self._owner.cluster)
+
+    def _alarms(self) -> dict[str, dict[str, Any]]:
+        request = cloudwatch.Request(self._owner.region, self._owner.cluster)
+        return cloudwatch.CloudWatch(request, self._client("cloudwatch"), None).own_alarms()

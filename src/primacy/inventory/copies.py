@@ -1,0 +1,91 @@
+"""The settings of a copy that `primacy clone` creates. Pure.
+
+A copy inherits only the settings that are listed here, so a new one never leads it to its source. It has a
+VPC of its own, without a route to any other.
+"""
+
+from __future__ import annotations
+
+import re
+import zlib
+from collections.abc import Mapping
+from ipaddress import ip_network
+from typing import Any
+
+TAG = "primacy:copy-of"  # on the nodes and their volumes
+NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
+_INHERITED = """
+    primacy_region primacy_azs primacy_instance_types primacy_data_volume_gib primacy_data_volume_iops
+    primacy_data_volume_throughput primacy_kms_key primacy_image_id primacy_app_host primacy_way_out
+    primacy_tags primacy_iam_path primacy_iam_boundary primacy_endpoint_urls primacy_s3_ca_file
+    primacy_app_database primacy_app_user primacy_sizing primacy_audit primacy_profile primacy_pooler
+    primacy_pool_port primacy_pool_connections pgbouncer_pool_mode pgbouncer_max_clients ha_stack
+    primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint failover_agent_pip_args
+    provision_image_owner provision_image_name provision_root_volume_gib
+    postgresql_version postgresql_port postgresql_data_mount postgresql_data_dir postgresql_writable_paths
+    postgresql_shared_buffers postgresql_effective_cache_size postgresql_max_connections postgresql_wal_level
+    postgresql_max_wal_size postgresql_min_wal_size postgresql_settings postgresql_roles postgresql_databases
+    postgresql_extensions postgresql_extension_packages
+"""
+_ADDRESSES = ("primacy_vpc_cidr", "primacy_vip_writer")
+READ = (*_INHERITED.split(), *_ADDRESSES)
+# The settings of PostgreSQL and its extensions that may hold a secret or name another system.
+_OUTSIDE = re.compile(r"secret|password|token|conninfo|command|(^|[._])(key|url|dsn|host)s?$", re.IGNORECASE)
+_SSH = {
+    "ansible_user": "admin",
+    "ansible_ssh_common_args": (
+        '-o ProxyCommand="aws ec2-instance-connect open-tunnel --region {{ primacy_region }} --instance-id'
+        ' {{ primacy_instance.id }}" -o UserKnownHostsFile="{{ primacy_secrets_dir }}/ssh/known_hosts"'
+        " -o StrictHostKeyChecking=accept-new -o HostKeyAlias={{ primacy_instance.id }}"
+    ),
+    "ansible_host_key_checking": True,
+    "ansible_ssh_timeout": 20,
+    "ansible_ssh_retries": 2,
+    "ansible_pipelining": True,
+    "ansible_python_interpreter": "/usr/bin/python3",
+    "ansible_control_path": "%(directory)s/{{ primacy_instance.id }}",
+}
+
+
+def settings(name: str, source: str, values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the copy's settings. `values` are the source's READ, as Ansible renders them."""
+    kept = {key: values[key] for key in _INHERITED.split() if key in values}
+    if kept.get("ha_stack") == "pacemaker":
+        kept["ha_stack"] = "agents"
+    if own := kept.get("postgresql_settings"):
+        kept["postgresql_settings"] = {key: value for key, value in own.items() if not _OUTSIDE.search(key)}
+    if roles := kept.get("postgresql_roles"):
+        kept["postgresql_roles"] = [{k: v for k, v in role.items() if k != "rotate_days"} for role in roles]
+    number, zones = _network_number(name, values), range(len(values["primacy_azs"]))
+    return {
+        "primacy_cluster": name,
+        "primacy_copy_of": source,
+        "postgresql_confined": True,
+        "primacy_node_count": 1,
+        "primacy_backup": False,
+        "primacy_store_table": f"primacy-{name}",
+        "primacy_vpc_cidr": f"10.{number}.0.0/16",
+        "primacy_private_cidrs": [f"10.{number}.{11 + zone}.0/24" for zone in zones],
+        "primacy_public_cidrs": [f"10.{number}.{1 + zone}.0/24" for zone in zones],
+        "primacy_vip_writer": f"172.16.{number}.1",
+        **kept,
+    }
+
+
+def connection(written: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the SSH settings, from the source's templates. A VPN or a bastion leads only to its VPC."""
+    arguments = str(written.get("ansible_ssh_common_args"))
+    leads_anywhere = re.search(r"ProxyCommand=.*[ -]tunnel ", arguments) and "-endpoint-id" not in arguments
+    return {
+        **{key: written.get(key, default) if leads_anywhere else default for key, default in _SSH.items()},
+        "ansible_ssh_private_key_file": "{{ primacy_secrets_dir }}/ssh/id_ed25519",
+        "primacy_secrets_dir": "{{ inventory_dir }}/.secrets",  # PRIMACY_SECRETS_DIR may name the source's
+    }
+
+
+def _network_number(name: str, values: Mapping[str, Any]) -> int:
+    """Return the octet that sets the copy's addresses apart from the source's, and from most copies'."""
+    theirs = [ip_network(values[key], strict=False) for key in _ADDRESSES if values.get(key)]
+    numbers = (128 + (zlib.crc32(name.encode()) + step) % 128 for step in range(128))
+    ours = {n: (ip_network(f"10.{n}.0.0/16"), ip_network(f"172.16.{n}.0/24")) for n in numbers}
+    return min(ours, key=lambda n: any(one.overlaps(other) for one in ours[n] for other in theirs))

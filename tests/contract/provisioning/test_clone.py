@@ -1,0 +1,130 @@
+"""`primacy clone` up to its playbooks, with a real Ansible and the lab's API. tests/lab runs them."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from primacy.cli import clone
+from primacy.cli.errors import Failure
+from primacy.cli.main import main
+from primacy.cli.run_ansible import playbook_argv
+from primacy.common import errors
+from primacy.common.ownership import Owner
+from primacy.controller import copies, machines, plan_restore, read_cluster
+from primacy.inventory.copies import TAG
+from tests.contract.provisioning.governed import DB1, REGION, Account, account
+from tests.unit.roles.region import ROOT
+
+__all__ = ["account"]
+
+PRODUCTION = """
+primacy_cluster: shop
+primacy_backup: true
+primacy_secrets: secrets-manager
+primacy_deletion_protection: true
+primacy_writer_dns: {name: OF-PRODUCTION.internal}
+primacy_partner: {cluster: OF-PRODUCTION, region: eu-west-1}
+primacy_webhook_url: https://OF-PRODUCTION.invalid
+primacy_s3_export_buckets: [OF-PRODUCTION]
+primacy_iam_policies: [OF-PRODUCTION]
+primacy_vpc_id: OF-PRODUCTION
+postgresql_archive_command: OF-PRODUCTION
+memory: 8MB
+postgresql_settings: {work_mem: "{{ memory }}", app.jwt_secret: OF-PRODUCTION, app.hi: !unsafe "{{ x }}"}
+postgresql_roles: [{name: app, password_file: app, rotate_days: 30}]
+"""
+
+
+def launch(account: Account, cluster: str, **node_tags: str) -> str:
+    """Provision a cluster's node, and return its data volume."""
+    owner = Owner(cluster, REGION)
+    account.roles(f"{cluster}-db", owner=owner)
+    wish = replace(account.wish, cluster=cluster, prefix=cluster, machines=[DB1], node_tags=node_tags)
+    machines.Machines(account.ec2, account.iam, owner, wish).apply()
+    (node,) = read_cluster.instances(account.ec2, cluster)
+    account.lab.until_state(node["InstanceId"], "running")
+    (node,) = read_cluster.instances(account.ec2, cluster)
+    return next(d["Ebs"]["VolumeId"] for d in node["BlockDeviceMappings"] if d["DeviceName"] == "/dev/sdf")
+
+
+@pytest.mark.slow
+def test_only_a_cluster_that_was_launched_as_a_copy_of_this_source_counts_as_one(account: Account) -> None:
+    volume = launch(account, "staging", **{TAG: "shop"})
+    launch(account, "billing")
+    launch(account, "billing", **{TAG: "shop"})  # as site.yml would, after an edit of its inventory
+
+    assert copies.data_volumes(account.ec2, "staging", "shop") == [volume]
+    assert copies.data_volumes(account.ec2, "new", "shop") == []
+    for cluster, source in (("billing", "shop"), ("staging", "billing")):
+        with pytest.raises(errors.Failure) as refused:
+            copies.data_volumes(account.ec2, cluster, source)
+        assert refused.value.name == "NotACopy"
+
+
+@pytest.mark.playbook
+def test_a_copy_has_a_valid_inventory_of_its_own_and_a_refresh_deletes_only_its_volume(
+    account: Account, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source, copy = shutil.copytree(ROOT / "inventory/lab", tmp_path / "shop"), tmp_path / "staging"
+    (source / "group_vars/all/production.yml").write_text(PRODUCTION)
+    (script := tmp_path / "mask.sql").write_text("select '{{ 1 }}'")
+    launch(account, "shop")
+    played = []
+    environment = {
+        "AWS_ENDPOINT_URL": f"http://127.0.0.1:{account.lab.port}",
+        "XDG_CACHE_HOME": str(tmp_path),
+    }
+    environment |= {"AWS_ACCESS_KEY_ID": "AKIACONTROLLER", "AWS_SECRET_ACCESS_KEY": "x"}
+    for name, value in (environment | {"PRIMACY_SECRETS_DIR": str(source / ".secrets")}).items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.setattr("primacy.cli.inventory._fetch_secrets", lambda _: None)
+    monkeypatch.setattr(
+        clone, "play", lambda name, _sources, _e, given: played.append((name, json.loads(given)))
+    )
+    monkeypatch.setattr(plan_restore, "main", lambda *_, **__: {"refused": "", "answer": {"summary": ""}})
+
+    def primacy(*words: str) -> str:
+        done = CliRunner().invoke(main, ["-i", str(source), "clone", *words], standalone_mode=False)
+        assert isinstance(done.exception, Failure | None), done.exception
+        return done.exception.name if done.exception else ""
+
+    assert primacy("shop") == primacy("../x") == "BadArgument"
+    assert primacy("staging", "--mask", f"app={script}") == ""
+
+    written = "".join(file.read_text() for file in copy.rglob("*.yml"))
+    for word in (
+        "OF-PRODUCTION",
+        "172.16.52.",
+        "10.0.",
+        "rotate_days",
+        "PRIMACY_SECRETS_DIR",
+        "secrets-manager",
+    ):
+        assert word not in written
+    assert "api_networks" in yaml.safe_load((copy / "aws_ec2.yml").read_text())
+    checked = subprocess.run(
+        playbook_argv("check_inventory", [str(copy)]), capture_output=True, text=True, cwd=ROOT
+    )
+    assert (checked.returncode, "Nothing reads" in checked.stderr) == (0, False), (
+        checked.stdout + checked.stderr
+    )
+
+    volume = launch(account, "staging", **{TAG: "shop"})
+    for secrets in (copy / ".secrets", source / ".secrets"):
+        secrets.mkdir()
+        (secrets / "system-identifier").touch()
+    assert primacy("staging", "--refresh") == "NotConfirmed"
+    assert primacy("staging", "--refresh", "--yes") == ""
+
+    assert [name for name, _ in played] == ["restore", "teardown", "restore"]
+    assert played[1][1]["teardown_data_volumes"] == [volume]
+    assert [file.parts[-3] for file in tmp_path.glob("*/.secrets/system-identifier")] == ["shop"]
+    assert yaml.safe_load((copy / clone.MASKING).read_text()) == {"restore_masking": {"app": "../mask.sql"}}

@@ -1,0 +1,208 @@
+"""`primacy stop` and `start` against the lab's API. The nodes are stand-ins; tests/lab has real ones."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from primacy.cli import power as commands
+from primacy.cli.connection import Result
+from primacy.cli.errors import Failure
+from primacy.cli.inventory import Host
+from primacy.common.ownership import tag_list, tag_of
+from primacy.controller import aws, lock_keeper, power, processes, read_cluster
+from primacy.controller.cloudwatch_layout import alarms
+from tests.contract.provisioning.governed import REGION, SHOP, ZONE, Account
+from tests.unit.ec2_lab.api_lab import fresh_lab
+
+pytestmark = pytest.mark.slow
+
+ROLES = {"db1": "db", "db2": "db", "read1": "db", "app1": "app", "mon1": "mon", "nat-a": "nat"}
+RUNNING = ROLES.keys() - {"read1"}
+TOPIC = f"arn:aws:sns:{REGION}:123456789012:pager"
+
+
+class Killed(BaseException):
+    pass
+
+
+class Shop:
+    """A `Cluster` whose agents are healthy while both nodes run. db2 is the primary."""
+
+    name, region, store_table, replicas = "shop", REGION, "primacy", ()
+
+    def __init__(self, account: Account, secrets_dir: Path) -> None:
+        self.account, self.secrets_dir = account, secrets_dir
+        self.cloudwatch = account.lab.client("cloudwatch")
+        self.ids = {
+            tag_of(one, "Name"): one["InstanceId"] for one in read_cluster.instances(account.ec2, "shop")
+        }
+        self.nodes = self.hosts = [Host(name, "db", self.ids[name], "", "", (), 1) for name in ("db1", "db2")]
+        self.is_paused = self.migrates = False
+        self.muted: set[str] = set()
+        self.switched: list[str] = []
+        self.killed_at = ""
+
+    def reload(self) -> None: ...
+
+    def running(self) -> set[str]:
+        return {name for name, one in self.ids.items() if self.account.lab.state(one) == "running"}
+
+    def loud(self) -> int:
+        return sum(alarm["ActionsEnabled"] for alarm in self.cloudwatch.describe_alarms()["MetricAlarms"])
+
+    def on_any_node(self, _argv: object, _timeout_s: float) -> Result:
+        states = {"db1": "streaming", "db2": "running"}
+        members = [{"name": n, "state": s if n in self.running() else "silent"} for n, s in states.items()]
+        status = {"holder": "db2", "paused": self.is_paused, "members": members}
+        status |= {"endpoints": [{"name": "writer", "target": "db2"}]}
+        return Result("db1", 0, json.dumps(status).encode(), "")
+
+    def run(self, host: str, argv: tuple[str, ...], _timeout_s: float = 0) -> Result:
+        assert host in self.running()
+        if argv[0] == "failoverctl":
+            self.is_paused = argv[1] == "pause"
+        elif argv[0] == "sh":
+            (self.muted.add if argv[2] == commands.MUTE else self.muted.discard)(host)
+        return Result(host, int(argv == commands.MIGRATES and not self.migrates), b"", "")
+
+    def on_progress(self, text: str) -> None:
+        if text.startswith("Stopping db"):
+            assert (self.is_paused, self.muted, self.loud()) == (True, {"db1", "db2"}, 0)
+        if text == self.killed_at:
+            self.killed_at = ""
+            raise Killed
+        self.switched.append(text)
+
+    def primacy(self, command: str, *words: str) -> str:
+        done = CliRunner().invoke(getattr(commands, command), words, obj=self, standalone_mode=False)
+        if done.exception and not isinstance(done.exception, Failure):
+            raise done.exception
+        return done.exception.name if done.exception else ""
+
+
+@pytest.fixture(scope="module")
+def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
+    with fresh_lab(tmp_path_factory.mktemp("power")) as lab:
+        made = Account(lab)
+        made.roles("shop-db", "shop-mon")
+        made.machines(
+            machines=[{"name": name, "role": role, "az": ZONE} for name, role in ROLES.items()],
+            types=dict.fromkeys(ROLES.values(), "t3.small"),
+            groups=dict.fromkeys(ROLES.values(), made.group("all")),
+            subnets={f"{kind}-{ZONE}": lab.subnet for kind in ("private", "public")},
+        )
+        made.ec2.stop_instances(InstanceIds=[replica := made.instance("read1")["InstanceId"]])
+        lab.until_state(replica, "stopped")
+        lab.client("dynamodb").create_table(
+            TableName="primacy",
+            KeySchema=[
+                {"AttributeName": "cluster", "KeyType": "HASH"},
+                {"AttributeName": "item", "KeyType": "RANGE"},
+            ],
+            AttributeDefinitions=[
+                {"AttributeName": one, "AttributeType": "S"} for one in ("cluster", "item")
+            ],
+            BillingMode="PAY_PER_REQUEST",
+        )
+        cloudwatch = lab.client("cloudwatch")
+        for alarm in alarms("shop", TOPIC):
+            cloudwatch.put_metric_alarm(**alarm, Tags=tag_list(SHOP.tags()))
+        cloudwatch.disable_alarm_actions(AlarmNames=["primacy-shop-warning-alerts"])  # by the user
+        yield made
+
+
+@pytest.fixture(scope="module")
+def clients(account: Account) -> dict[str, Any]:
+    return {service: account.lab.client(service) for service in ("ec2", "dynamodb", "cloudwatch")}
+
+
+@pytest.fixture
+def shop(account: Account, clients: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Shop:
+    made = Shop(account, tmp_path)
+    monkeypatch.setattr(aws, "session", lambda _region: None)
+    monkeypatch.setattr(aws, "clients", lambda _session: clients.__getitem__)
+    monkeypatch.setattr(aws, "client", lambda service, *_: clients[service])
+    monkeypatch.setattr(lock_keeper, "keep", lambda *_: None)
+    monkeypatch.setattr(commands, "progress", made.on_progress)
+    monkeypatch.setattr(power, "ALARMS_S", 0)
+    monkeypatch.setattr(power, "POLL_S", 0.2)
+    return made
+
+
+def is_as_before(shop: Shop) -> bool:
+    return (shop.running(), shop.is_paused, shop.muted, shop.loud()) == (RUNNING, False, set(), 4)
+
+
+def test_the_watchers_stop_first_and_start_last_and_what_was_off_stays_off(shop: Shop) -> None:
+    assert shop.primacy("stop", "--yes") == ""
+    assert (shop.running(), shop.loud()) == (set(), 0)
+    assert shop.primacy("start") == shop.primacy("start") == ""
+
+    assert is_as_before(shop)
+    stopped = [text.split()[1] for text in shop.switched if text.startswith("Stopping")]
+    assert stopped == ["mon1", "the", "db2", "db1", "app1", "nat-a"]
+    started = [text.removeprefix("Starting ") for text in shop.switched if text.startswith("Starting")]
+    assert started == ["app1, nat-a", "db2, db1", "mon1"]
+
+
+@pytest.mark.parametrize(
+    ("killed_at", "commands_after"),
+    [("Stopping mon1", ["start"]), ("Stopping db1", ["stop", "start"]), ("Starting mon1", ["stop", "start"])],
+)
+def test_either_command_can_follow_an_interrupted_one(shop: Shop, killed_at: str, commands_after: list[str]):
+    shop.killed_at = killed_at
+    with pytest.raises(Killed):
+        shop.primacy("stop", "--yes") or shop.primacy("start")
+
+    for command in commands_after:
+        assert shop.primacy(command, *["--yes"] * (command == "stop")) == ""
+
+    assert is_as_before(shop)
+
+
+def test_a_refusal_changes_nothing(shop: Shop) -> None:
+    refusals = [shop.primacy("stop")]
+    shop.migrates = True
+    refusals.append(shop.primacy("stop", "--yes"))
+    for record in ("stack", "pair.json"):
+        (shop.secrets_dir / record).touch()
+        refusals.append(shop.primacy("stop", "--yes"))
+    lock = lock_keeper.lock_for(lock_keeper.Request(REGION, "primacy", "shop", "site.yml", processes.name(1)))
+    lock.take()
+    refusals.append(shop.primacy("start"))
+    lock.release()
+
+    assert refusals == [
+        "NotConfirmed",
+        "MigrationInProgress",
+        "PacemakerDecides",
+        "NotInAPair",
+        "ClusterLocked",
+    ]
+    assert is_as_before(shop)
+
+
+def test_an_earlier_pause_stays_and_so_does_the_egress_of_a_neighbour(shop: Shop) -> None:
+    lab, shop.is_paused = shop.account.lab, True
+    route = {"RouteTableId": lab.table, "DestinationCidrBlock": "0.0.0.0/0"}
+    shop.account.ec2.create_route(**route, InstanceId=shop.ids["nat-a"])
+
+    shop.primacy("stop", "--yes")
+    left = shop.running()
+    shop.primacy("start")
+    shop.account.ec2.delete_route(**route)
+
+    assert (left, shop.running(), shop.is_paused) == ({"nat-a"}, RUNNING, True)
+
+
+def test_a_node_that_something_else_has_stopped_is_not_started(shop: Shop) -> None:
+    shop.account.ec2.stop_instances(InstanceIds=[shop.ids["db1"]])
+    shop.account.lab.until_state(shop.ids["db1"], "stopped")
+
+    assert (shop.primacy("start"), "db1" in shop.running()) == ("NotStopped", False)
