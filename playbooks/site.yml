@@ -35,5 +35,18 @@
 - name: Attach the partner, and say what to run next
   ansible.builtin.import_playbook: internal/partner.yml
 
+- name: Say how to connect, and what is unprotected
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Summarize the cluster
+      ansible.builtin.include_role: {name: primacy, tasks_from: summary}
+
+    - name: Report the connection strings, and what is unprotected
+      ansible.builtin.debug:
+        msg: "{{ primacy__summary | primacy.primacy.closing_lines }}"
+      when: not ansible_check_mode
+
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from ansible.template import accept_args_markers
-from ansible_collections.primacy.primacy.src.primacy.inventory import derived, layout
+from ansible_collections.primacy.primacy.src.primacy.inventory import derived, layout, summary
 from jinja2 import pass_context
 
 
@@ -31,6 +31,8 @@ class FilterModule:
             "backup_commands": derived.backup_commands,
             "rotation_settings": derived.rotation_settings,
             "partner_next_step": derived.partner_next_step,
+            "summary": summary.summary,
+            "closing_lines": summary.closing_lines,
             "node_zones": layout.node_zones,
             "machines": layout.machines,
             "subnets": layout.subnets,

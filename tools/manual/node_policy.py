@@ -156,7 +156,7 @@ STATEMENTS = (
     Statement(
         "PublishEvents",
         ("sns:Publish",),
-        "{{ primacy_sns_topic | trim }}",
+        "{{ primacy_topic_arn }}",
         when="primacy_sns_topic | default('')",
     ),
     Statement("ReadTheWritersName", ("route53:ListResourceRecordSets",), _ZONE, when=_WRITER_DNS),

@@ -7,7 +7,8 @@
     request: "{{ cluster_secrets_certify_request }}"
   register: cluster_secrets_certified
   changed_when: cluster_secrets_certified.result | default([]) | length > 0
-  when: not ansible_check_mode
+  check_mode: false # the program has its own
+  when: not ansible_check_mode or (cluster_secrets_dir ~ '/ca.crt') is file and cluster_secrets__host_keys is not defined
   vars:
     cluster_secrets_certify_request:
       folder: "{{ cluster_secrets_dir | expanduser | realpath }}"
@@ -21,6 +22,7 @@
       exporters: >-
         {{ dict(cluster_secrets_exporters | map(attribute='name') | zip(cluster_secrets_exporters | map(attribute='address') | batch(1))) }}
       scrapers: "{{ {'primacy-scraper': []} if cluster_secrets_exporters else {} }}"
+      check: "{{ ansible_check_mode }}"
       instances: "{{ cluster_secrets_instances }}"
       days: "{{ cluster_secrets_node_days | int }}"
       renew_days: "{{ cluster_secrets_renew_days | int }}"

@@ -28,7 +28,7 @@ monitor__replicas_config:
   autoscaling: "{{ primacy_replica_policy }}"
   ec2_endpoint_url: "{{ primacy_endpoint_urls.ec2 | default('') }}"
 monitor__events:
-  sns_topic: "{{ primacy_sns_topic | default('', true) | trim }}"
+  sns_topic: "{{ primacy_topic_arn }}"
   sns_endpoint_url: "{{ primacy_endpoint_urls.sns | default('') }}"
   webhook_url: "{{ primacy_webhook_url | default('', true) }}"
   slack_url: "{{ primacy_slack_url | default('', true) }}"
@@ -41,7 +41,7 @@ monitor__cloudwatch_request:
   cluster: "{{ primacy_cluster }}"
   check: "{{ ansible_check_mode }}"
   retention_days: "{{ monitor_log_retention_days | int }}"
-  topic: "{{ primacy_sns_topic | default('', true) | trim }}"
+  topic: "{{ primacy_topic_arn }}"
   nodes: "{{ groups['db'] | default([]) }}"
   running: "{{ groups['db'] | default([]) | intersect(groups['up'] | default([])) }}"
   has_partner: "{{ primacy_pair is truthy }}"

@@ -65,6 +65,7 @@
       reader_balancer: "{{ primacy_has_reader_balancer | default(false) and not primacy_reader_balancer_names }}" # is to be created
       writer_balancer: "{{ primacy_has_writer_balancer | default(false) and not primacy_writer_balancer_names }}"
       cloudwatch: "{{ primacy_has_cloudwatch | default(false) }}"
+      topic: "{{ primacy_has_own_topic | default(false) }}"
       secrets_manager: "{{ primacy_secrets | default('') == 'secrets-manager' }}"
       parameters: "{{ primacy_secrets_parameters | default([]) }}"
       connect_endpoint: "{{ provision_connect_endpoint | default(false) | bool }}"

@@ -199,7 +199,16 @@ argument_specs:
         elements: str
         default: "`[]`"
         description: ["Networks from which a Prometheus of your own may scrape. Installs the exporters.", PostgreSQL keeps running.]
-      primacy_sns_topic: {type: str, description: "The ARN of an existing standard SNS topic that receives events. Restarts the monitors."}
+      primacy_sns_topic:
+        type: str
+        description: "The SNS topic that receives events: `create`, or the ARN of an existing standard topic. Restarts the monitors."
+      primacy_sns_subscriptions:
+        type: list
+        elements: str
+        default: none
+        description:
+          - "Subscribers of the topic that `create` makes: email addresses, HTTPS URLs, and ARNs of SQS queues or Lambda functions."
+          - "`site.yml` adds subscriptions, and removes none."
       primacy_webhook_url: {type: str, description: "A URL to which events are posted as JSON. Restarts the monitors."}
       primacy_slack_url: {type: str, description: "The URL of a Slack incoming webhook that receives events. Restarts the monitors."}
       primacy_way_out:

@@ -29,6 +29,11 @@
     partner__name: "{{ primacy_writer_name }}"
     partner__vpc_id: "{{ provision_vpc.vpc.id }}"
 
+- name: Create the SNS topic
+  ansible.builtin.include_tasks: topic.yml
+  when: primacy_has_own_topic
+  vars: {provision__topic_step: create}
+
 - name: Set up IAM for the instances
   ansible.builtin.include_tasks: rights.yml
 

@@ -23,7 +23,7 @@
   loop: "{{ provision_gateway_azs }}"
   async: "{{ provision_async }}"
   poll: 0
-  changed_when: false
+  changed_when: ansible_check_mode and provision_gateway_jobs is changed # otherwise wait.yml reports it
   register: provision_gateway_jobs
 
 - name: Wait for the NAT gateways

@@ -34,7 +34,7 @@
   loop_control: {label: "{{ item.name }}"}
   async: "{{ provision_async }}"
   poll: 0
-  changed_when: false
+  changed_when: ansible_check_mode and provision_subnet_jobs is changed # otherwise wait.yml reports it
   register: provision_subnet_jobs
 
 - name: Set up the fencing network ACL

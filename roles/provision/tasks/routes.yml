@@ -24,7 +24,7 @@
   loop_control: {label: "{{ item.name }}"}
   async: "{{ provision_async }}"
   poll: 0
-  changed_when: false
+  changed_when: ansible_check_mode and provision_table_jobs is changed # otherwise wait.yml reports it
   register: provision_table_jobs
   vars:
     provision_table_name: "{{ provision_cluster }}-{{ item.name }}"

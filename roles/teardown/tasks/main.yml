@@ -16,6 +16,13 @@
     monitor__step: remove
     monitor__delete_logs: "{{ teardown_logs }}"
 
+- name: Remove the cluster's own SNS topic, so that the end of the nodes pages nobody
+  ansible.builtin.include_role:
+    name: provision
+    tasks_from: topic
+  when: primacy_has_own_topic
+  vars: {provision__topic_step: remove}
+
 - name: Remove the load balancers
   ansible.builtin.include_role:
     name: provision

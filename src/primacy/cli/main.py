@@ -20,10 +20,12 @@ from primacy.cli.explain import explain
 from primacy.cli.help import SectionedGroup
 from primacy.cli.history import history
 from primacy.cli.iam_policy import iam_policy
+from primacy.cli.init.command import init
 from primacy.cli.logs import logs
 from primacy.cli.maintain.command import maintain
 from primacy.cli.migrate.command import migrate
 from primacy.cli.page.command import page
+from primacy.cli.plan.command import plan
 from primacy.cli.power import start, stop
 from primacy.cli.prometheus import prometheus
 from primacy.cli.rotate import rotate
@@ -33,7 +35,7 @@ from primacy.cli.token import token
 from primacy.cli.upgrade import upgrade
 from primacy.cli.version import print_version
 
-LOCAL = (completion, explain, history, iam_policy, token)
+LOCAL = (completion, explain, history, iam_policy, init, plan, token)
 DAILY = (list_clusters, maintain, ssh, status)
 OVER_SSH = (bundle, clone, ctl, drill, logs, migrate, page, prometheus, psql, rotate, start, stop, upgrade)
 

@@ -64,10 +64,12 @@ def playbook_argv(name: str, sources: Sequence[str], *options: str) -> list[str]
     return [_program("ansible-playbook"), playbook, *inventory_options(sources), *options]
 
 
-def play(name: str, sources: Sequence[str], *options: str, as_typed: bool = False) -> None:
+def play(
+    name: str, sources: Sequence[str], *options: str, as_typed: bool = False, more_env: Mapping[str, str] = {}
+) -> None:
     """Run a playbook, and name its plays. `as_typed`: use only the user's settings, and print every line."""
     own = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_INVENTORY_ENABLED": INVENTORY_PLUGINS}
-    env = os.environ | own | {"ANSIBLE_STDOUT_CALLBACK": "ansible.builtin.default"}
+    env = os.environ | own | {"ANSIBLE_STDOUT_CALLBACK": "ansible.builtin.default", **more_env}
     if PLAYBOOKS.is_dir() and (CHECKOUT / "ansible.cfg").is_file() and not Path("ansible.cfg").is_file():
         env.setdefault("ANSIBLE_CONFIG", str(CHECKOUT / "ansible.cfg"))
     process = subprocess.Popen(

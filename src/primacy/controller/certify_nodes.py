@@ -149,7 +149,8 @@ def issue(wanted: Wanted, authority: Authority, days: int, host_key: str) -> Non
 def main(**request: Any) -> list[str]:
     folder, until = Path(request["folder"]), datetime.now(UTC) + timedelta(days=request["renew_days"])
     authority = read_authority(folder)
-    for name in request["nodes"]:
+    is_dry = request.get("check", False)
+    for name in () if is_dry else request["nodes"]:
         leave_to_postgresql(folder, name)
     issued, host_keys = [], request.get("host_keys", {})
     for kind, (hosts, unit) in KINDS.items():
@@ -160,15 +161,16 @@ def main(**request: Any) -> list[str]:
             others += request.get("names", []) if unit in ("postgresql", "pooler") else []
             names = [general_name(each) for each in dict.fromkeys([holder, *others])]
             wanted = Wanted(folder / kind / f"{name}.crt", holder, unit, names)
-            wanted.path.parent.mkdir(mode=0o700, exist_ok=True)
             # A replaced instance's volume or its snapshots may still hold the key.
             record, instance = wanted.path.with_suffix(".instance"), request["instances"].get(name, "")
             recorded = record.read_text() if record.exists() else ""
             replaced = bool(instance and recorded and instance != recorded)
             if host_keys or replaced or not is_good(wanted, authority, until):
-                issue(wanted, authority, request["days"], host_keys.get(name, {}).get(kind, ""))
                 issued.append(f"{kind}/{name}.crt")
-            if instance and instance != recorded:
+                if not is_dry:
+                    wanted.path.parent.mkdir(mode=0o700, exist_ok=True)
+                    issue(wanted, authority, request["days"], host_keys.get(name, {}).get(kind, ""))
+            if instance and instance != recorded and not is_dry:
                 write_durably(record, instance.encode())
     for unused in {f"{kind}/{name}.crt" for name in host_keys for kind in host_keys[name]} - {*issued}:
         for suffix in (".crt", ".key"):

@@ -61,7 +61,7 @@ _APPLIED = """
     primacy_sizing primacy_backup_processes
     primacy_data_volume_max_gib primacy_data_volume_iops primacy_data_volume_throughput
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
-    primacy_sns_topic primacy_webhook_url primacy_slack_url
+    primacy_sns_topic primacy_sns_subscriptions primacy_webhook_url primacy_slack_url
     primacy_monitoring primacy_prometheus_cidrs
     primacy_monitor_port monitor_max_mib monitor_thresholds monitor_log_retention_days
     nat_instance_inside_cidrs nat_instance_sysctls

@@ -67,7 +67,7 @@ CREATED_ELSEWHERE = (
         "secretsmanager:CreateSecret",
         "ssm:PutParameter",
     ),
-    *("logs:CreateLogGroup", "cloudwatch:PutMetricAlarm", "elasticloadbalancing:Create*"),
+    *("sns:CreateTopic", "logs:CreateLogGroup", "cloudwatch:PutMetricAlarm", "elasticloadbalancing:Create*"),
 )
 # The steps of site.yml that create AWS resources once PostgreSQL runs.
 LATER_STEPS = """

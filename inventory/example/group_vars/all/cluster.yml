@@ -1,5 +1,6 @@
 ---
 # The cluster's settings. docs/reference/settings.md describes all of them.
+# This example has no backups and no alerts. `primacy init NAME` writes the inventory of a production cluster.
 primacy_cluster: primacy
 primacy_region: eu-central-1
 primacy_azs: [eu-central-1a, eu-central-1b, eu-central-1c]

@@ -11,6 +11,7 @@ ownership_services:
     {{ postgresql_roles | default([{'name': primacy_app_user, 'password_file': 'app'}])
     | primacy.primacy.roles_published([], '', primacy_secrets_parameters) if primacy_secrets == 'secrets-manager' else [] }}
   cloudwatch: "{{ primacy_has_cloudwatch }}"
+  topic: "{{ primacy_has_own_topic }}"
   balancer: "{{ primacy_has_reader_balancer }}"
   writer_balancer: "{{ primacy_has_writer_balancer }}"
   writer_name: "{{ primacy_writer_name }}"

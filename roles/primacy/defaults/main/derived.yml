@@ -14,6 +14,12 @@ primacy_has_pacemaker: "{{ ha_stack | default('pgpool') == 'pacemaker' }}"
 primacy_monitoring_systems: "{{ [primacy_monitoring | default([], true)] | flatten | join(' ') | lower | regex_findall('[a-z]+') }}"
 primacy_has_prometheus: "{{ 'prometheus' in primacy_monitoring_systems }}"
 primacy_has_cloudwatch: "{{ 'cloudwatch' in primacy_monitoring_systems }}"
+primacy_has_own_topic: "{{ primacy_sns_topic | default('', true) | trim == 'create' }}"
+# The ARN of the topic for events, or empty. Until there is a topic or a node, its account is a placeholder.
+primacy_topic_arn: >-
+  {{ primacy_sns_topic | default('', true) | trim if not primacy_has_own_topic
+  else hostvars['localhost'].provision__topic.result.arn | default('arn:aws:sns:' ~ primacy_region ~ ':'
+  ~ hostvars[(groups['db'] | default([]) + ['localhost'])[0]].ec2_owner_id | default('0' * 12) ~ ':primacy-' ~ primacy_cluster) }}
 primacy_has_exporters: "{{ primacy_has_prometheus or primacy_prometheus_cidrs | default([], true) | length > 0 }}"
 primacy_exporter_hosts: >-
   {{ (['db', 'pool', 'app', 'quorum', 'nat'] + (['mon'] if primacy_has_prometheus else [])) | select('in', groups) | map('extract', groups)

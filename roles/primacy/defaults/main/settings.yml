@@ -23,6 +23,7 @@ primacy_monitoring: []
 primacy_prometheus_cidrs: []
 # Targets of events (docs/how-to/monitoring.md).
 primacy_sns_topic: ""
+primacy_sns_subscriptions: []
 primacy_webhook_url: ""
 primacy_slack_url: ""
 primacy_vip_reader: ""

@@ -11,8 +11,8 @@ provision_iam_roles:
       description: What Alertmanager of {{ provision_cluster }} may do
       inline:
         alertmanager: >-
-          {{ {'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 'sns:Publish', 'Resource': primacy_sns_topic | trim}]}
-          if primacy_sns_topic | default('', true) | trim else {} }}
+          {{ {'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 'sns:Publish', 'Resource': primacy_topic_arn}]}
+          if primacy_topic_arn else {} }}
   - name: "{{ primacy_iam_prefix }}-host"
     is_needed: "{{ primacy_iam_policies is truthy }}"
     role:

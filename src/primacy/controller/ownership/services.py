@@ -1,4 +1,4 @@
-"""Finds buckets, tables, secrets, KMS keys, CloudWatch, load balancers and hosted zones.
+"""Finds buckets, tables, secrets, KMS keys, CloudWatch, SNS, load balancers and hosted zones.
 
 Each kind is looked up by the function that its own program uses before a change. The witness and the peering
 involve other regions, which may be down, so `primacy.controller.partner` checks and tags them.
@@ -18,6 +18,7 @@ from primacy.controller.ownership import keys
 from primacy.controller.partner import shared_secrets, writer_dns
 from primacy.controller.secret_store import published
 from primacy.controller.secret_store.account import find_secret
+from primacy.controller.sns_topic import Topic
 
 Request = dict[str, Any]  # roles/ownership/vars/main/services.yml; a missing key is a feature that is off
 Found = Iterator[Resource | None]
@@ -67,6 +68,10 @@ def _cloudwatch(client: Client, owner: Owner, _request: Request) -> Found:
     yield from cloudwatch.CloudWatch(names, client("cloudwatch"), client("logs")).resources()
 
 
+def _topic(client: Client, owner: Owner, _request: Request) -> Found:
+    yield Topic(client, owner).find()
+
+
 def _balancer(client: Client, owner: Owner, _request: Request) -> Found:
     yield from reader_balancer.resources(client("elbv2"), owner)
 
@@ -99,6 +104,7 @@ _FINDERS = {
     "volume_key": _volume_key,
     "secrets": _secrets,
     "cloudwatch": _cloudwatch,
+    "topic": _topic,
     "balancer": _balancer,
     "writer_balancer": _writer_balancer,
     "writer_name": _zone,

@@ -70,6 +70,7 @@ OURS = {
     "logs": ["log-group:/primacy/{cluster}/agent", "log-group:/primacy/{cluster}/agent:*"],
     "s3": ["primacy-{cluster}-{account}-{region}"],
     "secretsmanager": ["secret:primacy/{cluster}/controller-AbCdEf"],
+    "sns": ["primacy-{cluster}"],
     "ssm": ["parameter/primacy/{cluster}/roles/app"],
 }
 # The actions that take tags → the start of the resources in OURS that they create.
@@ -99,6 +100,7 @@ CREATES = {
     "logs:CreateLogGroup": "log-group:/primacy/{cluster}/agent:",
     "s3:CreateBucket": "primacy",
     "secretsmanager:CreateSecret": "secret",
+    "sns:CreateTopic": "primacy",
     "ssm:PutParameter": "parameter",
 }
 # The context keys that the real call lacks if the simulation does. Primacy's other tags vary by resource.

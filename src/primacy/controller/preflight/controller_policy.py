@@ -28,7 +28,7 @@ VARIABLES = (
     *("primacy_backup", "primacy_backup_bucket", "primacy_backup_copy_region", "primacy_kms_key"),
     *("primacy_secrets", "primacy_secrets_parameters", "primacy_monitoring", "primacy_reader_balancer"),
     *("primacy_fencing", "primacy_partner", "primacy_witness_region", "primacy_writer_dns"),
-    *("primacy_writer_balancer", "ansible_ssh_common_args"),
+    *("primacy_sns_topic", "primacy_writer_balancer", "ansible_ssh_common_args"),
 )
 _DEFAULTS = {"primacy_store_table": "primacy", "primacy_iam_path": "/", "primacy_backup_bucket": "create"}
 _OF_INSTANCES = "ec2:StartInstances ec2:StopInstances ec2:TerminateInstances ec2:*Volume ec2:GetConsoleOutput"
@@ -79,6 +79,7 @@ class Settings:
             "bucket": has_bucket,
             "copy": has_bucket and self.text("backup_copy_region"),
             "cloudwatch": "cloudwatch" in self.text("monitoring").lower(),
+            "topic": self.text("sns_topic").strip() == "create",
             "parameters": self.text("secrets_parameters"),
             "partner": self.part("partner", "cluster"),
             "writer DNS": self.part("writer_dns", "name"),
@@ -145,6 +146,7 @@ def _scopes(settings: Settings, restore_buckets: Sequence[str]) -> Iterator[Scop
     yield Scope("cloudwatch:*", alarms + dashboard)
     yield Scope("logs:*", arns("logs", f"log-group:/primacy/{cluster}/*"))
     yield Scope("secretsmanager:*", arns("secretsmanager", f"secret:primacy/{cluster}/*"))
+    yield Scope("sns:*", arns("sns", f"primacy-{cluster}"))
     yield Scope("ssm:*", arns("ssm", f"parameter/primacy/{cluster}/*"))
     kinds = ("listener/net", "loadbalancer/net", "targetgroup")
     parts = (f"{kind}/{name_of(cluster, side)}/*" for side in POLICIES for kind in kinds)

@@ -48,6 +48,7 @@ WITH_A_TAGGED_BUCKET = _of(s3="TagResource")
 WITH_CLOUDWATCH = _of(
     cloudwatch="PutDashboard PutMetricAlarm TagResource", logs="CreateLogGroup PutRetentionPolicy TagResource"
 )
+WITH_A_TOPIC = _of(sns="CreateTopic ListSubscriptionsByTopic ListTagsForResource Subscribe TagResource")
 WITH_SECRETS_MANAGER = WITH_A_KEY_OF_ITS_OWN + _of(
     secretsmanager="""CreateSecret DescribeSecret GetSecretValue PutSecretValue RestoreSecret TagResource
         UpdateSecretVersionStage""",
@@ -89,6 +90,7 @@ CHECKED: Rows = {
     "new backup bucket": ("bucket", WITH_A_BUCKET),
     "the same with `primacy_tags`": ("bucket", WITH_A_TAGGED_BUCKET),
     "CloudWatch": ("cloudwatch", WITH_CLOUDWATCH),
+    "`primacy_sns_topic: create`": ("topic", WITH_A_TOPIC),
     "Secrets Manager": ("secrets-manager", WITH_SECRETS_MANAGER),
     "Parameter Store": ("parameters", WITH_PARAMETERS),
     "leaving Secrets Manager": ("secrets-manager", TO_DELETE_SECRETS),
@@ -118,6 +120,7 @@ UNCHECKED: Rows = {
     ),
     "switching CloudWatch off": ("cloudwatch", _of(cloudwatch="DeleteAlarms DeleteDashboards")),
     "`primacy stop`": ("cloudwatch", _of(cloudwatch="DisableAlarmActions EnableAlarmActions")),
+    "deleting the SNS topic": ("topic", _of(sns="DeleteTopic")),
     "your own KMS key": ("", _of(kms="CreateGrant Decrypt GenerateDataKey* ReEncrypt*")),
     "`primacy_way_out: endpoints`": ("endpoints", _of(route53=_ZONES)),
     "backup copy": (
@@ -195,6 +198,7 @@ def wanted(request: dict[str, Any], *, cluster: bool, bucket: bool, connect_endp
         (WITH_A_BUCKET, bucket),
         (WITH_A_TAGGED_BUCKET, bucket and request.get("tags")),
         (WITH_CLOUDWATCH, cluster and request.get("cloudwatch")),
+        (WITH_A_TOPIC, cluster and request.get("topic")),
         (for_secrets(parameters=bool(request.get("parameters"))), cluster and request.get("secrets_manager")),
     )
     return list(dict.fromkeys(action for actions, applies in cases if applies for action in actions))

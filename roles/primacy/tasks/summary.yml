@@ -1,0 +1,27 @@
+---
+# Sets primacy__summary (src/primacy/inventory/summary.py).
+- name: Record how to connect, and what is unprotected
+  ansible.builtin.set_fact:
+    primacy__summary: "{{ primacy__facts | primacy.primacy.summary }}"
+  vars:
+    primacy__facts:
+      cluster: "{{ primacy_cluster }}"
+      secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"
+      stores_secrets: "{{ primacy_secrets == 'secrets-manager' }}"
+      logins: >-
+        {{ postgresql_roles | default([{'name': primacy_app_user | default('app'), 'password_file': 'app'}])
+        | primacy.primacy.roles_published(postgresql_databases | default([]), primacy_app_database | default('app'), []) }}
+      endpoints: "{{ primacy_endpoints + primacy_pool_services + primacy_reader_balancer_services + primacy_writer_balancer_services }}"
+      port: "{{ postgresql_port | default(5432) }}"
+      writer_name: "{{ primacy_writer_name }}"
+      nodes: "{{ primacy_node_count | int }}"
+      mode: "{{ primacy_mode | default('', true) }}"
+      backup: "{{ primacy_backup | default(false, true) | bool }}"
+      max_gib: "{{ primacy_data_volume_max_gib | int }}"
+      deletion_protection: "{{ primacy_deletion_protection | bool }}"
+      maintenance_window: "{{ primacy_maintenance_window | default('') }}"
+      has_topic: "{{ primacy_topic_arn != '' }}"
+      subscribers: "{{ provision__topic.result | default({}) }}"
+      has_webhook: "{{ (primacy_webhook_url or primacy_slack_url) is truthy }}"
+      has_cloudwatch: "{{ primacy_has_cloudwatch }}"
+      has_prometheus: "{{ primacy_has_prometheus }}"

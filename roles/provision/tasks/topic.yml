@@ -1,0 +1,14 @@
+---
+# provision__topic_step is `create` or `remove`.
+- name: Manage the SNS topic and its subscriptions, step {{ provision__topic_step }}
+  primacy.primacy.controller:
+    program: sns_topic
+    step: "{{ provision__topic_step }}"
+    request:
+      region: "{{ provision_region }}"
+      cluster: "{{ provision_cluster | string }}"
+      endpoints: "{{ primacy_sns_subscriptions if provision__topic_step == 'create' else [] }}"
+      check: "{{ ansible_check_mode }}"
+  environment: "{{ primacy_tag_environment }}"
+  register: provision__topic
+  check_mode: false

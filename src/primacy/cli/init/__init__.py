@@ -1,0 +1,1 @@
+"""`primacy init`: writes the inventory of a new cluster."""

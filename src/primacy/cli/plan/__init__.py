@@ -1,0 +1,1 @@
+"""`primacy plan`: what site.yml would create or change, and what the cluster costs."""

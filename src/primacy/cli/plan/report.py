@@ -1,0 +1,100 @@
+"""Builds the plan as `--json` prints it, and its text. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from primacy.cli.plan import changes, prices, resources
+from primacy.cli.plan.changes import Record
+
+Json = dict[str, Any]
+FIRST_RUN = {"role": "", "task": "Configure the hosts, and create the database", "objects": [], "hosts": []}
+NOT_YET_SENT = ("new", "subscriptions")
+NOT_COMPARED = "the settings of buckets and load balancers, published logins, or the SSH endpoint"
+
+
+def build(records: Sequence[Record]) -> Json:
+    facts = changes.facts(records)
+    cluster = facts["plan_cluster"]
+    listed = resources.of_cluster(cluster)
+    state = "running" if cluster["is_built"] else "unfinished" if cluster["has_instances"] else "new"
+    changed = [] if state == "new" else changes.changes(records) + [FIRST_RUN] * (state == "unfinished")
+    return {
+        "cluster": cluster["name"],
+        "region": cluster["region"],
+        "state": state,
+        "has_changes": state == "new" or bool(changed),
+        "resources": [_resource(one) for one in listed],
+        "cost": {
+            "usd_per_month": round(sum(one.price.usd for one in listed if one.price), 2),
+            "prices_region": prices.REGION,
+            "prices_as_of": prices.INSTANCES_AS_OF,
+            "unknown": [f"{one.kind} {one.name}" for one in listed if not one.price],
+            "by_usage": sorted({"traffic between zones", *(one.usage for one in listed if one.usage)}),
+        },
+        "changes": changed,
+        "effects": changes.effects(records, facts) if state == "running" else [],
+        "notes": changes.notes(records),
+        "unprotected": [gap for gap in cluster["unprotected"] if (state, gap["name"]) != NOT_YET_SENT],
+    }
+
+
+def _resource(one: resources.Resource) -> Json:
+    return {"kind": one.kind, "name": one.name, "detail": one.detail, "shared": one.is_shared} | {
+        "usd_per_month": round(one.price.usd, 2) if one.price else None,
+        "by_usage": one.usage,
+        "price_as_of": (one.price and one.price.as_of) or None,
+    }
+
+
+def lines(plan: Json) -> Iterator[str]:
+    where = f"'{plan['cluster']}' in {plan['region']}"
+    if plan["state"] == "new":
+        yield from (f"site.yml would create the cluster {where}:", "", *_table(plan["resources"]))
+    elif plan["changes"]:
+        yield from (f"site.yml would change the cluster {where}:", "")
+    else:
+        yield f"site.yml would change nothing in the cluster {where}."
+    for one in plan["changes"]:
+        yield f"  {one['task']}" + (f" ({', '.join(one['hosts'])})" if one["hosts"] else "")
+        yield from (f"      {name}" for name in one["objects"])
+    effects = [one["text"] for one in plan["effects"]]
+    if plan["state"] == "running" and plan["changes"] and not ends_sessions(plan):
+        effects.append("No session would end.")
+    effects += [] if plan["state"] == "new" else [f"Check mode does not compare {NOT_COMPARED}."]
+    gaps = [f"UNPROTECTED: {gap['risk']} HINT: {gap['remedy']}" for gap in plan["unprotected"]]
+    for paragraph in (effects, list(_cost(plan)), plan["notes"], gaps):
+        yield from ("", *paragraph) if paragraph else ()
+
+
+def ends_sessions(plan: Json) -> bool:
+    return any(one["ends_sessions"] for one in plan["effects"])
+
+
+def _table(listed: Sequence[Json]) -> Iterator[str]:
+    rows = [("RESOURCE", "NAME", "USD/MONTH ", "")]
+    for one in listed:
+        usd, mark = one["usd_per_month"], " " if one["price_as_of"] else "*"
+        price = (
+            "unknown " if usd is None else f"{usd:.2f}{mark}" if usd else "by use " * bool(one["by_usage"])
+        )
+        detail = ", ".join(filter(None, (one["detail"], "unless it exists" * one["shared"])))
+        rows.append((one["kind"], one["name"], price, detail))
+    kinds, names = (max(len(row[column]) for row in rows) for column in (0, 1))
+    for kind, name, price, detail in rows:
+        yield f"  {kind:{kinds}}  {name:{names}}  {price:>10}  {detail}".rstrip()
+    yield "  * unverified price"
+
+
+def _cost(plan: Json) -> Iterator[str]:
+    cost = plan["cost"]
+    yield (
+        f"{'At least' if cost['unknown'] else 'About'} {cost['usd_per_month']:,.2f} USD a month, at the"
+        f" on-demand prices of {cost['prices_region']} (instances: {cost['prices_as_of']})."
+    )
+    if plan["region"] != cost["prices_region"]:
+        yield f"The prices of {plan['region']} are unknown here. Most regions cost more."
+    if cost["unknown"]:
+        yield f"Not included, because the price is unknown: {', '.join(cost['unknown'])}."
+    yield f"Not included, because they depend on use: {', '.join(cost['by_usage'])}."

@@ -1,0 +1,105 @@
+"""Create or remove the cluster's own SNS topic (`primacy_sns_topic: create`), and add its subscriptions.
+
+Subscriptions have no tags, so none is ever removed. The topic has no KMS key, because alarms cannot publish
+with AWS's.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from functools import partial
+from typing import Any
+
+from primacy.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy.controller import aws, program
+from primacy.controller.iam_roles import Change
+from primacy.controller.ownership.guard import is_ours, refuse_foreign
+from primacy.inventory import events
+
+REMEDY = "choose another primacy_cluster, or set primacy_sns_topic to that topic's ARN."
+
+
+def name_of(cluster: str) -> str:
+    return f"primacy-{cluster}"
+
+
+class Topic:
+    def __init__(self, client: aws.Client, owner: Owner) -> None:
+        self._sns, self._owner = client("sns"), owner
+        _, self._partition, _, _, self._account, _ = client("sts").get_caller_identity()["Arn"].split(":", 5)
+        self.arn = self._arn("sns", name_of(owner.cluster))
+
+    def find(self) -> Resource | None:
+        sns, named = self._sns, {"ResourceArn": self.arn}
+        found = aws.unless(partial(sns.list_tags_for_resource, **named), "ResourceNotFound", "NotFound")
+        if found is None:
+            return None
+        name, tags = name_of(self._owner.cluster), tags_from(found.get("Tags"))
+        return Resource(
+            "SNS topic", name, tags, lambda t: sns.tag_resource(**named, Tags=tag_list(t)), REMEDY
+        )
+
+    def additions(self, endpoints: Sequence[str]) -> Iterator[Change]:
+        """Raises Taken. CreateTopic would return a foreign topic of the same name."""
+        refuse_foreign(self._owner, found := self.find())
+        if found is None:
+            name, tags = name_of(self._owner.cluster), tag_list(self._owner.tags())
+            policy = {"Policy": json.dumps(self._policy())}
+            yield f"create {name}", partial(self._sns.create_topic, Name=name, Attributes=policy, Tags=tags)
+        present = self.subscriptions() if found else {}
+        for endpoint in dict.fromkeys(endpoints):
+            if endpoint not in present:
+                named = {"TopicArn": self.arn, "Protocol": events.protocol(endpoint), "Endpoint": endpoint}
+                yield f"subscribe {events.shown(endpoint)}", partial(self._sns.subscribe, **named)
+
+    def removals(self) -> Iterator[Change]:
+        if is_ours(self.find(), self._owner):
+            yield f"delete {self.arn}", partial(self._sns.delete_topic, TopicArn=self.arn)
+
+    def subscriptions(self) -> dict[str, bool]:
+        """Return whether each endpoint has confirmed its subscription. SNS lists cancelled ones too."""
+        search = partial(aws.search, self._sns, "list_subscriptions_by_topic", "Subscriptions")
+        found = aws.unless(partial(search, TopicArn=self.arn), "NotFound") or []
+        listed = sorted(found, key=lambda one: one["SubscriptionArn"].startswith("arn:"))  # confirmed last
+        return {
+            one["Endpoint"]: one["SubscriptionArn"].startswith("arn:")
+            for one in listed
+            if one["SubscriptionArn"] != "Deleted"
+        }
+
+    def _policy(self) -> dict[str, Any]:
+        """The nodes and Alertmanager publish through the policies of their roles."""
+        alarms = self._arn("cloudwatch", f"alarm:primacy-{self._owner.cluster}-*")
+        statement = {
+            "Sid": "AlarmsOfTheCluster",
+            "Effect": "Allow",
+            "Principal": {"Service": "cloudwatch.amazonaws.com"},
+            "Action": "sns:Publish",
+            "Resource": self.arn,
+            "Condition": {"ArnLike": {"aws:SourceArn": alarms}},
+        }
+        return {"Version": "2012-10-17", "Statement": [statement]}
+
+    def _arn(self, service: str, resource: str) -> str:
+        return f"arn:{self._partition}:{service}:{self._owner.region}:{self._account}:{resource}"
+
+
+@aws.failing_as("TopicRefused", "compare your permissions with `primacy iam-policy`.")
+def main(step: str, region: str, cluster: str, check: bool, endpoints: Sequence[str] = ()) -> dict[str, Any]:
+    topic = Topic(aws.clients(aws.session(region)), Owner.from_environment(cluster, region))
+    wanted = [endpoint.strip() for endpoint in endpoints]
+    changes = list(topic.removals() if step == "remove" else topic.additions(wanted))
+    for _, make in () if check else changes:
+        make()
+    found = topic.subscriptions()
+    return {
+        "changed": [text for text, _ in changes],
+        "arn": topic.arn,
+        "confirmed": [events.shown(endpoint) for endpoint in found if found[endpoint]],
+        "unconfirmed": [events.shown(one) for one in dict.fromkeys([*wanted, *found]) if not found.get(one)],
+    }
+
+
+if __name__ == "__main__":
+    program.run(main)

@@ -1,0 +1,88 @@
+"""Lists a cluster's connection strings and its missing protections, for site.yml and `primacy plan`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+from urllib.parse import quote, urlencode
+
+Facts = Mapping[str, Any]  # from roles/primacy/tasks/summary.yml
+
+
+def summary(facts: Facts) -> dict[str, Any]:
+    """Return the connection strings by endpoint, where the password is, and what is unprotected."""
+    login = next(iter(facts["logins"]), {})  # as `secret_store.published` describes it
+    password = ""
+    if login and facts["stores_secrets"]:
+        password = f"the secret primacy/{facts['cluster']}/roles/{login['name']} in Secrets Manager"
+    elif login:
+        password = f"{facts['secrets_dir']}/passwords/{login['password_file']}"
+    return {
+        "connections": {one["name"]: _uri(one, login, facts) for one in _endpoints(facts)},
+        "password": password,
+        "unprotected": [dict(zip(("name", "risk", "remedy"), gap, strict=True)) for gap in _gaps(facts)],
+    }
+
+
+def closing_lines(found: Mapping[str, Any]) -> list[str]:
+    """Return a summary as text."""
+    return [
+        *(f"{name}: {uri}" for name, uri in found["connections"].items()),
+        *([f"The password is in {found['password']}."] if found["password"] else []),
+        *(f"UNPROTECTED: {gap['risk']} HINT: {gap['remedy']}" for gap in found["unprotected"]),
+    ]
+
+
+def _endpoints(facts: Facts) -> Iterator[Mapping[str, Any]]:
+    yield from facts["endpoints"]
+    if facts["writer_name"]:
+        writer = next(one for one in facts["endpoints"] if one.get("leads_to", "primary") == "primary")
+        yield {**writer, "name": f"{writer['name']} by DNS", "vip": facts["writer_name"]}
+
+
+def _uri(endpoint: Mapping[str, Any], login: Mapping[str, Any], facts: Facts) -> str:
+    """A rotated role's user name alternates, so only its secret has it."""
+    user = f"{quote(login['name'], safe='')}@" if login and not login["rotates"] else ""
+    hosts = ",".join(f"{host}:{endpoint.get('port', facts['port'])}" for host in endpoint["vip"].split(","))
+    options = {"sslmode": "verify-full", "sslrootcert": f"{facts['secrets_dir']}/ca.crt"}
+    if endpoint.get("leads_to", "primary") == "primary":
+        options["target_session_attrs"] = "read-write"
+    options["connect_timeout"] = "2"
+    database = quote(login.get("dbname", "postgres"), safe="")
+    return f"postgresql://{user}{hosts}/{database}?{urlencode(options, safe='/', quote_via=quote)}"
+
+
+def _gaps(facts: Facts) -> Iterator[tuple[str, str, str]]:
+    if facts["nodes"] == 1:
+        yield "failover", "There is no standby to fail over to.", "set primacy_node_count: 3."
+    elif facts["mode"] == "async" or (not facts["mode"] and facts["nodes"] == 2):
+        remedy = "use three nodes and primacy_mode: quorum."
+        yield "commits", "A failover can lose the last commits.", remedy
+    if not facts["backup"]:
+        yield "backups", "There are no backups.", "set primacy_backup: true, and run backup.yml."
+    yield from _of_alerts(facts)
+    if not facts["stores_secrets"]:
+        remedy = "set primacy_secrets: secrets-manager, and run move_secrets.yml."
+        yield "secrets", f"The keys and passwords are only in {facts['secrets_dir']}.", remedy
+    if not facts["max_gib"]:
+        yield "storage", "A full data volume does not grow.", "set primacy_data_volume_max_gib."
+    if not facts["deletion_protection"]:
+        yield "deletion", "One API call can terminate the nodes.", "set primacy_deletion_protection: true."
+    if not facts["maintenance_window"]:
+        remedy = "set primacy_maintenance_window, and schedule `primacy maintain`."
+        yield "updates", "Security updates wait until someone runs update.yml.", remedy
+
+
+def _of_alerts(facts: Facts) -> Iterator[tuple[str, str, str]]:
+    """Only the cluster's own topic is asked for its subscribers, and only after provisioning."""
+    topic = facts["subscribers"]
+    has_topic = facts["has_topic"] and (not topic or topic["confirmed"] + topic["unconfirmed"])
+    if not has_topic and not facts["has_webhook"]:
+        remedy = "set primacy_sns_topic: create, and list addresses in primacy_sns_subscriptions."
+        yield "alerts", "Alerts reach nobody.", remedy
+    elif not facts["has_prometheus"] and not (facts["has_cloudwatch"] and has_topic):
+        remedy = "add cloudwatch to primacy_monitoring, and give primacy_sns_topic a subscriber."
+        yield "all-nodes-down", "Nobody is notified if all nodes are down.", remedy
+    if unconfirmed := topic.get("unconfirmed"):
+        remedy = "follow the link that SNS has sent. After two days, site.yml has it send another."
+        yield "subscriptions", f"Alerts do not reach {', '.join(unconfirmed)} yet.", remedy

@@ -1,0 +1,69 @@
+"""The closing message has connection strings that libpq reads, and names exactly what is unprotected."""
+
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+
+from primacy.inventory.summary import summary
+
+LOGIN = {"name": "my app", "password_file": "app", "dbname": "a/b?c", "rotates": False}
+PROTECTED = {
+    "cluster": "shop",
+    "secrets_dir": "/my files/.secrets",
+    "logins": [LOGIN],
+    "port": 5432,
+    "endpoints": [
+        {"name": "writer", "vip": "172.16.52.1"},
+        {"name": "pool", "vip": "10.0.0.5,10.0.0.6", "port": 9999, "leads_to": "pool"},
+    ],
+    "writer_name": "shop.db.internal",
+    "nodes": 3,
+    "mode": "",
+    "max_gib": 200,
+    "maintenance_window": "x",
+    **dict.fromkeys(("stores_secrets", "backup", "deletion_protection", "has_topic", "has_cloudwatch"), True),
+    "has_webhook": False,
+    "has_prometheus": False,
+    "subscribers": {"confirmed": ["a"], "unconfirmed": []},
+}
+NOBODY = {"subscribers": {"confirmed": [], "unconfirmed": []}}
+
+
+def test_libpq_reads_each_connection_string():
+    found = {name: conninfo_to_dict(uri) for name, uri in summary(PROTECTED)["connections"].items()}
+
+    assert {
+        name: (one["host"], one["port"], "target_session_attrs" in one) for name, one in found.items()
+    } == {
+        "writer": ("172.16.52.1", "5432", True),
+        "pool": ("10.0.0.5,10.0.0.6", "9999,9999", False),
+        "writer by DNS": ("shop.db.internal", "5432", True),
+    }
+    assert {(one["user"], one["dbname"], one["sslrootcert"]) for one in found.values()} == {
+        ("my app", "a/b?c", "/my files/.secrets/ca.crt")
+    }
+
+
+@pytest.mark.parametrize(
+    ("other", "gaps"),
+    [
+        ({}, []),
+        ({"nodes": 1}, ["failover"]),
+        ({"nodes": 2}, ["commits"]),
+        ({"nodes": 2, "mode": "strict"}, []),
+        ({"mode": "async"}, ["commits"]),
+        ({"backup": False}, ["backups"]),
+        ({"has_topic": False, "subscribers": {}}, ["alerts"]),
+        (NOBODY, ["alerts"]),
+        (NOBODY | {"has_webhook": True}, ["all-nodes-down"]),
+        (NOBODY | {"has_webhook": True, "has_prometheus": True}, []),
+        ({"subscribers": {}}, []),
+        ({"subscribers": {"confirmed": [], "unconfirmed": ["a"]}}, ["subscriptions"]),
+        ({"has_cloudwatch": False}, ["all-nodes-down"]),
+        ({"stores_secrets": False}, ["secrets"]),
+        ({"max_gib": 0}, ["storage"]),
+        ({"deletion_protection": False}, ["deletion"]),
+        ({"maintenance_window": ""}, ["updates"]),
+    ],
+)
+def test_each_missing_protection_is_named(other, gaps):
+    assert [gap["name"] for gap in summary(PROTECTED | other)["unprotected"]] == gaps
