@@ -7,8 +7,8 @@ provision_client_cidrs: "{{ postgresql_client_cidrs | default(primacy_client_cid
 provision_hba_entries: "{{ postgresql_hba_entries | default([]) }}"
 provision_check_port: "{{ primacy_check_port | default(0) }}"
 provision_pool_port: "{{ primacy_pool_port }}"
-provision_private_cidrs: "{{ primacy_private_cidrs }}"
-provision_public_cidrs: "{{ primacy_public_cidrs }}"
+provision_private_cidrs: "{{ primacy_private_cidrs | default([]) }}"
+provision_public_cidrs: "{{ primacy_public_cidrs | default([]) }}"
 provision_node_count: "{{ primacy_node_count }}"
 # Existing resources, used as they are. Empty: create them.
 provision_vpc_id: "{{ primacy_vpc_id | default('') }}"

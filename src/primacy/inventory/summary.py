@@ -11,7 +11,7 @@ Facts = Mapping[str, Any]  # from roles/primacy/tasks/summary.yml
 
 def summary(facts: Facts) -> dict[str, Any]:
     """Return the connection strings by endpoint, where the password is, and what is unprotected."""
-    login = next(iter(facts["logins"]), {})  # as `secret_store.published` describes it
+    login: Facts = next(iter(facts["logins"]), {})  # as `secret_store.published` describes it
     password = ""
     if login and facts["stores_secrets"]:
         password = f"the secret primacy/{facts['cluster']}/roles/{login['name']} in Secrets Manager"
