@@ -25,14 +25,6 @@ Report = dict[str, Any]  # has "ok", which decides the exit status
 
 def check(plan: PostgresPlan, _: argparse.Namespace) -> Report:
     """Try on this node all that can be tried without downtime. Changes no data or setting."""
-    if plan.partners:
-        raise UpgradeFailed.about(
-            f"major upgrade of {plan.cluster}",
-            value=f"it has the partner {next(iter(plan.partners)).partition('.')[0]}",
-            expected="no partner: a standby cluster cannot follow pg_upgrade",
-            hint="Run `failoverctl region detach`, remove primacy_partner, and run site.yml. Build a new"
-            " standby cluster after the upgrade. Nothing was changed.",
-        )
     return Check(plan, target.load(plan)).run()
 
 
