@@ -34,6 +34,7 @@ SPEC = ClusterSpec(
     reader_balancer=True,
     upgradable_to=max(PGDG),
     variables={
+        "ansible_ssh_timeout": 30,  # nine hosts share the machine's cores
         "primacy_backup_copy_region": REGIONS[1],
         "primacy_secrets": "secrets-manager",
         "primacy_replication_auth": "certificate",
