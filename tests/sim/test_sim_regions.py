@@ -14,6 +14,7 @@ from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed
 from failover_agent.runtime.regions.answers import partner_status
 from failover_agent.runtime.regions.steps import Step
+from primacy.node.upgrade.go_back import await_copy
 from tests.sim.health import primary_of
 from tests.sim.history import ModeOrdered
 from tests.sim.hunt import run_all
@@ -348,3 +349,32 @@ def test_a_standby_cluster_is_attached_again_unless_it_was_promoted(healthy, is_
         assert healthy.scheduler.run(healthy.scheduler.now + 120, lambda: run.is_whole(healthy))
         assert writer.item().pairing.term == standby.item().pairing.term == term + 2
         assert answer(writer, "switchover")["writer"] == standby.name
+
+
+@pytest.mark.slow
+def test_a_former_writer_whose_data_was_set_aside_keeps_its_lease_and_copies_again(healthy) -> None:
+    """X8: the steps of roles/upgrade/tasks/copy.yml."""
+    standby, writer = healthy.clusters
+    assert answer(standby, "switchover")["writer"] == writer.name
+    assert run.heals(healthy)
+    assert answer(writer, "detach", as_writer=True)["changed"]
+    for host in (hosts := standby.in_service()):
+        host.power_off()
+        host.postgres.wal = None
+        for note in ("promotion", "incarnation"):
+            host.state_notes.pages.pop(note, None)
+    healthy.run(5)
+    epoch = standby.item().epoch
+
+    for identifier in ("of another version", writer.item().system_identifier):
+        await_copy(standby.store, identifier, healthy.run)
+    for host in hosts:
+        host.power_on()
+        standby.starter(host)()
+    healthy.run(10)
+
+    attached = answer(writer, "attach", again=True)
+    assert attached["ok"], attached["why"]
+    assert healthy.scheduler.run(healthy.scheduler.now + 120, lambda: run.is_whole(healthy))
+    assert standby.item().epoch > epoch
+    assert answer(writer, "switchover")["writer"] == standby.name

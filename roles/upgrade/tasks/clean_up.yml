@@ -5,4 +5,4 @@
 
 - name: Remove the old version
   ansible.builtin.include_tasks: remove_old.yml
-  when: upgrade_remove_old | bool and not upgrade__request.check_only
+  when: upgrade_remove_old | bool and not upgrade__request.check_only and not upgrade__request.pair_copies # the new copy comes first

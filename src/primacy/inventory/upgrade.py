@@ -79,8 +79,8 @@ def plan(fields: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
 
 
 def _other_part(request: Request, nodes: Nodes) -> Iterator[Failure]:
-    states = {(node["status"].get("partner") or {}).get("state") for node in nodes.values()}
-    fitting = {None, "standby"} if request.pair_part == "standby" else {None, "writer", "detached"}
+    states = {(node["status"].get("partner") or {}).get("state", "") for node in nodes.values()}
+    fitting = {"", "standby"} if request.pair_part == "standby" else {"", "writer", "detached"}
     if request.pair_part and (others := states - fitting):
         yield Failure(
             "UpgradeOutOfTurn",
