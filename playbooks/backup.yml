@@ -22,6 +22,9 @@
           NoStandby: {{ inventory_hostname }} is the only node, so the database is unavailable while PostgreSQL restarts. Nothing was
           changed. HINT: add a node (primacy_node_count), or accept a few seconds of downtime with -e backup_without_standby=true.
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Create the backup bucket and grant the nodes access
   ansible.builtin.import_playbook: provision.yml
   vars: {playbook_is_imported: true}
@@ -45,6 +48,9 @@
       ansible.builtin.group_by:
         key: backup_{{ 'due' if backup__due.stdout == 't' else 'current' }}
       changed_when: false
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Restart PostgreSQL
   ansible.builtin.import_playbook: internal/rolling.yml

@@ -28,6 +28,9 @@
   vars:
     type_differs: "{{ ec2_instance_type != primacy_instance_types[primacy_role] | default(ec2_instance_type) }}"
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Check the new instance types
   hosts: ~^type_(db|other)$ # a regular expression avoids the warning about a missing group
   any_errors_fatal: true
@@ -37,6 +40,9 @@
       ansible.builtin.include_role:
         name: scaling
         tasks_from: check_architecture
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Resize the database nodes
   ansible.builtin.import_playbook: internal/rolling.yml
@@ -51,12 +57,18 @@
   become: true
   gather_facts: false
   serial: 1
+  pre_tasks:
+    - name: Stop if a host was lost
+      ansible.builtin.import_tasks: internal/tasks/stop_if_lost.yml
   tasks:
     - name: Change the instance type
       ansible.builtin.include_role:
         name: scaling
         tasks_from: change_type
       when: not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml

@@ -40,6 +40,9 @@
         tasks_from: leave
       when: not primacy_has_pacemaker
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 # Pacemaker needs IAM permissions, security group rules and, with two nodes, a quorum host.
 - name: Create the AWS resources that the stack needs
   ansible.builtin.import_playbook: provision.yml

@@ -50,6 +50,9 @@
     - role: host_base
     - role: nat_instance
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Configure the operating system on all other hosts
   hosts: ~^(db|pool|app|quorum)$:&up # a regular expression avoids the warning about a missing group
   any_errors_fatal: true
@@ -65,6 +68,9 @@
   roles:
     - role: host_base
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Start installing clients on the application hosts, in parallel with the nodes
   hosts: ~^app$:&up
   any_errors_fatal: true
@@ -75,6 +81,9 @@
       ansible.builtin.include_role:
         name: app_host
         tasks_from: begin
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 # This runs before the role postgresql, while the old server still has its own systemd units.
 - name: Adopt the named data directory, and refuse any other
@@ -127,6 +136,9 @@
             name: cluster_secrets
             tasks_from: store
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Set up the agents
   ansible.builtin.import_playbook: internal/agents.yml
 
@@ -141,6 +153,9 @@
         name: pacemaker
         tasks_from: quorum
       when: primacy_has_pacemaker and primacy_node_hosts | length == 2
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Set up Pacemaker, if ha_stack asks for it
   hosts: "db:&up{{ ':!read*' if groups['db'] | default([]) | select('match', 'read[0-9]') | list else '' }}" # without replicas
@@ -159,6 +174,9 @@
         tasks_from: decide
       when: primacy_has_pacemaker and not ansible_check_mode
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Require certificates for replication, if primacy_replication_auth asks for it
   hosts: db:&up
   any_errors_fatal: true
@@ -172,6 +190,9 @@
         name: postgresql
         tasks_from: require_certificates
       when: primacy_replication_auth == 'certificate' and primacy_certificates_marker is not file and not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Set up the poolers
   hosts: ~^(db|pool)$:&up
@@ -196,6 +217,9 @@
         name: "{{ primacy_pooler }}"
       when: inventory_hostname in primacy_pool_hosts
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Set up the application hosts
   hosts: ~^app$:&up
   any_errors_fatal: true
@@ -203,6 +227,9 @@
   gather_facts: false
   roles:
     - role: app_host
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Hand the read replicas back to the autoscaler, unless the importing playbook continues
   ansible.builtin.import_playbook: internal/release_replicas.yml

@@ -60,5 +60,8 @@
       vars:
         pgpool__required: true
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -26,5 +26,8 @@
       vars:
         pgbouncer__needs_primary: "{{ not ansible_check_mode }}"
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -62,6 +62,9 @@
         removes: /etc/systemd/system/failover-rotation.timer
       when: hostvars['localhost'].cluster_secrets__checked.result.ends_a_rotation | default(false)
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Create the declared roles, databases and extensions on the primary
   hosts: prove_primary
   any_errors_fatal: true
@@ -121,6 +124,9 @@
         name: monitor
         tasks_from: role
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Update the passwords in the poolers
   ansible.builtin.import_playbook: pool_passwords.yml
   vars: {playbook_is_imported: true}
@@ -140,6 +146,9 @@
       vars:
         postgresql__has_objects: >-
           {{ hostvars[groups['prove_primary'][0]].prove_migration.rowcount == 0 and not primacy_builds_next_generation }}
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Apply the replication mode
   hosts: prove_primary
@@ -163,6 +172,9 @@
         name: backup
         tasks_from: prepare
       when: primacy_backup | default(false) | bool and not primacy_is_standby # which creates it when it is promoted
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Verify that a client can write through the virtual IP
   hosts: ~^app$:&up # a regular expression avoids the warning about a missing group
@@ -220,6 +232,9 @@
               may remember a missing record for 15 minutes.
           when: prove_name.rc | default(0) != 0
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 # A standby if there is one, because the primary reaches its own virtual IP without a route.
 - name: Verify from a node that a client can write, in a cluster without an application host
   hosts: "{{ (groups['prove_standby'] | default(groups['prove_primary'] | default(['!all'])) | sort)[0] }}"
@@ -251,6 +266,9 @@
               port: "{{ app_host__endpoint.port | default(postgresql_port | default(5432)) }}"
               in_recovery: ["{{ primacy_is_standby | ternary('t', 'f') }}"]
               wait_s: "{{ 120 if prove_host == primacy_writer_name else 20 }}"
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Record the cluster on the controller
   hosts: localhost
@@ -296,6 +314,9 @@
       ansible.builtin.import_role:
         name: storage
         tasks_from: verify
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Set up CloudWatch's alarms and dashboard
   hosts: localhost

@@ -16,6 +16,9 @@
         name: prove_backup
         tasks_from: begin
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Create the test instance
   hosts: localhost
   any_errors_fatal: true
@@ -58,6 +61,9 @@
       ansible.builtin.include_role:
         name: prove_backup
         tasks_from: judge
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

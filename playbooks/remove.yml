@@ -38,6 +38,9 @@
         name: remove
         tasks_from: look
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Remove the CloudWatch alarms and dashboard, before the monitors stop
   hosts: localhost
   any_errors_fatal: true
@@ -74,6 +77,9 @@
         name: exporters
         tasks_from: retire
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Remove Primacy from the primary
   hosts: remove_primary
   any_errors_fatal: true
@@ -84,6 +90,9 @@
       ansible.builtin.include_role:
         name: remove
         tasks_from: primary
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Refresh the inventory
   hosts: localhost

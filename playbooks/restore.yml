@@ -70,6 +70,9 @@
         name: restore
         tasks_from: tidy
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Register the nodes with the readers' load balancer
   ansible.builtin.import_playbook: internal/balancer.yml
 

@@ -53,6 +53,9 @@
   gather_facts: true
   gather_subset: [min]
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Create the new authority
   hosts: localhost
   any_errors_fatal: true
@@ -104,6 +107,9 @@
         tasks_from: host_keys
       when: hostvars['localhost'].rotate__takes.new_keys
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Issue certificates for the new keys
   ansible.builtin.import_playbook: internal/certificates.yml
   when: hostvars['localhost'].rotate__takes.new_keys
@@ -144,6 +150,9 @@
         name: cluster_secrets
         tasks_from: rotated
       when: hostvars['localhost'].rotate__takes.new_keys
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml

@@ -16,6 +16,9 @@
         key: shrink_{{ 'surplus' if inventory_hostname in primacy_surplus else 'stays' }}
       changed_when: false
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 # Only nodes that this play adds to shrink_leaves are removed, so --limit cannot bypass the confirmation.
 - name: Check the remaining nodes, and ask for confirmation
   hosts: shrink_stays:&up
@@ -28,6 +31,9 @@
         name: scaling
         tasks_from: may_shrink
       when: primacy_surplus | length > 0
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Silence Prometheus's alerts about the leaving nodes
   hosts: "{{ 'mon:&up' if 'mon' in groups and 'up' in groups else '!all' }}" # no warning about a missing group
@@ -66,6 +72,9 @@
   become: true
   gather_facts: false
   serial: 1
+  pre_tasks:
+    - name: Stop if a host was lost
+      ansible.builtin.import_tasks: internal/tasks/stop_if_lost.yml
   tasks:
     - name: Set nofailover on the node
       ansible.builtin.include_role:
@@ -79,12 +88,18 @@
   become: true
   gather_facts: false
   serial: 1
+  pre_tasks:
+    - name: Stop if a host was lost
+      ansible.builtin.import_tasks: internal/tasks/stop_if_lost.yml
   tasks:
     - name: Remove the node from the cluster
       ansible.builtin.include_role:
         name: scaling
         tasks_from: leave_cluster
       when: not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Terminate the instances of the removed nodes
   hosts: shrink_leaves
@@ -95,6 +110,9 @@
       ansible.builtin.include_role:
         name: scaling
         tasks_from: terminate_node
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Refresh the inventory
   hosts: localhost

@@ -80,6 +80,9 @@
         tasks_from: snapshot
       when: teardown_final_snapshot | default(primacy_backup) | bool
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Remove the cluster
   hosts: localhost
   any_errors_fatal: true

@@ -13,16 +13,25 @@
   roles:
     - role: update
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Finish the host at which an earlier run stopped
   hosts: "{{ 'update_unfinished' if 'update_unfinished' in groups else '!all' }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
   serial: 1
+  pre_tasks:
+    - name: Stop if a host was lost
+      ansible.builtin.import_tasks: internal/tasks/stop_if_lost.yml
   tasks:
     - name: Finish the host's update
       ansible.builtin.include_role: {name: update, tasks_from: unfinished}
       when: not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
@@ -37,6 +46,9 @@
       ansible.builtin.include_role: {name: update, tasks_from: settings}
       when: not ansible_check_mode
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Update the database nodes
   ansible.builtin.import_playbook: internal/rolling.yml
   vars: {rolling_hosts: update_nodes_due, rolling_role: update, rolling_tasks: host}
@@ -50,10 +62,16 @@
   become: true
   gather_facts: false
   serial: 1
+  pre_tasks:
+    - name: Stop if a host was lost
+      ansible.builtin.import_tasks: internal/tasks/stop_if_lost.yml
   tasks:
     - name: Update the host
       ansible.builtin.include_role: {name: update, tasks_from: host}
       when: update__found.due and not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 # Last, because an object of the user's can block it for good.
 - name: Update the extensions
@@ -67,6 +85,9 @@
       when:
         - update_packages | default('all') != 'none'
         - groups['db'] | difference(groups['update_nodes']) | length == 0 # a skipped node lacks their new libraries
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml

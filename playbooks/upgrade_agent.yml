@@ -30,6 +30,9 @@
       ansible.builtin.debug:
         msg: "{{ inventory_hostname }} runs {{ (upgrade_status.stdout | from_json).version }}"
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Update the exporters and Prometheus, including their certificates
   ansible.builtin.import_playbook: internal/prometheus.yml
 

@@ -26,6 +26,9 @@
     - name: Read the nodes, and refuse what cannot work
       ansible.builtin.include_role: {name: upgrade, tasks_from: look}
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Install the new version
   hosts: ~^(db|app)$:&up
   any_errors_fatal: true
@@ -35,6 +38,9 @@
     - name: Install the packages
       ansible.builtin.include_role: {name: upgrade, tasks_from: install}
       when: hostvars['localhost'].upgrade_plan.step in ['upgrade', 'copy'] and not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Update the pool watches, which make PgBouncer's clients wait
   hosts: ~^(db|pool)$:&up
@@ -50,6 +56,9 @@
         - hostvars['localhost'].upgrade_plan.finishes and hostvars['localhost'].upgrade_plan.step == 'upgrade'
         - primacy_pooler == 'pgbouncer' and inventory_hostname in primacy_pool_hosts
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Change the version
   hosts: db:&up
   any_errors_fatal: true
@@ -58,6 +67,9 @@
   tasks:
     - name: Run the step
       ansible.builtin.include_role: {name: upgrade}
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Update the poolers, whose settings differ from version 14 on
   hosts: ~^(db|pool)$:&up
@@ -73,6 +85,9 @@
         - hostvars['localhost'].upgrade_plan.finishes and hostvars['localhost'].upgrade_plan.from_version < 14
         - primacy_pooler == 'pgbouncer' and inventory_hostname in primacy_pool_hosts
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Update the exporters
   ansible.builtin.import_playbook: internal/prometheus.yml
   when: hostvars['localhost'].upgrade_plan.finishes
@@ -86,6 +101,9 @@
     - name: Remove what is no longer needed
       ansible.builtin.include_role: {name: upgrade, tasks_from: clean_up}
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
 
@@ -97,6 +115,9 @@
   tasks:
     - name: Compare the standbys with the primary, remove what is no longer needed, and report the result
       ansible.builtin.include_role: {name: upgrade, tasks_from: end}
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -23,6 +23,9 @@
         key: agents_{{ 'due' if 'due:' in failover_agent__due.stdout else 'current' }}
       changed_when: false
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Restart the agents
   ansible.builtin.import_playbook: rolling.yml
   vars:
@@ -70,3 +73,6 @@
     - name: Set up or remove the verifier of IAM logins
       ansible.builtin.include_role:
         name: iam_login
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml

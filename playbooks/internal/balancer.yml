@@ -38,6 +38,9 @@
         - primacy_has_reader_balancer and not ansible_check_mode
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Verify that from a node, in a cluster without an application host
   hosts: "{{ 'prove_primary' if 'prove_primary' in groups else '!all' }}"
   any_errors_fatal: true
@@ -58,3 +61,6 @@
         - primacy_has_reader_balancer and not ansible_check_mode and not primacy_app_host | bool
         - groups['prove_standby'] is defined # a target cannot reach itself through the load balancer
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml

@@ -16,6 +16,9 @@
         name: postgresql
         tasks_from: settings
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Admit the next generation to the agents
   ansible.builtin.import_playbook: agents.yml
 

@@ -50,5 +50,8 @@
           discovered: "{{ ec2_tags is defined }}"
           sources: "{{ ansible_inventory_sources }}"
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: require_healthy.yml

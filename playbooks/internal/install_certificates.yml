@@ -11,6 +11,9 @@
         name: postgresql
         tasks_from: certificates
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Install the certificates of the agents and monitors
   ansible.builtin.import_playbook: agents.yml
 
@@ -32,6 +35,9 @@
         name: app_host
         tasks_from: service
       when: "'app' in group_names"
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Install the certificates of the exporters and Prometheus
   ansible.builtin.import_playbook: prometheus.yml

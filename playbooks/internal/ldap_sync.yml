@@ -23,3 +23,6 @@
             fail_msg: >-
               LdapSyncFailed: {{ ldap_sync_run.stdout or ldap_sync_run.stderr }}. Everything else is applied. HINT: correct
               postgresql_ldap_sync or the directory (docs/how-to/directory-logins.md).
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml

@@ -11,6 +11,9 @@
         tasks_from: attach
       when: primacy_pair is truthy and not ansible_check_mode
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Say what to run next
   hosts: localhost
   any_errors_fatal: true

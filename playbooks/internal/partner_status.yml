@@ -12,3 +12,6 @@
         apply: {run_once: true}
       run_once: true # noqa: run-once[task]
       when: primacy_pair is truthy and hostvars['localhost'].partner_is_standby is not defined
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml

@@ -30,9 +30,13 @@
         state: absent
       when: not primacy_has_prometheus and (primacy_secrets_dir ~ '/prometheus') is directory
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 # Prometheus stops before the exporters do, or it would report them.
 - name: Prepare the Prometheus host, or stop Prometheus
   hosts: "{{ 'mon:&up' if 'mon' in groups and 'up' in groups else '!all' }}" # no warning about a missing group
+  any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
@@ -70,6 +74,9 @@
         tasks_from: retire
       when: not primacy_has_prometheus and 'prometheus_answers' in group_names
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Set up or stop the exporters
   hosts: ~^(db|pool|app|quorum|nat|prometheus_answers)$:&up
   any_errors_fatal: true
@@ -82,8 +89,12 @@
         tasks_from: "{{ 'main' if primacy_has_exporters and inventory_hostname in primacy_exporter_hosts else 'retire' }}"
       when: primacy_has_exporters or (primacy_secrets_dir ~ '/prometheus') is directory
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Set up Prometheus and Alertmanager
   hosts: "{{ 'prometheus_answers' if 'prometheus_answers' in groups else '!all' }}"
+  any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
@@ -91,6 +102,9 @@
       ansible.builtin.include_role:
         name: prometheus
       when: primacy_has_prometheus
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
 
 # Only now, so that no alert is raised while it is being installed. It does not scrape the nodes of another generation.
 - name: Tell the monitors to expect Prometheus
@@ -105,6 +119,9 @@
         dest: *address_file
         mode: "0644"
       when: primacy_has_prometheus and inventory_hostname not in primacy_replica_hosts
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Report what is left of Prometheus
   hosts: localhost

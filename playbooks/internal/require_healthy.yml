@@ -16,3 +16,6 @@
         tasks_from: wait_healthy
       vars:
         failover_agent__wait: {timeout_s: 15}
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml

@@ -6,11 +6,17 @@
   become: true
   gather_facts: false
   serial: 1
+  pre_tasks:
+    - name: Stop if a host was lost
+      ansible.builtin.import_tasks: tasks/stop_if_lost.yml
   tasks:
     - name: Run the step unless this node is the primary
       ansible.builtin.include_role:
         name: rolling
       when: not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Run the step on the primary
   hosts: "{{ rolling_hosts | default('rolling') }}_last"
@@ -18,5 +24,11 @@
   become: true
   gather_facts: false
   serial: 1
+  pre_tasks:
+    - name: Stop if a host was lost
+      ansible.builtin.import_tasks: tasks/stop_if_lost.yml
   roles:
     - {role: rolling, rolling_last: true}
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml

@@ -23,3 +23,6 @@
       ansible.builtin.wait_for_connection:
         timeout: 300
         sleep: 1
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml

@@ -27,6 +27,9 @@
             path: /var/lib/primacy-update/resize-pools
             state: absent
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Lower settings on the primary
   hosts: update_nodes
   any_errors_fatal: true
@@ -36,6 +39,9 @@
     - name: Restart the primary in place if it has a setting to lower
       ansible.builtin.include_role: {name: update, tasks_from: lower}
       when: update__found.lower | length > 0 and not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Lower settings on the standbys
   ansible.builtin.import_playbook: rolling.yml

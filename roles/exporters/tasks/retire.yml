@@ -12,4 +12,5 @@
       - prometheus-postgres-exporter
   register: exporters__retired
   ignore_unreachable: true # the next run tries again
+  any_errors_fatal: false # it would override ignore_unreachable
   changed_when: exporters__retired.stdout != ''

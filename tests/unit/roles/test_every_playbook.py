@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,7 @@ WITHOUT_LOCK = {
     "prove_backup.yml": "works on an instance of its own, for hours, and must not hold up a repair",
 }
 HARMLESS = {"ansible.builtin.assert", "ansible.builtin.set_fact"}
+GUARD = "stop_if_lost.yml"
 
 every = pytest.mark.parametrize("playbook", PUBLIC + OF_MIGRATE, ids=lambda path: path.name)
 
@@ -118,3 +120,36 @@ def test_a_provisioning_playbook_checks_ownership_before_it_changes_anything(pla
 
     assert next(role["name"] for role in included if role and role["name"] != "preflight") == "ownership"
     assert all(first.given.get(condition.split()[0]) for condition in first.conditions)
+
+
+def is_guarded(play: Play, following: Play | None) -> bool:
+    """Whether nothing runs after `play` has lost a host. internal/stop_if_lost.yml says why it could."""
+    if "serial" in play.body and "tasks/stop_if_lost.yml" not in str(play.tasks()[0]):
+        return False
+    if following is None or not set(following.conditions) <= set(play.conditions):
+        return False
+    if following.file == GUARD:
+        return True
+    all_have_failed = play.body.get("any_errors_fatal") and "serial" not in play.body
+    return following.body["hosts"] == play.body["hosts"] and (all_have_failed or "serial" in following.body)
+
+
+@every
+def test_no_play_follows_the_loss_of_a_host(playbook: Path) -> None:
+    unguarded = [
+        f"{play.file}: {play.body['name']}"
+        for play, following in pairwise([*plays(playbook, {}), None])
+        if play and play.file != GUARD and play.body["hosts"] != "localhost"
+        if not play.body.get("ignore_unreachable") and not is_guarded(play, following)
+    ]
+
+    assert unguarded == [], f"import internal/{GUARD} after these plays"
+
+
+def test_the_test_instance_is_terminated_whatever_became_of_it() -> None:
+    names = [play.body["name"] for play in plays(DIRECTORY / "prove_backup.yml", {})]
+
+    assert names[names.index("Create the test instance") :][1:3] == [
+        "Restore on the test instance",
+        "Remove the test instance",
+    ]
