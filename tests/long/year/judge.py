@@ -161,6 +161,8 @@ def events(team: Team, may_fire: Collection[str]) -> Iterator[str]:
                 print(json.dumps(event), file=log)
             if event.get("state") == "firing" and event["name"] not in may_fire:
                 yield f"false alert {event['name']} of {event['node']}: {event['detail']}"
+            if "FIRING" in event.get("from_alertmanager", "") and not may_fire:
+                yield f"false alert of Prometheus: {event}"
             if event.get("NewStateValue") == "ALARM" and "no-primary" not in may_fire:
                 yield f"false alarm {event['AlarmName']}"
 
@@ -172,7 +174,8 @@ def received(cluster: Cluster) -> Iterator[dict]:
     while messages := sqs.receive_message(QueueUrl=queue, MaxNumberOfMessages=10).get("Messages"):
         for message in messages:
             sqs.delete_message(QueueUrl=queue, ReceiptHandle=message["ReceiptHandle"])
-            yield json.loads(message["Body"])
+            body = message["Body"]
+            yield json.loads(body) if body.startswith("{") else {"from_alertmanager": body}
 
 
 def history(team: Team) -> Iterator[str]:
