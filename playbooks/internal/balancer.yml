@@ -55,6 +55,9 @@
         - hostvars[groups['prove_primary'][0]].prove_migration.rowcount | default(0) == 0 if 'prove_primary' in groups else true
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 - name: Verify that from a node, in a cluster without an application host
   hosts: "{{ 'prove_primary' if 'prove_primary' in groups else '!all' }}"
   any_errors_fatal: true
@@ -76,6 +79,9 @@
         - groups['prove_standby'] is defined # a target cannot reach itself through the load balancer
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
+
 # A target cannot reach itself through the load balancer.
 - name: Verify the writer's load balancer from a standby, in a cluster without an application host
   hosts: "{{ (groups['prove_standby'] | default(['!all']) | sort)[0] }}"
@@ -96,6 +102,9 @@
             app_host__check: >-
               {{ {'host': primacy_writer_balancer_names[0], 'port': postgresql_port | default(5432), 'in_recovery': ['f'], 'wait_s': 300} }}
           when: *writer_can_log_in
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: stop_if_lost.yml
 
 # Not earlier: running applications would read the name of a load balancer that does not serve yet.
 - name: Put the writer's load balancer into the applications' secrets
