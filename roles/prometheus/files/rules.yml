@@ -500,16 +500,6 @@ groups:
       summary: A session has waited long for a lock
       description: Find the blocker with `failoverctl top`, and end its transaction.
       runbook: docs/how-to/runbook.md#a-lock-is-held-for-long
-  - alert: PrimacyFailedLogins
-    expr: max by (cluster, node) (last_over_time(primacy_alert{name="failed-logins"}[5m])) == 1
-    labels:
-      name: failed-logins
-      severity: warning
-      source: monitor
-    annotations:
-      summary: Many logins are failing (count in 5 minutes)
-      description: Fix the client's password, or block its address.
-      runbook: docs/how-to/runbook.md#logins-fail
   - alert: PrimacyEventsNotDelivered
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="events-not-delivered"}[5m])) == 1
     labels:
@@ -540,6 +530,26 @@ groups:
       summary: Drills are scheduled, but none has passed lately
       description: Find the reason with `primacy drill --list`, then run `primacy drill switchover`.
       runbook: docs/how-to/runbook.md#other-symptoms
+  - alert: PrimacyFailedLogins
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="failed-logins"}[5m])) == 1
+    labels:
+      name: failed-logins
+      severity: warning
+      source: monitor
+    annotations:
+      summary: Many logins are failing (count in 5 minutes)
+      description: Fix the client's password, or block its address.
+      runbook: docs/how-to/runbook.md#logins-fail
+  - alert: PrimacyIamVerifierDown
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="iam-verifier-down"}[5m])) == 1
+    labels:
+      name: iam-verifier-down
+      severity: critical
+      source: monitor
+    annotations:
+      summary: IAM logins to the node fail, because their verifier does not answer
+      description: Read `journalctl -u failover-iam-login` on the node, then restart that service.
+      runbook: docs/how-to/runbook.md#the-iam-verifier-is-down
   - alert: PrimacySecurityUpdatesOverdue
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="security-updates-overdue"}[5m])) == 1
     labels:
@@ -738,5 +748,25 @@ groups:
       source: monitor
     annotations:
       summary: A node's data differs from that of the other nodes
-      description: Rebuild the node with `failoverctl reinit NODE`. If it is the primary, switch over first.
+      description: Rebuild the node with `failoverctl reinit NODE`. If it is the primary, switch over first. If no other standby is streaming, add --accept-single-copy.
       runbook: docs/how-to/runbook.md#data-differs
+  - alert: PrimacyPrometheusDown
+    expr: max by (cluster) (primacy_alert{name="prometheus-down"}) == 1
+    labels:
+      name: prometheus-down
+      severity: warning
+      source: monitor
+    annotations:
+      summary: Prometheus is down, so nothing would report the loss of all nodes
+      description: Start the instance mon1, or read `primacy logs --node mon1`.
+      runbook: docs/how-to/runbook.md#prometheus-is-down
+  - alert: PrimacyMaintenanceMissed
+    expr: max by (cluster) (primacy_alert{name="maintenance-missed"}) == 1
+    labels:
+      name: maintenance-missed
+      severity: warning
+      source: monitor
+    annotations:
+      summary: Maintenance windows have passed without a complete run
+      description: Check the job that runs `primacy maintain`. To catch up, run `primacy maintain --now`.
+      runbook: docs/how-to/runbook.md#other-symptoms
