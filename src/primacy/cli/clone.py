@@ -50,7 +50,7 @@ def _scripts(_context: click.Context, _option: click.Parameter, given: Sequence[
 @click.option("--refresh", is_flag=True, help="Delete the copy with its data, and restore it again.")
 @click.option("--yes", is_flag=True, help="Confirm --refresh. Without it, only show what would be deleted.")
 @click.pass_obj
-def clone(cluster: Cluster, new: str, *, time: str, directory: Path | None, **options: Any) -> None:
+def clone(cluster: Cluster, /, new: str, *, time: str, directory: Path | None, **options: Any) -> None:
     """Restore this cluster's backups into NEW, a cluster of one node in a VPC of its own.
 
     The copy has none of this cluster's passwords, names, alert targets and connections, and its pg_cron jobs
@@ -160,7 +160,7 @@ def _write_inventory(directory: Path, settings: Values, sources: Sequence[str], 
     of_all = (file for file in definitions.variables_files(sources) if file.entity == "all")
     written = {name: value for file in of_all for name, value in file.values.items()}
     plugins = (file.read_text() for one in sources for file in _directory_of(one).glob("*.y*ml"))
-    lookup = next((yaml.safe_load(text) for text in plugins if f"plugin: {PLUGIN}" in text), {})
+    lookup: Values = next((yaml.safe_load(text) for text in plugins if f"plugin: {PLUGIN}" in text), {})
     guard = {key: lookup[key] for key in ("api_networks",) if key in lookup}
     files = {
         "aws_ec2.yml": _yaml({"plugin": PLUGIN, **guard}),
