@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 import pytest
 
-from manual import metrics
+from manual import alerts, metrics
 from primacy.node.ctl.main import main
 
 ROOT = Path(__file__).parents[2]
@@ -28,10 +28,13 @@ def name(page: Path) -> str:
     return str(page.relative_to(ROOT))
 
 
+def anchor_of(heading: str) -> str:
+    """Return a heading's anchor, as GitHub makes it."""
+    return re.sub(r"[^\w\- ]", "", heading.strip().lower()).replace(" ", "-")
+
+
 def anchors(page: Path) -> set[str]:
-    """Of each heading, as GitHub makes them."""
-    heads = re.findall(r"^#+ (.+)$", page.read_text(), re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", head.strip().lower()).replace(" ", "-") for head in heads}
+    return set(map(anchor_of, re.findall(r"^#+ (.+)$", page.read_text(), re.MULTILINE)))
 
 
 @pytest.mark.parametrize("page", PAGES, ids=name)
@@ -81,6 +84,16 @@ def test_every_metric_to_alert_on_is_shown() -> None:
     told = set(re.findall(r"primacy_\w+", (ROOT / "docs/how-to/monitoring.md").read_text()))
 
     assert told - shown - settings == set()
+
+
+def test_every_alert_links_to_a_section_of_the_runbook_that_names_it() -> None:
+    _, *parts = re.split(r"^#+ (.+)$", (ROOT / "docs/how-to/runbook.md").read_text(), flags=re.MULTILINE)
+    sections = dict(zip(map(anchor_of, parts[::2]), parts[1::2], strict=True))
+
+    links = re.findall(r"\[(`[\w-]+`)\]\(\.\./how-to/runbook\.md#([\w-]+)\)", alerts.page())
+
+    assert links
+    assert [alert for alert, anchor in links if alert not in sections[anchor]] == []
 
 
 def test_the_site_builds_without_a_warning(tmp_path: Path) -> None:
