@@ -28,7 +28,6 @@ def test_no_stale_page_is_left_in_the_reference() -> None:
         "benchmarks.json",
         "benchmarks.md",
         "benchmarks.svg",
-        "iam-ports-costs.md",
         "ownership.md",
         "simulated-aws.md",
     }

@@ -149,7 +149,7 @@ def test_the_dashboard_and_the_manual_show_every_metric(has_partner, shown):
 
 
 def test_the_price_in_the_manual_counts_what_is_created():
-    page = (DOCS / "how-to/cloudwatch.md").read_text()
+    page = (DOCS / "reference/iam-ports-costs.md").read_text()
     rows = [list(map(float, row)) for row in re.findall(r"\| (\d+) \| ([\d.]+) \| ([\d.]+) \|", page)]
     fast = sum(alarm.period_s < 60 for alarm in ALARMS)
     calls = 3 * 730 * 3600 / names.SERVING_EVERY_S

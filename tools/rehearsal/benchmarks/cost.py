@@ -17,7 +17,7 @@ from rehearsal.waiting import wait_until
 
 QUIET_S = 60.0
 HOURS_A_MONTH = 730
-# USD per call in us-east-1: docs/reference/iam-ports-costs.md has the sources. EC2 calls are free.
+# USD per call in us-east-1, as in docs/reference/iam-ports-costs.md. EC2 calls are free.
 PRICES = {"dynamodb PutItem": 0.625e-6, "dynamodb GetItem": 0.125e-6, "dynamodb Query": 0.125e-6}
 
 UNIT = "failover-agent.service"
