@@ -18,41 +18,47 @@ nav:
       - getting-started/tutorial.md
       - getting-started/install.md
       - getting-started/first-aws-cluster.md
-  - How-to guides:
+  - Operate:
       - how-to/runbook.md
       - how-to/operate.md
+      - how-to/settings-and-secrets.md
+      - how-to/staging.md
+  - Connect:
       - how-to/connect.md
       - how-to/pooling.md
-      - how-to/pgpool-for-rds.md
       - how-to/read-scaling.md
       - how-to/haproxy.md
+      - how-to/pgpool-for-rds.md
+      - how-to/networking.md
+  - Manage data:
       - how-to/databases.md
-      - how-to/sizing.md
+      - how-to/s3-import-export.md
+      - how-to/migrate.md
+      - how-to/adopt-and-remove.md
+  - Protect:
       - how-to/backup-and-pitr.md
-      - how-to/staging.md
       - how-to/second-region.md
-      - how-to/governed-accounts.md
+      - how-to/drills.md
+      - how-to/pacemaker.md
+  - Change:
       - how-to/maintenance.md
+      - how-to/sizing.md
       - how-to/storage.md
       - how-to/update.md
       - how-to/maintenance-window.md
       - how-to/upgrade-postgresql.md
       - how-to/blue-green.md
-      - how-to/drills.md
+  - Observe:
       - how-to/monitoring.md
       - how-to/cloudwatch.md
       - how-to/prometheus.md
-      - how-to/certificates.md
-      - how-to/audit.md
-      - how-to/networking.md
-      - how-to/pacemaker.md
-      - how-to/settings-and-secrets.md
+  - Secure:
       - how-to/rotation.md
-      - how-to/s3-import-export.md
+      - how-to/certificates.md
       - how-to/iam-logins.md
       - how-to/directory-logins.md
-      - how-to/migrate.md
-      - how-to/adopt-and-remove.md
+      - how-to/audit.md
+      - how-to/governed-accounts.md
   - Concepts:
       - concepts/architecture.md
       - concepts/guarantees-and-limits.md
