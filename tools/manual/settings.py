@@ -27,10 +27,12 @@ FIRST = ("primacy", "failover_agent", "postgresql")  # the others follow by name
 INTERNAL = ("file_set", "rolling", "unit_set")
 AGENTS = "Restarts the agents one at a time; PostgreSQL keeps running."
 NOTHING = "Restarts nothing."
-ONE_PLAYBOOK = ("remove", "restore", "teardown", "update")
+ONE_PLAYBOOK = {role: role for role in ("prove_backup", "remove", "restore", "teardown", "update")}
+ONE_PLAYBOOK["upgrade"] = "upgrade_postgresql"
 DERIVED = {
     "failover_agent_archive_accepts_repeats": "as `primacy_backup`",
     "failover_agent_copies_from": "`quickest` with `primacy_backup`, else `primary`",
+    "pgpool_readers": "the reader's virtual IP, if there is one",
     "pgpool_writer": "the writer's virtual IP",
     "postgresql_max_slot_wal_keep_size": "`2GB`",
     "provision_connect_endpoint": "`true` if `ansible_ssh_common_args` opens a tunnel through one",
@@ -43,7 +45,7 @@ PAGE = """\
 
 Set these in `inventory/NAME/group_vars/all/`, or for a single node in
 `inventory/NAME/host_vars/NODE.yml`. Run `site.yml` after a change. On a node, `failoverctl explain NAME`
-prints the same text.
+prints the same text. [Playbooks](playbooks.md) has further arguments of single runs.
 
 A change marked *Refused* stops the playbook with `ChangeRefused` before anything is touched.
 
@@ -123,7 +125,7 @@ def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
 def _change(role: str, name: str) -> str:
     """Return the effect of a change, for options that do not describe it."""
     if role in ONE_PLAYBOOK:
-        return f"Read only by `{role}.yml`."
+        return f"Read only by `{ONE_PLAYBOOK[role]}.yml`."
     return AGENTS if role == "failover_agent" or _is_read_by("failover_agent", name) else NOTHING
 
 

@@ -10,6 +10,7 @@ argument_specs:
         type: str
         description: "The cluster's name, used in resource names, tags and the lease."
       primacy_region: {type: str, description: "The AWS region."}
+      primacy_store_table: {type: str, description: "The DynamoDB table of the lease. The clusters of a region can share it."}
       primacy_azs:
         type: list
         elements: str
@@ -138,9 +139,11 @@ argument_specs:
         type: str
         choices: [pgpool, pgbouncer, none]
         default: "`pgpool` where `ha_stack` is `pgpool`, else `none`"
-        description: >-
-          The connection pooler: `pgpool` (which can send chosen roles' reads to a standby), `pgbouncer` or `none`. It runs on the hosts of
-          the group `pool` if there is one, otherwise on the database nodes.
+        description:
+          - >-
+            The connection pooler: `pgpool` (which can send chosen roles' reads to a standby), `pgbouncer` or `none`. It runs on the hosts
+            of the group `pool` if there is one, otherwise on the database nodes.
+          - Stops the old pooler, which ends its sessions; PostgreSQL keeps running.
       primacy_pool_connections:
         type: int
         default: "three quarters of (`postgresql_max_connections` - 20)"
@@ -185,7 +188,7 @@ argument_specs:
       primacy_monitor_port:
         type: int
         default: "`8011`"
-        description: The port of the monitors, with mTLS. 8011, or 8012 if that is the check port. Restarts the monitors.
+        description: ["The port of the monitors, with mTLS. 8011, or 8012 if that is the check port.", Restarts the monitors.]
       primacy_monitoring:
         type: raw
         default: "`[]`"
@@ -201,7 +204,7 @@ argument_specs:
         description: ["Networks from which a Prometheus of your own may scrape. Installs the exporters.", PostgreSQL keeps running.]
       primacy_sns_topic:
         type: str
-        description: "The SNS topic that receives events: `create`, or the ARN of an existing standard topic. Restarts the monitors."
+        description: ["The SNS topic that receives events: `create`, or the ARN of an existing standard topic.", Restarts the monitors.]
       primacy_sns_subscriptions:
         type: list
         elements: str
@@ -209,8 +212,8 @@ argument_specs:
         description:
           - "Subscribers of the topic that `create` makes: email addresses, HTTPS URLs, and ARNs of SQS queues or Lambda functions."
           - "`site.yml` adds subscriptions, and removes none."
-      primacy_webhook_url: {type: str, description: "A URL to which events are posted as JSON. Restarts the monitors."}
-      primacy_slack_url: {type: str, description: "The URL of a Slack incoming webhook that receives events. Restarts the monitors."}
+      primacy_webhook_url: {type: str, description: ["A URL to which events are posted as JSON.", Restarts the monitors.]}
+      primacy_slack_url: {type: str, description: ["The URL of a Slack incoming webhook that receives events.", Restarts the monitors.]}
       primacy_way_out:
         type: str
         choices: [nat-instances, nat-gateway, endpoints]
@@ -278,7 +281,7 @@ argument_specs:
         choices: [password, certificate]
         default: "`password`"
         description:
-          - How the nodes log in to each other for replication and pg_rewind.
+          - "How the nodes log in to each other for replication and pg_rewind: `password` or `certificate`."
           - Restarts the agents, one at a time. Each standby reconnects once.
       primacy_certificate_names:
         type: list

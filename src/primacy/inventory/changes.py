@@ -67,7 +67,7 @@ _APPLIED = """
     nat_instance_inside_cidrs nat_instance_sysctls
     pgbouncer_pool_mode pgbouncer_max_clients pgbouncer_settings
     pgpool_writer pgpool_max_pool pgpool_waiting_clients pgpool_writer_patterns pgpool_cached_for_s
-    pgpool_never_cached pgpool_settings pgpool_split_roles
+    pgpool_never_cached pgpool_settings pgpool_split_roles pgpool_readers
 """
 _ARGUMENTS = """
     failover_agent_restart preflight_asks_the_account prove_backup_to prove_backup_read_limit_min
