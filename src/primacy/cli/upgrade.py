@@ -13,7 +13,7 @@ from collections.abc import Sequence
 import click
 
 from primacy.cli import pair
-from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary
+from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S, require_primary
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import AS_POSTGRES
 from primacy.cli.errors import Failure
@@ -81,12 +81,12 @@ def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check
         return
     try:
         run(writer)  # it detaches just before the version changes
-        identifier = pair.status_of(writer).get("system_identifier")
-        if not identifier:
-            raise Failure("PrimaryMissing", f"no server of {writer.name} answers", SEE_STATUS)
-        if (pair.status_of(standby).get("lease") or {}).get("system_identifier") != identifier:
+        status = _status_of_primary(writer)
+        identifier, is_detached = _identifier(status), status["partner"]["state"] == "detached"
+        if not is_detached and _identifier(pair.status_of(standby)) not in ("", identifier):
             _order(writer, "detach", "--as-writer", "--yes")  # it may have gone back without a primary
-        if pair.state_of(writer) == "detached":
+            is_detached = True
+        if is_detached:
             run(standby, upgrade_pair_copies=identifier)
             _order(writer, "attach", "--again")
     except Failure as failure:
@@ -98,6 +98,19 @@ def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check
         ) from None
     run(standby)  # it waits for the copy
     click.echo(printable(f"{writer.name} is the writer, and {standby.name} is attached to it."))
+
+
+def _status_of_primary(writer: Cluster) -> pair.Status:
+    """Return the primary's status. A node that is held back has other data, and any standby may lag."""
+    done = writer.run(require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S), STATUS, STATUS_TIMEOUT_S)
+    if not done.ok or not _identifier(status := json.loads(done.stdout)):
+        raise Failure("PrimaryMissing", f"the primary of {writer.name} does not answer", SEE_STATUS)
+    return dict(status)
+
+
+def _identifier(status: pair.Status) -> str:
+    """Return the lease's system identifier, or a server's if the agent is too old to say; empty: unknown."""
+    return str((status.get("lease") or {}).get("system_identifier") or status.get("system_identifier", ""))
 
 
 def _order(writer: Cluster, *words: str) -> None:

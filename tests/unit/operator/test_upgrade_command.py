@@ -1,0 +1,64 @@
+"""`primacy upgrade` has a standby cluster copy the data of the writer's primary, and only if it must."""
+
+from __future__ import annotations
+
+import json
+from copy import copy
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+
+from primacy.cli.upgrade import upgrade
+
+DETACH, ATTACH = "detach --as-writer --yes", "attach --again"
+
+
+def status(state: str, data: str, lease: str | None) -> dict[str, object]:
+    """Released agents do not report the lease's system identifier."""
+    named = {"system_identifier": lease} if lease else {}
+    return {"partner": {"state": state}, "system_identifier": data, "lease": named}
+
+
+class Nodes:
+    """A cluster whose primary and whose fastest node give these statuses. It records the orders."""
+
+    def __init__(self, name: str, primary: object, fastest: object, steps: list[str]) -> None:
+        self.name = self.inventory = name
+        self._primary, self._fastest, self._steps = primary, fastest, steps
+
+    def on_any_node(self, _argv, _timeout_s):
+        return SimpleNamespace(ok=bool(self._fastest), stdout=json.dumps(self._fastest))
+
+    def run(self, _node, argv, _timeout_s):
+        if argv[1] == "region":
+            self._steps.append(" ".join(argv[2:]))
+        return SimpleNamespace(ok=True, stdout=json.dumps(self._primary))
+
+
+@pytest.mark.parametrize(
+    ("state", "fastest", "standby", "expected"),
+    [
+        pytest.param("detached", "old", status("standby", "old", "old"), ["new", ATTACH], id="held back"),
+        pytest.param(
+            "writer", "new", status("standby", "old", "old"), [DETACH, "new", ATTACH], id="no detach"
+        ),
+        pytest.param("detached", "new", {}, ["new", ATTACH], id="stopped by an earlier run"),
+        pytest.param("writer", "new", status("standby", "new", None), [], id="released agents"),
+        pytest.param("writer", "new", {}, [], id="silent"),
+    ],
+)
+def test_the_standby_cluster_copies_the_primarys_data(monkeypatch, state, fastest, standby, expected) -> None:
+    steps: list[str] = []
+    writer = Nodes("a", status(state, "new", "new"), status(state, fastest, "new"), steps)
+    monkeypatch.setattr("primacy.cli.pair.partner_of", lambda *_: Nodes("b", standby, standby, steps))
+    monkeypatch.setattr("primacy.cli.upgrade._announcement", lambda *_: "")
+    monkeypatch.setattr("primacy.cli.upgrade.require_primary", lambda *_: "db1")
+    monkeypatch.setattr(
+        "primacy.cli.upgrade.play",
+        lambda *words, **_: steps.append(json.loads(words[-1]).get("upgrade_pair_copies", "")),
+    )
+
+    done = CliRunner().invoke(copy(upgrade), ["--yes"], obj=writer)
+
+    assert (done.exit_code, [step for step in steps if step]) == (0, expected)
