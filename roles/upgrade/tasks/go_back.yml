@@ -29,7 +29,7 @@
 - name: Give the roles to the standby that was held back
   ansible.builtin.command:
     cmd: "{{ upgrade__carry_over }} store"
-    stdin: >-
+    stdin: > # never empty, or the program would wait for SSH's terminal
       {{ (ansible_play_hosts | intersect([upgrade__plan.primary]) + ansible_play_hosts) | map('extract', hostvars, 'upgrade__roles')
       | selectattr('rc', 'defined') | rejectattr('rc') | map(attribute='stdout') | first | default('') | b64encode }}
   register: upgrade__stored

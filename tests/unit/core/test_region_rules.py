@@ -109,11 +109,16 @@ def test_only_the_end_of_this_term_frees_a_writer(term: int, rule: str) -> None:
     assert decide(holding("writer", 2, view("standby", 2, witness=Witness(term, ended=True)))).rule == rule
 
 
-@pytest.mark.parametrize(("theirs", "rule"), [("writer", "rewind"), ("detached", "await-partner")])
-def test_a_standby_leader_is_rewound_only_to_its_writer(theirs: str, rule: str) -> None:
+@pytest.mark.parametrize(
+    ("theirs", "system", "rule"),
+    [("writer", "s1", "rewind"), ("detached", "s1", "await-partner"), ("writer", "s0", "await-partner")],
+)
+def test_a_standby_leader_is_rewound_only_to_its_writer(theirs: str, system: str, rule: str) -> None:
+    """X8: a writer that goes back to an earlier version may have failed to detach."""
     partner = view(theirs, 1)
     primary = replace(FAR, server=replace(ON_THREE, state=ServerState.PRIMARY))
-    partner = replace(partner, holder=primary, lease=replace(partner.lease, timeline=3))
+    lease = replace(partner.lease, timeline=3, system_identifier=system)
+    partner = replace(partner, holder=primary, lease=lease)
 
     assert decide(holding("standby", 1, partner, server=APART, unstreamed_s=9, heard=())).rule == rule
 

@@ -205,6 +205,8 @@ def _partners_holder(s: Snapshot) -> NodeReport | None:
     lease, theirs, report = view.lease, view.pairing, view.holder
     if lease is None or theirs is None or report is None or not isinstance(report.server, Server):
         return None
+    if s.mine is not None and lease.system_identifier != s.mine.item.system_identifier:
+        return None  # the partner has changed its major version (X8)
     if theirs.handed_at is not None and theirs.term == own.term + 1:
         return report if _may_follow_standby(s, report) else None
     writes = theirs.state == "writer" and theirs.term == own.term == view.highest_term
