@@ -88,6 +88,14 @@ def test_in_a_pair_the_term_says_whether_the_cluster_writes(term: int, state: st
         paired(item, "east", "west", None)
 
 
+def test_a_standby_cluster_keeps_the_mode_and_the_term_that_its_agent_remembers() -> None:
+    item, seen = unclaimable(status(without_lease("async")), "c", 5, ()), {"term": 4, "mode": "quorum"}
+
+    assert paired(item, "east", "west", 4, seen).pairing.mode == "quorum"
+    with pytest.raises(Failure, match="--term 4"):
+        paired(item, "east", "west", 3, seen)
+
+
 def test_the_command_asks_continues_after_an_interruption_and_overwrites_nothing(
     agent: OneAgent, monkeypatch
 ) -> None:

@@ -51,10 +51,11 @@ def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: 
         why = f"{config.node} is a replica, which cannot tell whether Pacemaker controls failover"
         raise _refused(why, f"Run this on {' or '.join(m.name for m in config.members if not m.replica)}.")
     if (item := _unfinished(store)) is None:
-        item = unclaimable(control.cluster(), config.partition, config.timing().ttl_s, without)
+        status = control.cluster()
+        item = unclaimable(status, config.partition, config.timing().ttl_s, without)
         item = item.but(clients=config.other_generation is None)  # T1
         if config.partner:
-            item = paired(item, config.cluster, config.partner.cluster, term)
+            item = paired(item, config.cluster, config.partner.cluster, term, status.get("partner"))
         if "active" in unit_states(("pacemaker.service",)).values():
             item = with_stack(item, "pacemaker")
         if not yes:
@@ -128,11 +129,21 @@ def finish(
     return item
 
 
-def paired(item: LeaseItem, cluster: str, partner: str, term: int | None) -> LeaseItem:
-    """Add the cluster's part in its pair, which follows from whose term it is (X1). Raises Failure."""
+def paired(
+    item: LeaseItem, cluster: str, partner: str, term: int | None, seen: Json | None = None
+) -> LeaseItem:
+    """Add the cluster's part in its pair, which follows from whose term it is (X1). Raises Failure.
+
+    `seen` is `partner` of the status. Until it restarts, the agent remembers the deleted lease's pairing.
+    """
     if term is None:
         hint = f"Add --term with the term that `failoverctl status` shows in {partner}."
         raise _refused(f"without its term, {cluster} would write whatever {partner} does", hint)
+    if seen and seen["term"] > term:
+        hint = f"Use --term {seen['term']}: {partner} has yet to learn of it."
+        raise _refused(f"{cluster} was already in term {seen['term']}", hint)
+    if seen and seen["mode"]:  # a standby cluster's lease is in async mode, and only remembers its own
+        item = item.but(mode=seen["mode"])
     parity, writer = parity_of(cluster, partner), item.but(pairing=Pairing(partner, term, "writer"))
     return writer if term % 2 == parity else following(writer, term, parity)
 
