@@ -16,15 +16,6 @@
       ansible.builtin.import_role:
         name: preflight
 
-    - name: Refuse VPCs in which the writer's DNS name would not resolve
-      ansible.builtin.include_role:
-        name: partner
-        tasks_from: step
-      when: primacy_writer_vpc_ids | length > 0
-      vars:
-        partner__step: check-vpcs
-        partner__more: {name: "{{ primacy_writer_name }}", vpc_ids: "{{ primacy_writer_vpc_ids }}"}
-
     - name: Refuse foreign resources of the cluster's names, and tag its own
       ansible.builtin.import_role:
         name: ownership

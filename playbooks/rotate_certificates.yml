@@ -46,22 +46,16 @@
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
 
-- name: Refuse to install another release unattended
-  hosts: db:&up
-  any_errors_fatal: true
-  become: true
-  gather_facts: false
-  tasks:
-    - name: Compare the agents' release with the controller's
-      ansible.builtin.include_role: {name: failover_agent, tasks_from: require_release}
-      when: rotate_keeps_release | default(false) | bool and inventory_hostname in primacy_node_hosts
-
 - name: Gather the hosts' facts
   hosts: &hosts ~^(db|pool|app|quorum|nat)$:&up
   any_errors_fatal: true
   become: true
   gather_facts: true
   gather_subset: [min]
+  tasks:
+    - name: Refuse to install another release unattended
+      ansible.builtin.include_role: {name: failover_agent, tasks_from: require_release}
+      when: rotate_keeps_release | default(false) | bool and inventory_hostname in primacy_node_hosts
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
