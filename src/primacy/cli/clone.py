@@ -20,7 +20,7 @@ from primacy.cli import operations
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, not_written, reported
 from primacy.cli.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, play, render
-from primacy.cli.text import printable, progress
+from primacy.cli.text import note, printable, progress
 from primacy.inventory import copies, definitions, features
 
 RENDER_S = 120.0
@@ -30,6 +30,7 @@ CONTROLLER |= {"ansible_become": "false"}
 MASKING = "group_vars/all/masking.yml"
 OF_SOURCE = (*copies.READ, "ec2_owner_id", "primacy_backup_bucket", "primacy_backup_kms_key")
 OF_COPY = ("primacy_cluster", "primacy_copy_of", "primacy_region", "primacy_secrets", "primacy_secrets_dir")
+GIB = "primacy_data_volume_gib"
 MASK_HELP = "Run this SQL script before clients are admitted, also at every refresh."
 Values = Mapping[str, Any]
 
@@ -62,6 +63,7 @@ def clone(cluster: Cluster, /, new: str, *, time: str, directory: Path | None, *
     directory = (directory or _directory_of(cluster.sources[0]).with_name(new)).resolve()
     values = _rendered(cluster.sources, (*OF_SOURCE, *features.VARIABLES))
     operations.require(cluster, "clone", features.declared(values))
+    values[GIB] = max(int(values[GIB]), _largest_volume_gib(cluster))
     if exists := directory.is_dir() and any(directory.iterdir()):
         copy = _existing(directory, new, cluster.name)
     elif options["refresh"]:
@@ -94,8 +96,16 @@ def clone(cluster: Cluster, /, new: str, *, time: str, directory: Path | None, *
     click.echo(printable(f"{new} is a copy of {cluster.name}. See `primacy -i {directory} ctl status`."))
 
 
+def _largest_volume_gib(cluster: Cluster) -> int:
+    """Storage autoscaling grows the volumes beyond the inventory's size."""
+    from primacy.controller import data_volumes  # slow to import
+
+    with reported():
+        return int(str(data_volumes.main("size", cluster.region, cluster=cluster.name)))
+
+
 def _existing(directory: Path, new: str, source: str) -> dict[str, Any]:
-    copy = _rendered([str(directory)], (*OF_COPY, "postgresql_version", "restore_masking"))
+    copy = _rendered([str(directory)], (*OF_COPY, GIB, "postgresql_version", "restore_masking"))
     if [str(copy.get(name)) for name in OF_COPY[:2]] != [new, source]:
         message = f"{directory} is not the inventory of {new} with primacy_copy_of: {source}"
         raise Failure("NotACopy", message, "Choose another name, or another --directory.")
@@ -131,6 +141,8 @@ def _plan(cluster: Cluster, values: Values, copy: Values, time: str) -> tuple[li
         message, _, hint = found["refused"].partition(". HINT: ")
         raise Failure("RestoreRefused", message.replace("restore_to=", "--to "), hint)
     progress(found["answer"]["summary"])
+    if int(copy[GIB]) < values[GIB]:
+        note(f"the data may not fit: {GIB} of {new} is {copy[GIB]}, and the source has {values[GIB]} GiB")
     return volumes, {
         "restore_cluster": cluster.name,
         "restore_generation": generation,

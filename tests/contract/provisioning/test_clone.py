@@ -109,6 +109,7 @@ def test_a_copy_has_a_valid_inventory_of_its_own_and_a_refresh_deletes_only_its_
         "secrets-manager",
     ):
         assert word not in written
+    assert "primacy_data_volume_gib: 20\n" in written, "the size of the source's volume, not the declared 8"
     assert "api_networks" in yaml.safe_load((copy / "aws_ec2.yml").read_text())
     checked = subprocess.run(
         playbook_argv("check_inventory", [str(copy)]), capture_output=True, text=True, cwd=ROOT
