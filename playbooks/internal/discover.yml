@@ -81,8 +81,8 @@
         quiet: true
         fail_msg: >-
           NoMachines: found {{ hosts_nodes | length }} running database nodes and {{ provision_route_table_ids | length }} private route
-          tables for the cluster '{{ primacy_cluster }}'. HINT: run playbooks/provision.yml first, and check AWS_ENDPOINT_URL and the
-          region.
+          tables for the cluster '{{ primacy_cluster }}'. HINT: after `primacy stop`, run `primacy start`. Otherwise run
+          playbooks/provision.yml first, and check AWS_ENDPOINT_URL and the region.
       vars:
         hosts_nodes: "{{ groups['db'] | default([]) | intersect(groups['up'] | default([])) }}"
 

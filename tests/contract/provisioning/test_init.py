@@ -59,6 +59,13 @@ def test_a_new_vpc_and_its_virtual_ips_avoid_what_the_region_uses(theirs: Before
     assert theirs.standing() == before
 
 
+def test_a_window_comes_with_the_advice_to_schedule_its_job() -> None:
+    for name, kind, has_window in (("shop", ALERTS, True), ("toy", "--development", False)):
+        done = CliRunner().invoke(main, ["init", name, kind, OFFLINE])
+
+        assert (done.exit_code, "schedule `primacy maintain`" in done.stderr) == (0, has_window)
+
+
 def test_the_virtual_ips_are_outside_a_vpc_of_the_usual_ones() -> None:
     assert init("shop", ALERTS, OFFLINE, "--cidr=172.16.0.0/16")["primacy_vip_writer"] == "192.168.52.1"
 

@@ -53,6 +53,8 @@ def init(name: str, directory: Path | None, **given: Any) -> None:
         note("other subnets reach the cluster only if primacy_shared_route_table_ids has their route tables")
     else:
         note("applications outside the new VPC need primacy_writer_balancer or primacy_writer_dns.vpc_ids")
+    if "primacy_maintenance_window" in settings:
+        note("for updates in the window, schedule `primacy maintain` (docs/how-to/maintenance-window.md)")
     if "https://" in str(settings):
         note("keep cluster.yml out of Git, or encrypt its URLs with `ansible-vault encrypt_string`")
     place, site = shlex.quote(str(directory)), PLAYBOOKS / "site.yml"

@@ -24,6 +24,7 @@ COMMENTS = {
     "primacy_node_count": "Instances and volumes.",
     "primacy_app_database": "The application's database, and its owner.",
     "primacy_backup": "Protection.",
+    "primacy_maintenance_window": "In UTC. Nothing happens in it until you schedule `primacy maintain`.",
     "primacy_sns_topic": "Alerts. CloudWatch's alarm reports when all nodes are down.",
 }
 OTHER_VPCS = """

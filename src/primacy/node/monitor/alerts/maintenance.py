@@ -14,7 +14,9 @@ def missed(seen: Seen, facts: Json, windows: float) -> Findings:
     if (record := facts["record"]) is None:
         return None
     since = max(facts["since"], record["completed_at"])
-    if (count := parse_weekly_window(facts["window"]).count_between(since, seen.now)) < max(windows, 1):
+    between = parse_weekly_window(facts["window"]).count_between
+    stopped = sum(between(max(began, since), ended) for began, ended in seen.stops.items())
+    if (count := between(since, seen.now) - stopped) < max(windows, 1):
         return []
     left = f"; still due: {', '.join(record['left'])}" if record["left"] else ""
     return [Finding("", f"no run has completed in the last {count} windows ({facts['window']}){left}")]
