@@ -19,7 +19,7 @@ from . import patient_clients
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
-# More of both for the figure of docs/how-to/pooling.md.
+# Raise both to measure the longest wait.
 CLIENTS, SWITCHOVERS = int(os.environ.get("CLIENTS", "20")), int(os.environ.get("SWITCHOVERS", "2"))
 # At the writer's address clients lose PgBouncer itself when the primary moves.
 POOLED = {
