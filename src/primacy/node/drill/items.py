@@ -40,7 +40,7 @@ class Drill:
 
     @property
     def reason(self) -> str:
-        """What the history says of the changes of primary that it causes."""
+        """The reason that the history records for its changes of primary."""
         return f"drill {self.id}"
 
     def is_running(self, now: float) -> bool:
