@@ -21,5 +21,6 @@
                          "{{ postgresql__sizing_unit }}", "{{ postgresql__config_dir }}/sizing.conf"]
 
 - name: Fit the settings to the instance and the data volume
-  primacy.primacy.host_program: {name: fit_settings}
+  primacy.primacy.host_program:
+    name: fit_settings
   when: postgresql__is_sized

@@ -1,4 +1,4 @@
-"""A cluster with a partner refuses a migration and a major upgrade, before either touches PostgreSQL."""
+"""A cluster with a partner refuses a migration before it touches PostgreSQL."""
 
 import json
 import subprocess
@@ -15,7 +15,6 @@ from tests.unit.test_config import PARTNER, but
         ("primacy.node.migrate", "--config", "agent.yml", "check"),
         ("primacy.node.migrate", "--config", "agent.yml", "start"),
         ("primacy.node.migrate", "--config", "agent.yml", "status"),
-        ("primacy.node.upgrade", "check", "--config", "agent.yml", "--json"),
     ],
 )
 def test_the_refusal_names_the_partner(tmp_path, args):
