@@ -118,7 +118,7 @@ argument_specs:
         elements: str
         description:
           - "Directories outside the data volume that PostgreSQL may write to: archives, tablespaces, `COPY … TO`."
-          - Needs a PostgreSQL restart; `site.yml` lists pending restarts.
+          - Needs a restart of PostgreSQL by hand; no playbook reports it as pending.
       postgresql_extension_packages: {type: list, elements: str, description: "Debian packages of extensions, on every node."}
   objects:
     short_description: Roles, databases and extensions
