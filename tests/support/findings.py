@@ -45,8 +45,8 @@ WARNED = {"transaction_ids", "equal_values", "databases"}
 # The query, and what both generations must answer the role app.
 OBSERVED = {
     "seed": (
-        "SELECT concat_ws('|', (TABLE tenant), textsend(obj_description('tenant'::regclass)), datistemplate)"
-        " FROM pg_database WHERE datname = 'seed'",
+        "SELECT concat_ws('|', (TABLE tenant), convert_to(obj_description('tenant'::regclass), 'SQL_ASCII'),"
+        " datistemplate) FROM pg_database WHERE datname = 'seed'",
         r"7|\x636166e9|t",
     ),
     "stock": (
