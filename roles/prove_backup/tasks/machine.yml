@@ -68,6 +68,8 @@
       ansible.builtin.add_host:
         name: proof
         groups: proof
+        # An added host has none, and the connection settings find the secrets directory by it.
+        inventory_dir: "{{ inventory_dir }}"
         ansible_host: "{{ prove_backup__machine.result.address }}"
         primacy_private_ip: "{{ prove_backup__machine.result.address }}"
         primacy_instance: {id: "{{ prove_backup__machine.result.id }}"}

@@ -153,3 +153,16 @@ def test_the_test_instance_is_terminated_whatever_became_of_it() -> None:
         "Restore on the test instance",
         "Remove the test instance",
     ]
+
+
+def test_a_host_that_a_task_adds_finds_the_inventorys_secrets() -> None:
+    def added(value: Any) -> Iterator[dict[str, Any]]:
+        for task in value or []:
+            if "ansible_host" in task.get("ansible.builtin.add_host", {}):
+                yield task["ansible.builtin.add_host"]
+            yield from added(task.get("block"))
+
+    files = [path for path in DIRECTORY.parent.glob("roles/*/tasks/*.yml") if "add_host" in path.read_text()]
+    hosts = [host for path in files for host in added(yaml.safe_load(path.read_text()))]
+
+    assert {host.get("inventory_dir") for host in hosts} == {"{{ inventory_dir }}"}
