@@ -48,10 +48,10 @@ def list_clusters(regions: Sequence[str], as_json: bool) -> None:
     except (*aws.ERRORS, ValueError) as error:
         raise Failure("AwsCallFailed", f"cannot list the account's clusters: {error}", CHECK) from error
     with ThreadPoolExecutor(8) as threads:
-        asked = {name: threads.submit(aws.instances, ec2, Filters=filters) for name, ec2 in clients.items()}
+        pending = {name: threads.submit(aws.instances, ec2, Filters=filters) for name, ec2 in clients.items()}
     found: list[Json] = []
     unread: dict[str, str] = {}
-    for region, answer in asked.items():
+    for region, answer in pending.items():
         try:
             found += _clusters(region, answer.result())
         except aws.ERRORS as error:

@@ -19,6 +19,7 @@ from primacy.cli.ctl import AS_POSTGRES
 from primacy.cli.errors import Failure
 from primacy.cli.run_ansible import play, playbook_argv
 from primacy.cli.text import printable
+from primacy.common import session_options
 from primacy.common.wait import poll
 
 PLAYBOOK = "upgrade_postgresql"
@@ -57,7 +58,8 @@ def upgrade(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], chec
 
 def _announcement(writer: Cluster, standby: Cluster) -> str:
     port = str(writer.nodes[0].postgres_port)
-    done = writer.on_any_node([*AS_POSTGRES, "psql", "-h", "/run/postgresql", "-p", port, "-XAtqc", SIZE])
+    psql = ("env", f"PGOPTIONS={session_options.options()}", "psql")
+    done = writer.on_any_node([*AS_POSTGRES, *psql, "-h", "/run/postgresql", "-p", port, "-XAtqc", SIZE])
     how_long = "as long as a full backup, a comparison and a copy of the database take"
     if done.ok:
         size, passes = int(done.stdout), 3 if len(writer.nodes) > 1 else 2

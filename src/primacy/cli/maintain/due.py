@@ -51,10 +51,10 @@ def gather(cluster: Cluster, refresh: bool) -> Facts:
 
 def _note_other_window(cluster: Cluster, node: Host) -> None:
     try:
-        known = cluster.monitor(node, "/maintenance").get("window", "")
+        installed = cluster.monitor(node, "/maintenance").get("window", "")
     except Failure:  # such as a monitor of an earlier release
-        known = ""
-    if known != str(cluster.setting("primacy_maintenance_window") or "").strip():
+        installed = ""
+    if installed != str(cluster.setting("primacy_maintenance_window") or "").strip():
         note("the nodes, which send the events and the alert, lack this window; run site.yml")
 
 

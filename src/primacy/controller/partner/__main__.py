@@ -97,8 +97,8 @@ def check_vpcs(request: Request, root: Path) -> dict[str, Any]:
     region, owner = request["region"], _owner(request)
     zones = writer_dns.Zones(client("route53", region, BRIEF), client("ec2", region), owner, root, None)
     users = [owner, *([_owner(request["partner"])] if request["partner"] else [])]
-    known = zones.recorded.get("vpc_ids", []) if zones.recorded.get("name") == request["name"] else []
-    for entry in (one for one in request["vpc_ids"] if one not in known):
+    current = zones.recorded.get("vpc_ids", []) if zones.recorded.get("name") == request["name"] else []
+    for entry in (one for one in request["vpc_ids"] if one not in current):
         ec2 = client("ec2", writer_dns.listed_vpc(entry, region)["VPCRegion"])
         zones.check(request["name"], entry, ec2, users)
     return {"changed": False}

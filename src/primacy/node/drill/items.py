@@ -64,7 +64,7 @@ class DrillItems:
         self._store, self._now = store, now
 
     def announce(self, drill: Drill) -> None:
-        """Tell the history that a fault may now end the epoch. The drill goes on even if that fails."""
+        """Tell the history that a fault may now end the epoch. The drill continues even if that fails."""
         plan = drill.plan
         if plan.victim == plan.primary:
             facts = {"fault": plan.kind, "by": drill.by, "reason": drill.reason}
