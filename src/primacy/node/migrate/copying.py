@@ -133,8 +133,9 @@ def _subscribe(work: Work, database: Database) -> None:
     schema.copy(work, database, lambda: clients.lock_out(work, [database.name]))
     role_copy.copy(work, [database.name])  # the settings with which the rows are read
     target = work.target.session(database.name)
-    settings.shield_workers(target)
     for session in (source, target):
+        # The source's sender too: early minor releases, such as 18.1, drop the subscription's options.
+        settings.shield_workers(session)
         replication.install(session, [table.quoted for table in tables], options.freeze_schema)
     source.run(clients.CREATE_TURN)
     target.run(_DEFER)
