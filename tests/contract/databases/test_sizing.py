@@ -29,8 +29,11 @@ VERSION = int(BIN.parts[4])
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-    pytest.mark.skipif(not (BIN.parent / "lib/pg_cron.so").exists(), reason="needs pg_cron"),
+    pytest.mark.skipif(os.geteuid() != 0, reason="only root can run servers as the user postgres"),
+    pytest.mark.skipif(
+        not (BIN.parent / "lib/pg_cron.so").exists(),
+        reason="the test loads pg_cron: install postgresql-VERSION-cron",
+    ),
 ]
 
 CONF = "/etc/primacy/postgresql"
