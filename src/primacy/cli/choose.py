@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from primacy.cli.connection import Cluster, Host, Result, none_answers
 from primacy.cli.errors import Failure
+from primacy.cli.remote import Json, answer_of
 
 STATUS = ("failoverctl", "status", "--json")
 STATUS_TIMEOUT_S = 30.0
@@ -20,6 +21,11 @@ class Choice:
     node: Host
     primary: str  # empty if there is none, or no agent answers
     why_not_primary: str = ""
+
+
+def status_on(cluster: Cluster, node: Host) -> Json:
+    """Return `failoverctl status` of one node. Raises Failure."""
+    return answer_of(cluster.run(node, STATUS, STATUS_TIMEOUT_S), "failoverctl")
 
 
 def choose(cluster: Cluster, patience_s: float = PATIENCE_S) -> Choice:

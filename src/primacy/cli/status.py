@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 import click
 
-from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S, choose
+from primacy.cli.choose import choose, status_on
 from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure, Unreachable
-from primacy.cli.remote import Json, answer_of
+from primacy.cli.remote import Json
 from primacy.cli.terminal import attach
 from primacy.cli.text import note, printable, utc
 
@@ -38,8 +38,7 @@ def status(cluster: Cluster, as_json: bool) -> None:
         note(f"{choice.why_not_primary}; using {choice.node.name}")
     more = _beyond_the_agent(cluster, choice.node)
     if as_json:
-        of_agent = answer_of(cluster.run(choice.node, STATUS, STATUS_TIMEOUT_S), "failoverctl")
-        click.echo(json.dumps(of_agent | more, indent=2))
+        click.echo(json.dumps(status_on(cluster, choice.node) | more, indent=2))
         return
     exit_status = attach(cluster.link(choice.node), ["env", "LC_ALL=C.UTF-8", "failoverctl", "status"])
     click.echo("\n".join(["", *map(printable, (*_how_to_start(cluster), *_lines(more)))]))

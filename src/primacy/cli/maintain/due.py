@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S, require_primary
+from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary, status_on
 from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure
-from primacy.cli.remote import Json, answer_of
+from primacy.cli.remote import Json
 from primacy.cli.text import note
 from primacy.common.units import duration
 from primacy.hosts import healthy
@@ -46,7 +46,7 @@ def gather(cluster: Cluster, refresh: bool) -> Facts:
     updates = {host.name: "no answer" if isinstance(one, Failure) else one for host, one in answers}
     _note_other_window(cluster, primary)
     renew_days = float(cluster.setting("cluster_secrets_renew_days") or RENEW_DAYS)
-    return Facts(_status(cluster, primary), cluster.monitor(primary, "/backups"), updates, renew_days)
+    return Facts(status_on(cluster, primary), cluster.monitor(primary, "/backups"), updates, renew_days)
 
 
 def _note_other_window(cluster: Cluster, node: Host) -> None:
@@ -56,10 +56,6 @@ def _note_other_window(cluster: Cluster, node: Host) -> None:
         installed = ""
     if installed != str(cluster.setting("primacy_maintenance_window") or "").strip():
         note("the nodes, which send the events and the alert, lack this window; run site.yml")
-
-
-def _status(cluster: Cluster, node: Host) -> Json:
-    return answer_of(cluster.run(node, STATUS, STATUS_TIMEOUT_S), "failoverctl")
 
 
 def _pending(cluster: Cluster, host: Host, refresh: bool) -> str:
@@ -122,7 +118,7 @@ def _age(at: float | None, now: float) -> str:
 def obstacles(cluster: Cluster, may_be_unhealthy: bool) -> list[str]:
     """Return what forbids a step now."""
     primary = require_primary(cluster, SEE_STATUS, STATUS_TIMEOUT_S)
-    status = _status(cluster, primary)
+    status = status_on(cluster, primary)
     found = [] if may_be_unhealthy else list(healthy.problems(status, None, routed=True))
     if status["paused"]:
         found.append("failover is paused")
