@@ -13,6 +13,7 @@ from typing import Annotated, Any, Literal
 import yaml
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationError, model_validator
 
+from failover_agent import paths
 from failover_agent.core.failover import fencing as fences
 from failover_agent.core.lease.turns import partition_key
 from failover_agent.core.model import LeadsTo, Mode, Timings
@@ -23,7 +24,7 @@ from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
 from failover_agent.core.timings import impossible, with_overrides
 from failover_agent.errors import ConfigRefused
 
-DEFAULT_PATH = Path("/etc/failover-agent/agent.yml")
+DEFAULT_PATH = paths.CONFIG_FILE
 
 # Values that this version does not support: reported as such, not as typing errors.
 NOT_YET = {"stack": ("pacemaker",)}
@@ -229,7 +230,7 @@ class Config(Part):
     tls: Tls
     secrets: Secrets
     state_dir: Path = Path("/var/lib/failover-agent")
-    run_dir: Path = Path("/run/failover-agent")
+    run_dir: Path = paths.RUN_DIR
 
     @model_validator(mode="after")
     def _fits_together(self) -> Config:

@@ -12,7 +12,6 @@ import click
 
 from ec2_lab.image.recipe import DEBIAN_OF, PGDG
 from ec2_lab.model import REGIONS
-from failover_agent.core.model import Timings
 from rehearsal.errors import NoCluster, RehearsalError
 from rehearsal.lab import Lab
 
@@ -49,6 +48,8 @@ def in_a_folder(_: click.Context, __: click.Parameter, file: Path | None) -> Pat
 
 def as_timings(_: click.Context, __: click.Parameter, said: tuple[str, ...]) -> tuple[tuple[str, float], ...]:
     """Parse NAME=SECONDS pairs. The playbook checks that the values are consistent."""
+    from failover_agent.core.model import Timings
+
     known = [field.name for field in fields(Timings)]
     pairs = [(name.strip(), value) for name, _, value in (one.partition("=") for one in said)]
     if unknown := [name for name, _ in pairs if name not in known]:

@@ -86,8 +86,11 @@ class Lab:
         self.call("down", timeout_s=180)
 
     def is_up(self) -> bool:
-        done = subprocess.run(self.command("status", "--json"), capture_output=True, text=True)
-        return done.returncode == 0
+        try:
+            self._ask("/status")
+        except BuildFailed:
+            return False
+        return True
 
     def _ask(self, path: str, order: dict[str, object] | None = None) -> Any:
         """Call the lab daemon directly: on a busy machine, starting `ec2-lab` takes seconds."""

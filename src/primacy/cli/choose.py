@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import json
+import queue
+import threading
 from dataclasses import dataclass
 
+from failover_agent.paths import CONTROL_SOCKET
+from primacy.cli import inventory
 from primacy.cli.connection import Cluster, Host, Result, none_answers
 from primacy.cli.errors import Failure
 from primacy.cli.remote import Json, answer_of
@@ -12,6 +16,15 @@ from primacy.cli.remote import Json, answer_of
 STATUS = ("failoverctl", "status", "--json")
 STATUS_TIMEOUT_S = 30.0
 PATIENCE_S = 5.0  # how much later than the first node another may answer; tunnels open at different speeds
+HEAD_START_S = 1.0  # of the last known primary, before connections to the other nodes are opened
+# Prints the agent's status in a tenth of failoverctl's time.
+READ_STATUS = """
+import socket, sys
+agent = socket.socket(socket.AF_UNIX)
+agent.connect(sys.argv[1])
+agent.sendall(b"GET /cluster HTTP/1.0\\r\\n\\r\\n")
+sys.stdout.buffer.write(agent.makefile("rb").read().partition(b"\\r\\n\\r\\n")[2])
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +42,35 @@ def status_on(cluster: Cluster, node: Host) -> Json:
 
 
 def choose(cluster: Cluster, patience_s: float = PATIENCE_S) -> Choice:
+    """Return the last known primary if it says that it still is, or else what all nodes say."""
+    last = inventory.last_primary(cluster.inventory)
+    for node in cluster.nodes:
+        if node.name == last and _is_still_primary(cluster, node):
+            return Choice(node, node.name)
+    choice = _ask_all(cluster, patience_s)
+    inventory.remember_primary(cluster.inventory, "" if choice.why_not_primary else choice.primary)
+    return choice
+
+
+def _is_still_primary(cluster: Cluster, node: Host) -> bool:
+    """False also if the node is slow. Its connection then continues to open, for the next question."""
+    holders: queue.SimpleQueue[str | None] = queue.SimpleQueue()
+
+    def ask() -> None:
+        argv = ("python3", "-ISc", READ_STATUS, str(CONTROL_SOCKET))
+        try:
+            holders.put(_holder(cluster.run(node, argv, STATUS_TIMEOUT_S)))
+        except Failure:
+            holders.put(None)
+
+    threading.Thread(target=ask, daemon=True).start()
+    try:
+        return holders.get(timeout=HEAD_START_S) == node.name
+    except queue.Empty:
+        return False
+
+
+def _ask_all(cluster: Cluster, patience_s: float) -> Choice:
     """Ask all nodes for their status at once, and return as soon as one says that it is the primary."""
     holders: dict[Host, str | None] = {}  # None: the node answers, but its agent does not
     silent: dict[str, Failure] = {}

@@ -136,6 +136,19 @@ def forget(sources: Sequence[str]) -> None:
         _cache(sources).unlink()
 
 
+def last_primary(sources: Sequence[str]) -> str:
+    """Return the node that a command last found to be the primary, or ""."""
+    try:
+        return _cache(sources).with_suffix(".primary").read_text(errors="replace")
+    except OSError:
+        return ""
+
+
+def remember_primary(sources: Sequence[str], name: str) -> None:
+    with contextlib.suppress(OSError):
+        _cache(sources).with_suffix(".primary").write_text(name)
+
+
 def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
     """Build the inventory from each host's rendered variables. Refuses what is another cluster's."""
     for refused in identity.refusals(variables):

@@ -1,4 +1,4 @@
-"""`primacy`: the group of commands. Slow imports (fabric, the page's server) are left to the commands."""
+"""`primacy`: the group of commands. It imports only the one that was asked for."""
 
 from __future__ import annotations
 
@@ -9,35 +9,37 @@ from pathlib import Path
 
 import click
 
-from primacy.cli.bundle import bundle
-from primacy.cli.clone import clone
-from primacy.cli.clusters import list_clusters
-from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
-from primacy.cli.ctl import ctl, psql
-from primacy.cli.drill.command import drill
-from primacy.cli.explain import explain
 from primacy.cli.help import SectionedGroup
-from primacy.cli.history import history
-from primacy.cli.iam_policy import iam_policy
-from primacy.cli.init.command import init
-from primacy.cli.logs import logs
-from primacy.cli.maintain.command import maintain
-from primacy.cli.migrate.command import migrate
-from primacy.cli.page.command import page
-from primacy.cli.plan.command import plan
-from primacy.cli.power import start, stop
-from primacy.cli.prometheus import prometheus
-from primacy.cli.rotate import rotate
-from primacy.cli.shell import ssh
-from primacy.cli.status import status
-from primacy.cli.token import token
-from primacy.cli.upgrade import upgrade
 from primacy.cli.version import print_version
+from primacy.common.lazy import LazyImports
 
-LOCAL = (completion, explain, history, iam_policy, init, plan, token)
-DAILY = (list_clusters, maintain, ssh, status)
-OVER_SSH = (bundle, clone, ctl, drill, logs, migrate, page, prometheus, psql, rotate, start, stop, upgrade)
+COMMANDS = {
+    "bundle": "bundle:bundle",
+    "clone": "clone:clone",
+    "completion": "completion:completion",
+    "ctl": "ctl:ctl",
+    "drill": "drill.command:drill",
+    "explain": "explain:explain",
+    "history": "history:history",
+    "iam-policy": "iam_policy:iam_policy",
+    "init": "init.command:init",
+    "list": "clusters:list_clusters",
+    "logs": "logs:logs",
+    "maintain": "maintain.command:maintain",
+    "migrate": "migrate.command:migrate",
+    "page": "page.command:page",
+    "plan": "plan.command:plan",
+    "prometheus": "prometheus:prometheus",
+    "psql": "ctl:psql",
+    "rotate": "rotate:rotate",
+    "ssh": "shell:ssh",
+    "start": "power:start",
+    "status": "status:status",
+    "stop": "power:stop",
+    "token": "token:token",
+    "upgrade": "upgrade:upgrade",
+}
 
 
 def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
@@ -47,7 +49,7 @@ def _use_vault_password(_context: click.Context, _option: click.Parameter, file:
 
 @click.group(
     cls=SectionedGroup,
-    commands=[*LOCAL, *OVER_SSH, *DAILY],
+    commands=LazyImports({name: f"primacy.cli.{place}" for name, place in COMMANDS.items()}),
     context_settings={"help_option_names": ["-h", "--help"]},
 )
 @click.option(

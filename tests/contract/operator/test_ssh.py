@@ -271,6 +271,30 @@ def test_the_primary_is_chosen(site: Site, primary: str) -> None:
     assert choose(site.cluster, patience_s=60).node.name == primary
 
 
+@pytest.mark.parametrize(("primary", "logins_at_db1"), [("db2", 0), ("db1", 1)])
+def test_other_nodes_are_asked_only_if_the_last_primary_no_longer_is(
+    site: Site, monkeypatch: pytest.MonkeyPatch, primary: str, logins_at_db1: int
+) -> None:
+    class Agent(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.wfile.write(f"HTTP/1.0 200 -\r\n\r\n{json.dumps({'holder': primary})}".encode())
+
+    (site.folder / "cache/primacy").mkdir(parents=True)
+    inventory.remember_primary((), "db2")
+    site.failoverctl(primary, "")
+    monkeypatch.setattr("primacy.cli.choose.CONTROL_SOCKET", site.folder / "agent")
+    monkeypatch.setattr("primacy.cli.choose.HEAD_START_S", 60)
+    with UnixStreamServer(str(site.folder / "agent"), Agent) as agent:
+        threading.Thread(target=agent.handle_request, daemon=True).start()
+        choice = choose(site.cluster, patience_s=60)
+
+    assert (choice.node.name, inventory.last_primary(()), site.db1.logins) == (
+        primary,
+        primary,
+        logins_at_db1,
+    )
+
+
 def test_without_a_primary_a_node_whose_agent_answers_is_chosen(site: Site) -> None:
     site.failoverctl("", "")
     site.db1.install("failoverctl", "exit 1")

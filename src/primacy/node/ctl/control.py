@@ -2,24 +2,34 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from failover_agent import config
+from failover_agent import paths
 from primacy.node.control_client import ControlClient
 
 if TYPE_CHECKING:
+    from failover_agent.config import Config
     from failover_agent.ports import LeaseStore
 
 STORE_S = 5.0
 
 
+def agent_config(path: Path) -> Config:
+    from failover_agent import config  # takes longer than most commands
+
+    return config.load(path)
+
+
 def control_client(config_path: Path) -> ControlClient:
-    return ControlClient(config.load(config_path).run_dir / "control.sock")
+    if config_path == paths.CONFIG_FILE and os.access(config_path, os.R_OK) and paths.CONTROL_SOCKET.exists():
+        return ControlClient(paths.CONTROL_SOCKET)
+    return ControlClient(agent_config(config_path).run_dir / paths.CONTROL_SOCKET.name)
 
 
 def lease_store(config_path: Path, timeout_s: float = STORE_S) -> LeaseStore:
     from failover_agent.adapters.aws.lease_store import open_store
 
-    agent = config.load(config_path)
+    agent = agent_config(config_path)
     return open_store(agent.partition, **agent.store.model_dump(), timeout_s=timeout_s)

@@ -1,6 +1,6 @@
 """`failoverctl`: the operator's command-line tool.
 
-It runs often and on busy hosts, so slow imports (the EC2 and PostgreSQL clients) are left to the commands.
+It runs often and on busy hosts, so it imports only the command that was asked for.
 """
 
 from __future__ import annotations
@@ -12,17 +12,14 @@ from typing import Any, get_args
 
 import click
 
-from failover_agent import config as configuration
+from failover_agent import paths
 from failover_agent.core.model import Mode, Stack
 from failover_agent.version import own_version
+from primacy.common.lazy import LazyImports
 from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl import table
-from primacy.node.ctl.backup import backup
-from primacy.node.ctl.control import control_client
-from primacy.node.ctl.drain import drain, undrain
-from primacy.node.ctl.failover import failover
-from primacy.node.ctl.history import history
+from primacy.node.ctl.control import agent_config, control_client
 from primacy.node.ctl.output import (
     Commands,
     confirm,
@@ -32,28 +29,24 @@ from primacy.node.ctl.output import (
     stdout_console,
     yes_option,
 )
-from primacy.node.ctl.recreate_lease import recreate_lease
-from primacy.node.ctl.region import region
-from primacy.node.ctl.reinit import reinit
-from primacy.node.ctl.replicas import replicas
-from primacy.node.ctl.restore import restore
-from primacy.node.ctl.status import status
-from primacy.node.ctl.switchover import switchover
-from primacy.node.ctl.take_clients import take_clients
-from primacy.node.ctl.top import top
-from primacy.node.ctl.upgrade import upgrade
-from primacy.node.ctl.verify import verify
-from primacy.node.ctl.wait import wait
 
 READ_S = 10.0  # a node reads the holder's lease update within this time, unless it cannot reach DynamoDB
+MODULES = (  # each has the command of its name
+    *("backup", "drain", "failover", "history", "recreate_lease", "region", "reinit", "replicas", "restore"),
+    *("status", "switchover", "take_clients", "top", "upgrade", "verify", "wait"),
+)
+COMMANDS = LazyImports(
+    {name.replace("_", "-"): f"primacy.node.ctl.{name}:{name}" for name in MODULES},
+    undrain="primacy.node.ctl.drain:undrain",
+)
 
 
-@click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=Commands, commands=COMMANDS, context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "--config",
     "path",
     type=click.Path(path_type=Path),
-    default=configuration.DEFAULT_PATH,
+    default=paths.CONFIG_FILE,
     show_default=True,
     help="The agent's configuration file.",
 )
@@ -172,7 +165,7 @@ def print_gate_table(path: Path, as_json: bool) -> None:
     from failover_agent.adapters.linux.gate_table import table_text
     from failover_agent.gate_plan import gate_plan
 
-    text = table_text(gate_plan(configuration.load(path)))
+    text = table_text(gate_plan(agent_config(path)))
     respond(as_json, {"table": text}, text.removesuffix("\n"))
 
 
@@ -184,7 +177,7 @@ def adopt_data(path: Path, system_identifier: str, as_json: bool) -> None:
     from failover_agent.plans import postgres_plan
     from primacy.node.ctl import adopt
 
-    changed = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)
+    changed = adopt.prepare(postgres_plan(agent_config(path)), system_identifier)
     text = f"{system_identifier} {'was made' if changed else 'is'} ready"
     respond(as_json, {"system_identifier": system_identifier, "changed": changed}, text)
 
@@ -193,7 +186,7 @@ def adopt_data(path: Path, system_identifier: str, as_json: bool) -> None:
 @node_command
 def check_config(path: Path, as_json: bool) -> None:
     """Validate the agent's configuration file."""
-    configuration.load(path)
+    agent_config(path)
     respond(as_json, {"path": str(path), "valid": True}, f"{path} is valid")
 
 
@@ -230,13 +223,8 @@ def explain(path: Path, name: tuple[str, ...], snapshot: Path | None, as_json: b
     elif name:
         explain_name(" ".join(name), as_json)
     else:
-        config = configuration.load(path)
+        config = agent_config(path)
         explain_node(config.node, control_client(path), as_json)
-
-
-_ROUTINE = (status, switchover, failover, drain, undrain, history, reinit, replicas, top, wait)
-for _command in (*_ROUTINE, backup, restore, upgrade, verify, region, take_clients, recreate_lease):
-    main.add_command(_command)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,9 @@
+"""The agent's default paths, for programs that cannot afford to load its configuration's schema."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+CONFIG_FILE = Path("/etc/failover-agent/agent.yml")
+RUN_DIR = Path("/run/failover-agent")
+CONTROL_SOCKET = RUN_DIR / "control.sock"
