@@ -251,8 +251,10 @@ def clean() -> None:
 @click.option(
     "--peer",
     type=click.Choice(["patroni"]),
-    help="Run the whole comparison with this system. Takes only --runs, --json and --page.",
+    help="Run the whole comparison with this system. Takes only --runs, --short, --json and --page.",
 )
+@click.option("--short", is_flag=True, help="With --peer, measure only what the peer is compared in.")
+@click.option("--allow-busy", is_flag=True, help="Run although other processes use the machine.")
 @click.option(
     "--still",
     type=click.FloatRange(0, min_open=True),
@@ -281,6 +283,8 @@ def measure(
     calm: bool,
     pooler: str | None,
     peer: str | None,
+    short: bool,
+    allow_busy: bool,
     still: float,
     timings: tuple[tuple[str, float], ...],
     keep: bool,
@@ -289,12 +293,16 @@ def measure(
     **series: bool,
 ) -> None:
     """Repeat faults and print medians and ranges."""
+    from rehearsal.benchmarks.machine import refuse_if_busy
     from rehearsal.benchmarks.measure import KINDS, LAB, Request
     from rehearsal.benchmarks.measure import measure as perform
     from rehearsal.scenarios.disturbances import DISTURBANCES
 
+    lab = os.environ.get("EC2_LAB", LAB)
     if peer:
-        sys.exit(0 if _compare(runs, os.environ.get("EC2_LAB", LAB), json_file, page) else 1)
+        sys.exit(0 if _compare(runs, lab, json_file, page, short, allow_busy) else 1)
+    if short:
+        raise click.UsageError("--short shortens a comparison: add --peer patroni")
     if unknown := sorted(set(only) - set(KINDS)):
         raise click.BadParameter(f"unknown: {', '.join(unknown)}; choose from {', '.join(KINDS)}")
     if (series["rewinds"] or series["backups"]) and (nodes < 3 or mode not in (None, "quorum")):
@@ -307,28 +315,26 @@ def measure(
     if timings and page:
         raise click.UsageError("--page records unmodified profiles only: omit --timing or --page")
     names = (*only, *(DISTURBANCES if calm else ()))
+    cluster = (nodes, profiles, lab, mode or "")
     asked = Request(
-        runs,
-        nodes,
-        profiles,
-        os.environ.get("EC2_LAB", LAB),
-        mode or "",
-        names,
-        still,
-        keep,
-        pooler=pooler or "",
-        stack=stack,
-        timings=timings,
-        **series,
+        runs, *cluster, names, still, keep, pooler=pooler or "", stack=stack, timings=timings, **series
     )
+    if not allow_busy:
+        refuse_if_busy(lab)
     sys.exit(0 if perform(asked, json_file, page) else 1)
 
 
-def _compare(runs: int, lab: str, json_file: Path | None, page: Path | None) -> bool:
+def _compare(
+    runs: int, lab: str, json_file: Path | None, page: Path | None, short: bool, allow_busy: bool
+) -> bool:
     from rehearsal.benchmarks.comparison import compare
+    from rehearsal.benchmarks.machine import refuse_if_busy
 
-    _refuse_other_options("--peer chooses its own clusters and faults", "peer", "runs", "json_file", "page")
-    return compare(runs, lab, json_file, page)
+    allowed = ("peer", "runs", "short", "allow_busy", "json_file", "page")
+    _refuse_other_options("--peer chooses its own clusters and faults", *allowed)
+    if not allow_busy:
+        refuse_if_busy(lab)
+    return compare(runs, lab, json_file, page, short)
 
 
 def _refuse_other_options(reason: str, *allowed: str) -> None:

@@ -18,6 +18,10 @@ class ClusterRunning(RehearsalError):
     """A cluster is already running."""
 
 
+class MachineBusy(RehearsalError):
+    """Other work on the machine would distort a benchmark."""
+
+
 class NoCluster(RehearsalError):
     """No cluster is running."""
 

@@ -21,8 +21,9 @@ from ec2_lab.image import mirror, recipe
 from ec2_lab.image.builder import WHEEL_FOLDER
 from ec2_lab.model import LabPaths
 from rehearsal.clients.recorder import Recorder
-from rehearsal.cluster import ROOT, Cluster, ClusterSpec, without_speedups
+from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.lab import Lab
+from rehearsal.release import foreign_environment, unpack
 from rehearsal.scenarios.disturbances import DisturbanceResult, watch
 from rehearsal.scenarios.steps import TestRun, switchover
 from rehearsal.waiting import wait_for
@@ -42,20 +43,17 @@ class Checkout:
     def __init__(self, place: Path, release: str, lab: Lab) -> None:
         self.place = place
         self.lab = lab
-        packed = subprocess.run(["git", "archive", release], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-        subprocess.run(["tar", "-x", "-C", place], input=packed.stdout, check=True)
+        unpack(release, place)
 
     def run(self, *words: str) -> None:
         """`./run …`, as a person types it there."""
-        own = {key: value for key, value in without_speedups(os.environ).items() if key != "VIRTUAL_ENV"}
-        path = ":".join(folder for folder in own["PATH"].split(":") if not folder.startswith(str(ROOT)))
         # A released lab does not put its hosts first: beside a playbook, a restarting agent loses its lease.
         group = scheduling_group() if words[0] == "cluster" else None
         joined = ("sh", "-c", 'echo $$ > "$0" && exec "$@"', f"{group}/cgroup.procs") if group else ()
         subprocess.run(
             [*joined, "./run", *words],
             cwd=self.place,
-            env={**own, "PATH": path, "EC2_LAB": self.lab.name},
+            env=foreign_environment() | {"EC2_LAB": self.lab.name},
             check=True,
         )
 

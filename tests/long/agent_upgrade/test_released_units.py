@@ -6,24 +6,17 @@ release's programs. Going back after site.yml does the opposite.
 
 from __future__ import annotations
 
-import os
-import shutil
-import subprocess
 from collections.abc import Iterator
-from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
 
 from rehearsal import frozen
-from rehearsal.cluster import ROOT, Cluster, ClusterSpec, without_speedups
-from rehearsal.lab import Lab
+from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.release import Release
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import LAB, fresh_lab, removed_afterwards, written_to
 from tests.lab.secrets.test_password_rotation import rotate, secret
-
-from .test_released_cluster import Checkout
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(7200)]
 
@@ -40,45 +33,23 @@ OF_FEATURES = {"failover-rotation.service", "failover-storage.service"}
 NOT_UP = ("--state=failed,auto-restart", "failover-*", "primacy-*")
 
 
-@dataclass(frozen=True)
-class Release:
-    """A checkout of a release, kept between runs. Its playbooks run against this version's lab."""
-
-    commit: str
-
-    @property
-    def place(self) -> Path:
-        return ROOT / ".cache/releases" / self.commit
-
-    def install(self, lab: Lab) -> None:
-        if not (self.place / ".venv/project").exists():
-            shutil.rmtree(self.place, ignore_errors=True)
-            self.place.mkdir(parents=True)
-            Checkout(self.place, self.commit, lab).run("setup")
-
-    def play(self, lab: Lab, playbook: str) -> None:
-        program = self.place / ".venv/bin/ansible-playbook"
-        argv = (program, f"playbooks/{playbook}", "-i", "inventory/lab", *SPECS[self.commit].extra_vars())
-        environment = without_speedups(os.environ | lab.environment())
-        subprocess.run(argv, cwd=self.place, env=environment, stdin=subprocess.DEVNULL, check=True)
-
-    def built(self) -> str:
-        """Return the name of the frozen region with this release's cluster."""
-        spec = SPECS[self.commit]
-        self.install(Lab(LAB))
-        with frozen.reserved(spec, self.place) as name:
-            if not frozen.is_usable(name):
-                with fresh_lab(LAB) as lab:
-                    lab.fault("api", "instant-keys", "on")
-                    self.play(lab, "site.yml")
-                    lab.fault("api", "instant-keys", "off")
-                    frozen.freeze(Cluster(lab), spec, name, self.place)
-        return name
+def built_by(release: Release) -> str:
+    """Return the name of the frozen region with this release's cluster."""
+    spec = SPECS[release.commit]
+    release.install()
+    with frozen.reserved(spec, release.place) as name:
+        if not frozen.is_usable(name):
+            with fresh_lab(LAB) as lab:
+                lab.fault("api", "instant-keys", "on")
+                release.play(lab, "site.yml", spec)
+                lab.fault("api", "instant-keys", "off")
+                frozen.freeze(Cluster(lab), spec, name, release.place)
+    return name
 
 
 @pytest.fixture
 def cluster(commit: str) -> Iterator[Cluster]:
-    name = Release(commit).built()
+    name = built_by(Release(commit))
     with removed_afterwards(LAB) as lab:
         frozen.thaw(Cluster(lab), SPECS[commit], name)
         yield Cluster(lab)
@@ -124,7 +95,7 @@ def test_every_unit_runs_after_the_upgrade_and_after_going_back(cluster, commit,
             rotate(cluster, "--yes")
             assert secret(cluster)["username"] != login["username"]
 
-        Release(commit).play(cluster.lab, "upgrade_agent.yml")
+        Release(commit).play(cluster.lab, "upgrade_agent.yml", spec)
         assert check() == released
 
         assert len({(ack.node, ack.timeline) for ack in run.recorder.acks()}) == 1

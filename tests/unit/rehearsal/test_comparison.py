@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 
 import pytest
 
-from rehearsal.benchmarks import busy, comparison_page
+from rehearsal.benchmarks import busy, comparison_page, machine
 from rehearsal.cluster import ROOT
 from rehearsal.scenarios.floor import spans_s
 
@@ -29,6 +30,23 @@ def test_a_row_is_named_if_the_peer_is_quicker(outage_s: float, is_ahead: bool) 
         step["outage_s"] = outage_s
 
     assert ("switchover: outage" in comparison_page.where_a_peer_is_ahead(changed)) == is_ahead
+
+
+@pytest.mark.parametrize(("values", "is_shown"), [((2, 7), True), ((-2, 7), False), ((-7, -2), True)])
+def test_a_figure_whose_range_includes_zero_is_left_out(values, is_shown) -> None:
+    readings = {"cost": [{"what": "added, %", "value": value} for value in values]}
+
+    assert any(comparison_page.other_rows({"measured": [{"nodes": 3, "readings": readings}]})) == is_shown
+
+
+@pytest.mark.parametrize(("parent", "cpu_s"), [(11, 0), (1, 4)])
+def test_only_processes_that_do_not_descend_from_ours_count_as_other_work(tmp_path, parent, cpu_s) -> None:
+    second = f" {os.sysconf('SC_CLK_TCK')}"
+    for pid, its_parent in {1: 0, 10: 1, 11: 10, 12: parent}.items():
+        (tmp_path / str(pid)).mkdir()
+        (tmp_path / f"{pid}/stat").write_text(f"{pid} (a) b) S {its_parent}{' 0' * 9}{second * 4} 20 0")
+
+    assert machine.cpu_s_outside({10}, tmp_path) == cpu_s
 
 
 @pytest.mark.parametrize(

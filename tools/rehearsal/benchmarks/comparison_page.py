@@ -6,17 +6,17 @@ import json
 import os
 import statistics
 import time
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from rehearsal.benchmarks.figures import label, spread, table
+from rehearsal.benchmarks.machine import BUSY_CORES
 from rehearsal.demos.svg import STYLE
 
 Report = dict[str, Any]
 
-PEERS = {"defaults": "Patroni, defaults", "shortest": "Patroni, shortest"}
-HEAD = ("measurement", "Primacy", "floor", *PEERS.values())
 TEXT = """\
 # Benchmarks
 
@@ -26,7 +26,7 @@ on {date}: {machine}. The [raw runs]({raw}) are JSON.
 ![Median write outage of Primacy and Patroni after each fault]({plot})
 
 Figures are medians (minimum-maximum) from lab hosts on one machine, not from AWS, so compare them only with
-each other. Unless a row says otherwise, there are three nodes in `quorum` mode, with the profile `balanced`.
+each other. There are three nodes in `quorum` mode. {load}
 
 {table}
 
@@ -39,16 +39,24 @@ each other. Unless a row says otherwise, there are three nodes in `quorum` mode,
 - Patroni {patroni} runs in synchronous mode, with etcd {etcd}. Its shortest settings are `ttl` 20,
   `loop_wait` 1, `retry_timeout` 3 and `primary_start_timeout` 0. Its client lists all nodes, times out after
   2 s, and logs in without TLS or a password.
-- *Busy* is a full load of single-row updates, with each volume limited to 125 MiB/s and 3,000 IOPS. Each also
-  reads from 0.25 GB, which a standby caches only if it is [prewarmed](../how-to/maintenance.md). The floor
-  there includes freeing shared memory, for which the agent does not wait.
-- The agent's CPU time is mostly constant, so its share falls on a primary with more than these shared cores.
 - Each fault follows one lease TTL of health; a second failure within that time takes longer.
-
+{others}
 [Fault tests](../development/fault-tests.md) describes the faults, and the options that measure other stacks,
 profiles, backups and upgrades.
 """
-BAR, LEFT, WIDTH = 20, 290, 760
+OTHERS = """
+## Without a peer
+
+Unless a row says otherwise, there are three nodes with the profile `balanced`. A figure whose range includes
+zero is noise, and is left out.
+
+{table}
+
+- *Busy* is a full load of single-row updates, with each volume limited to 125 MiB/s and 3,000 IOPS. Each also
+  reads from 0.25 GB, which a standby caches only if it is [prewarmed](../how-to/maintenance.md).
+- The agent's CPU time is mostly constant, so its share falls on a primary with more than these shared cores.
+"""
+BAR, LEFT, WIDTH = 20, 310, 780
 
 
 def report(command: str, measured: list[dict[str, Any]], ok: bool) -> Report:
@@ -72,13 +80,16 @@ def text(runs: Report, stem: str) -> str:
         whose = list(lost)[2 if one["stack"] == "patroni" else one["mode"] == "async"]
         lost[whose] += sum(step["lost"] for step in one["steps"])
     ahead = "; ".join(where_a_peer_is_ahead(runs))
+    others = list(other_rows(runs))
     return TEXT.format(
         **runs,
         **theirs,
         machine=machine,
         raw=f"{stem}.json",
         plot=f"{stem}.svg",
-        table="\n".join(table(HEAD, list(rows(runs)))),
+        load=_load(runs),
+        table="\n".join(table(("measurement", "floor", *_systems(runs)), list(rows(runs)))),
+        others=OTHERS.format(table="\n".join(table(("measurement", "Primacy"), others))) if others else "",
         ahead=f"**Patroni is ahead** in: {ahead}." if ahead else "Patroni is ahead in no row.",
         lost=", ".join(f"{whose} {count}" for whose, count in lost.items()),
     )
@@ -88,52 +99,73 @@ def _values(one: dict[str, Any], step: str, field: str) -> list[float]:
     return [each[field] for each in one["steps"] if each["name"] == step]
 
 
-def _systems(runs: Report) -> list[dict[str, Any]]:
-    """Return Primacy's runs with three nodes, then those of each of PEERS."""
-    return [one for one in runs["measured"] if one["nodes"] == 3 and one["steps"]]
+def _load(runs: Report) -> str:
+    loads = [one.get("other_cores") for one in runs["measured"]]
+    if None in loads:
+        return "**Other work ran on the machine meanwhile.**"
+    text = f"Other processes used at most {max(loads):g} cores, averaged over each column."
+    return f"**{text}**" if max(loads) > BUSY_CORES else text
+
+
+def _systems(runs: Report) -> dict[str, dict[str, Any]]:
+    """Return the runs with three nodes by column heading: the defaults first, then the shortest settings."""
+    compared = [one for one in runs["measured"] if one["nodes"] == 3 and one["steps"]]
+    compared.sort(key=lambda one: one["profile"] in ("fast", "shortest"))
+    return {f"{_system(one)}, {one['profile']}": one for one in compared}
+
+
+def _system(one: dict[str, Any]) -> str:
+    return "Patroni" if one["stack"] == "patroni" else str(one.get("release") or "Primacy")
 
 
 def _compared(runs: Report) -> Iterator[tuple[str, str, str]]:
     """Yield the name, step and field of each row that has figures of the peers."""
-    steps = dict.fromkeys(step["name"] for step in _systems(runs)[0]["steps"])
+    steps = dict.fromkeys(step["name"] for one in _systems(runs).values() for step in one["steps"])
     for what, field in (("outage", "outage_s"), ("rejoin", "rejoined_s")):
         yield from ((f"{label(step)}: {what}", step, field) for step in steps)
 
 
 def rows(runs: Report) -> Iterator[Sequence[str]]:
-    ours, *theirs = _systems(runs)
+    systems = list(_systems(runs).values())
     for name, step, field in _compared(runs):
         digits = 2 if field == "outage_s" else 1
-        floor = spread(_values(ours, step, "floor_s"), 2) if field == "outage_s" else ""
-        mine, *peers = (spread(_values(one, step, field), digits) for one in (ours, *theirs))
-        yield (f"{name}, s", mine, floor, *peers)
-    alone = ("",) * (len(HEAD) - 2)
+        floor = spread(_values(systems[0], step, "floor_s"), 2) if field == "outage_s" else ""
+        yield (f"{name}, s", floor, *(spread(_values(one, step, field), digits) for one in systems))
+
+
+def other_rows(runs: Report) -> Iterator[Sequence[str]]:
     for one in (one for one in runs["measured"] if one["nodes"] == 2):
         for step in dict.fromkeys(step["name"] for step in one["steps"]):
             name = f"{label(step)}, two nodes in `{one['mode']}`: outage, s"
-            yield (name, spread(_values(one, step, "outage_s"), 2), *alone)
+            yield (name, spread(_values(one, step, "outage_s"), 2))
     readings = [
         reading for one in runs["measured"][::-1] for some in one["readings"].values() for reading in some
     ]
-    for what in dict.fromkeys(r["what"] for r in readings if not r["what"].startswith("throughput")):
+    for what in dict.fromkeys(r["what"] for r in readings):
         values = [r["value"] for r in readings if r["what"] == what]
-        yield (what, spread(values, 0 if what.endswith((", µs", ", ms")) else 1), *alone)
+        # A busy server's floor includes freeing its shared memory, for which no client waits.
+        if not (what.startswith("throughput") or what.endswith("floor, s") or min(values) < 0 < max(values)):
+            yield (what, spread(values, 0 if what.endswith((", µs", ", ms")) else 1))
 
 
 def where_a_peer_is_ahead(runs: Report) -> Iterator[str]:
+    """Yield the rows in which any of Patroni's settings beats any of our profiles."""
     for name, step, field in _compared(runs):
-        mine, *peers = (statistics.median(_values(one, step, field)) for one in _systems(runs))
-        if min(peers) < mine:
+        medians = defaultdict[str, list[float]](list)
+        for one in _systems(runs).values():
+            medians[_system(one)].append(statistics.median(_values(one, step, field)))
+        if min(medians["Patroni"]) < max(medians["Primacy"]):
             yield name
 
 
 def plot(runs: Report) -> str:
     """Return a bar chart of the median outages, on a linear scale."""
     bars = [
-        (f"{label(step)}: {system}", statistics.median(_values(one, step, field)), system == "Primacy")
+        (f"{label(step)}: {system}", statistics.median(_values(one, step, field)), _system(one) == "Primacy")
         for _, step, field in _compared(runs)
         if field == "outage_s"
-        for system, one in zip(("Primacy", *PEERS.values()), _systems(runs), strict=True)
+        for system, one in _systems(runs).items()
+        if not one.get("release")
     ]
     longest_s, parts, y = max(seconds for _, seconds, _ in bars), [], 30
     for name, seconds, is_ours in bars:

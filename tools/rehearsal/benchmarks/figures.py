@@ -56,6 +56,8 @@ class Measured:
     stack: str = "pgpool"
     readings: Mapping[str, tuple[Reading, ...]] = field(default_factory=dict)  # by command-line flag
     nodes: int = 0
+    other_cores: float = 0.0  # what other work on the machine used meanwhile
+    release: str = ""  # whose agents ran; empty: this checkout's
 
     @property
     def good(self) -> bool:

@@ -32,6 +32,7 @@ from rehearsal.benchmarks import (
     updates,
 )
 from rehearsal.benchmarks.figures import Measured
+from rehearsal.benchmarks.machine import OtherWork
 from rehearsal.benchmarks.series import Reading, released
 from rehearsal.clients import load
 from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder
@@ -41,6 +42,7 @@ from rehearsal.demos.progress import ProgressReport
 from rehearsal.demos.scenario import read_versions
 from rehearsal.lab import Lab
 from rehearsal.pair import EGRESS
+from rehearsal.release import Release
 from rehearsal.scenarios.disturbances import DISTURBANCES, DisturbanceResult, disturb
 from rehearsal.scenarios.faults import (
     agent_stopped,
@@ -180,8 +182,11 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
     return ok
 
 
-def measure_profile(cluster: Cluster, asked: Request, profile: str) -> Measured:
-    """Build or change the cluster in a running lab, and run everything requested on it."""
+def measure_profile(cluster: Cluster, asked: Request, profile: str, release: str = "") -> Measured:
+    """Build or change the cluster in a running lab, and run everything requested on it.
+
+    With `release`, the running cluster only goes back to the agents of that commit.
+    """
     story = ProgressReport(Console(stderr=True))
     is_loaded = set(asked.only) & set(DISTURBANCES)
     connections = load.CONNECTIONS if is_loaded or asked.monitor else 0
@@ -205,7 +210,11 @@ def measure_profile(cluster: Cluster, asked: Request, profile: str) -> Measured:
         upgradable_to=major_upgrade.TO_VERSION if asked.two_versions else 0,
         s3_bucket=aws_s3.BUCKET if asked.s3 else "",
     )
-    build(cluster, spec, story)  # on a running cluster, this changes only what differs
+    if release:
+        Release(release).play(cluster.lab, "upgrade_agent.yml", spec)
+    else:
+        build(cluster, spec, story)  # on a running cluster, this changes only what differs
+    other_work = OtherWork.now(asked.lab)
     spent = cost.measure(cluster, spec.nodes) if asked.cost else None
     done = list(repeat(cluster, spec, asked, story)) if asked.only or not asked.series else []
     readings = {name: tuple(read(cluster, spec, name, asked.runs, story)) for name in asked.series}
@@ -219,6 +228,8 @@ def measure_profile(cluster: Cluster, asked: Request, profile: str) -> Measured:
         asked.stack,
         readings,
         asked.nodes,
+        other_work.cores_until_now(asked.lab),
+        release,
     )
 
 
@@ -275,7 +286,7 @@ def told(done: StepResult | DisturbanceResult) -> str:
 
 
 def show(console: Console, measured: Measured) -> None:
-    titled = f"profile {measured.profile}, mode {measured.mode}"
+    titled = f"profile {measured.profile}, mode {measured.mode}, other work {measured.other_cores:g} cores"
     for head, rows in (
         (figures.head(measured.steps), figures.rows(measured.steps)),
         (figures.DISTURBANCE_HEAD, figures.disturbance_rows(measured.calm)),
