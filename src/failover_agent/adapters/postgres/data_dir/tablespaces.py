@@ -32,7 +32,7 @@ from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import PostgresFailed, TablespaceFolderMissing
 from failover_agent.killpoints import crash_point
-from primacy.common import files
+from primacy.common import files, programs
 
 _CLONE, _REWIND, _KEPT = "primacy-clone-", "primacy-rewind-", "primacy-kept-"
 _OLD = "pgsql_tmp.primacy-"  # pg_rewind copies no path with this prefix, and PostgreSQL does not look here
@@ -57,6 +57,18 @@ def by_oid(plan: PostgresPlan, name: str) -> dict[str, Path]:
             hint=f"Run `failoverctl doctor`: it tests the login of role {REWINDER}.",
         ) from error
     return {oid: Path(location) for location, oid in rows if location.startswith("/")}
+
+
+def create_on_data_volume(plan: PostgresPlan, upstream: str) -> None:
+    """Create the locations of `upstream` that a new node's data volume lacks. Others may await a mount."""
+    volume = plan.data_dir.parent.parent
+    if volume == volume.parent or not volume.is_mount():
+        return
+    with contextlib.suppress(PostgresFailed, programs.TookTooLong):  # `refuse_missing` reports what is left
+        for location in of_member(plan, upstream):
+            is_beside_data = location.is_relative_to(volume) and not location.is_relative_to(plan.data_dir)
+            if is_beside_data and not location.exists():
+                programs.run(("mkdir", "-p", "-m", "0700", str(location)), timeout_s=60, user=plan.user)
 
 
 def refuse_missing(plan: PostgresPlan, locations: Iterable[Path]) -> None:

@@ -68,6 +68,7 @@ class BackupCopies:
     def _take(self, upstream: str, progress: Progress) -> Source:
         plan = self._plan
         settings.write_passfile(plan)
+        tablespaces.create_on_data_volume(plan, upstream)
         space.require_for_clone(plan, upstream)
         primary = self._ask(upstream)
         chosen = self._choose(primary)

@@ -107,6 +107,7 @@ def single_user(
 def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
     """Clone `upstream`. Raises PostgresFailed or NoRoomForClone, leaving the data directory unchanged."""
     settings.write_passfile(plan)
+    tablespaces.create_on_data_volume(plan, upstream)
     space.require_for_clone(plan, upstream)
     locations = tablespaces.to_copy(plan, upstream)
     place = fresh_place(plan, "clone", locations)
