@@ -8,6 +8,7 @@ import time
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from ec2_lab.model import REGIONS
 from rehearsal import everything, replicas
@@ -113,7 +114,8 @@ def the_end(team: Team) -> None:
     if team.notes.pair:
         team.once("detach", partial(region, writer, "detach", "--yes"))
     for cluster in team.clusters:
-        team.play(cluster, "teardown.yml", teardown_confirm=name_of(cluster))
+        no_backup: dict[str, Any] = {} if cluster == writer else {"teardown_final_snapshot": False}
+        team.play(cluster, "teardown.yml", teardown_confirm=name_of(cluster), **no_backup)
     copy = Cluster(writer.lab, inventory=team.once("copy the inventory", partial(_inventory_of_copy, team)))
     team.play(copy, "restore.yml", restore_cluster=name_of(writer))
 
