@@ -80,11 +80,16 @@ def _accepted(cluster: Cluster, *args: str, node: str) -> dict:
     return result
 
 
+def _secrets_agree(team: Team) -> bool:
+    return len({application.secret(cluster, "app")["password"] for cluster in team.clusters}) == 1
+
+
 def password_rotation(team: Team) -> None:
     """Twice, as after a leak: the previous login works until the next rotation."""
     leaked = team.once("read the secret", lambda: application.secret(team.writer, "app"))
     for turn in ("first", "second"):
         team.primacy(team.writer, "rotate", "--yes", step=f"{turn} rotation")
+        wait_for("the new login in every region's secret", partial(_secrets_agree, team), 180, every_s=5)
     team.once("retire the leaked login", lambda: _retire(team, leaked))
 
 
