@@ -52,6 +52,30 @@
       vars:
         shrink_nodes: node=~"{{ groups['shrink_leaves'] | join('|') }}"
 
+# They remain members until the other nodes are reconfigured, minutes after their end.
+- name: Silence the monitors' alerts about the leaving nodes
+  hosts: db:&up
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Name the leaving nodes
+      ansible.builtin.copy:
+        content: "{{ groups['shrink_leaves'] | join(' ') }}\n"
+        dest: /run/primacy-leaving-nodes
+        mode: "0644"
+      when: "'shrink_leaves' in groups"
+
+    - name: Start the 30 minutes of silence, also in a repeated run
+      ansible.builtin.file:
+        path: /run/primacy-leaving-nodes
+        state: touch
+        mode: "0644"
+      when: "'shrink_leaves' in groups"
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Send no new readers to the leaving nodes
   hosts: localhost
   any_errors_fatal: true

@@ -34,6 +34,7 @@ class Seen:
     # Whether each node's agent answers its own monitor; None if that monitor is silent.
     agents: Mapping[str, bool | None] = field(default_factory=dict)
     replicas: frozenset[str] = frozenset()
+    leaving: frozenset[str] = frozenset()  # the members that shrink.yml is removing
     agent: Mapping[str, float] | None = None  # its metrics without labels
     near_misses: float | None = None  # in the last NEAR_MISSES_WINDOW_S
     pool: Mapping[str, float] | None = None  # the pooler's metrics; empty without a pooler
@@ -123,13 +124,16 @@ def node_down(seen: Seen, cluster: Json, _: float) -> Findings:
     return [
         Finding(m["name"], m.get("why") or f"{m['name']} does not answer")
         for m in cluster["members"]
-        if m["state"] == "silent" and seen.agents.get(m["name"]) is not False
+        if m["state"] == "silent"
+        and seen.agents.get(m["name"]) is not False
+        and m["name"] not in seen.leaving
         if m["name"] not in seen.replicas or seen.agents.get(m["name"])
     ]
 
 
 def agent_down(seen: Seen, _: float) -> Findings:
-    return _here(seen, seen.status is None, "the agent does not answer the monitor")
+    is_down = seen.status is None and seen.me not in seen.leaving
+    return _here(seen, is_down, "the agent does not answer the monitor")
 
 
 @needs("cluster")

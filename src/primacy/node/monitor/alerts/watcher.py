@@ -46,10 +46,20 @@ OUTDATED_S = 60.0  # a monitor whose evaluation is stuck counts as silent
 REPORT = "/alerts/report"  # one node's alerts and facts, for the other monitors
 BACKUP_DIR = Path("/run/primacy-backup")
 POOL_FILE = Path("/run/primacy-pool-watch/pool.prom")
+LEAVING_FILE = Path("/run/primacy-leaving-nodes")  # written by shrink.yml
+LEAVING_S = 1800.0  # ends the silence of a playbook that failed
 
 
 def start(monitor: Monitor) -> None:
     Watcher(monitor).start()
+
+
+def leaving(now: float, file: Path = LEAVING_FILE) -> frozenset[str]:
+    """Return the members that are being removed on purpose."""
+    try:
+        return frozenset(file.read_text().split() if now - file.stat().st_mtime < LEAVING_S else ())
+    except OSError:
+        return frozenset()
 
 
 class Watcher:
@@ -211,6 +221,7 @@ class Watcher:
             cluster=cluster,
             agents=agents | {self._me: status is not None},
             replicas=monitor.config.replicas,
+            leaving=leaving(time.time()),
             agent=agent,
             near_misses=self._recent_near_misses(agent),
             pool=metrics.values(metrics.read(self._pool_file)),
