@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -30,16 +31,16 @@ class Server:
     place: Path
     bin_dir: Path
 
-    def start(self, data: Path, archives: bool = False) -> None:
-        push = f"pgbackrest --config={self.config} --stanza={CLUSTER} archive-push %p"
-        settings = f"-c archive_mode={'on' if archives else 'off'} -c 'archive_command={push}'"
+    def start(self, data: Path, archives: bool = False, push: str = "") -> None:
+        push = push or f"pgbackrest --config={self.config} --stanza={CLUSTER} archive-push %p"
+        settings = f"-c archive_mode={'on' if archives else 'off'} -c archive_command={shlex.quote(push)}"
         settings += " -c max_prepared_transactions=2"
         options = f"{settings} -c listen_addresses= -c unix_socket_directories={self.place}"
         log = self.place / "server.log"
         as_postgres(self.bin_dir / "pg_ctl", "-D", data, "-o", options, "-l", log, "-w", "start")
 
-    def stop(self, data: Path) -> None:
-        as_postgres(self.bin_dir / "pg_ctl", "-D", data, "-m", "fast", "-w", "stop")
+    def stop(self, data: Path, mode: str = "fast") -> None:
+        as_postgres(self.bin_dir / "pg_ctl", "-D", data, "-m", mode, "-w", "stop")
 
     def ask(self, statement: str) -> str:
         return as_postgres("psql", "-h", self.place, "-XAtqc", statement)

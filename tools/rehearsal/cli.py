@@ -245,6 +245,7 @@ def clean() -> None:
 )
 @click.option("--replicas", is_flag=True, help="Measure a read replica's start, and failovers with replicas.")
 @click.option("--region", is_flag=True, help="Measure a standby cluster: lag, switchover and takeover.")
+@click.option("--archive", is_flag=True, help="Measure WAL archiving and replay with a slow S3. No hosts.")
 @click.option("--s3", is_flag=True, help="Compare aws_s3 with a local COPY, for one million rows.")
 @click.option("--migrate", is_flag=True, help="Measure a move from PostgreSQL 15: first copy and pauses.")
 @click.option("--busy", is_flag=True, help="Measure faults with 2 GB of dirty buffers on limited volumes.")
@@ -293,12 +294,16 @@ def measure(
     **series: bool,
 ) -> None:
     """Repeat faults and print medians and ranges."""
-    from rehearsal.benchmarks.machine import refuse_if_busy
     from rehearsal.benchmarks.measure import KINDS, LAB, Request
     from rehearsal.benchmarks.measure import measure as perform
     from rehearsal.scenarios.disturbances import DISTURBANCES
 
     lab = os.environ.get("EC2_LAB", LAB)
+    if series.pop("archive"):
+        from rehearsal.benchmarks import archive
+
+        _require_idle(lab, allow_busy)
+        sys.exit(0 if archive.report() else 1)
     if peer:
         sys.exit(0 if _compare(runs, lab, json_file, page, short, allow_busy) else 1)
     if short:
@@ -319,8 +324,7 @@ def measure(
     asked = Request(
         runs, *cluster, names, still, keep, pooler=pooler or "", stack=stack, timings=timings, **series
     )
-    if not allow_busy:
-        refuse_if_busy(lab)
+    _require_idle(lab, allow_busy)
     sys.exit(0 if perform(asked, json_file, page) else 1)
 
 
@@ -328,13 +332,18 @@ def _compare(
     runs: int, lab: str, json_file: Path | None, page: Path | None, short: bool, allow_busy: bool
 ) -> bool:
     from rehearsal.benchmarks.comparison import compare
-    from rehearsal.benchmarks.machine import refuse_if_busy
 
     allowed = ("peer", "runs", "short", "allow_busy", "json_file", "page")
     _refuse_other_options("--peer chooses its own clusters and faults", *allowed)
+    _require_idle(lab, allow_busy)
+    return compare(runs, lab, json_file, page, short)
+
+
+def _require_idle(lab: str, allow_busy: bool) -> None:
+    from rehearsal.benchmarks.machine import refuse_if_busy
+
     if not allow_busy:
         refuse_if_busy(lab)
-    return compare(runs, lab, json_file, page, short)
 
 
 def _refuse_other_options(reason: str, *allowed: str) -> None:

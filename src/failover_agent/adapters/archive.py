@@ -1,6 +1,6 @@
 """Runs PostgreSQL's archive or restore command, if this node's agent allows it (N6).
 
-Started once per segment, so it imports little of the standard library and nothing of this package.
+Started once per segment, so it imports little of the standard library and of this package.
 
 Known limit: the agent is asked before the command, every RECHECK_S while it runs, and afterwards. If the
 lease expires in between, the command is killed within RECHECK_S, but data that it handed to a surviving
@@ -18,6 +18,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 from types import FrameType
 from urllib.parse import quote
@@ -33,6 +34,8 @@ _USUAL_SEGMENT = 16 << 20
 UPGRADED_FROM = "upgraded-from.json"  # in a data directory that pg_upgrade made
 UPGRADE_STANZA = shlex.join((sys.executable, "-m", "primacy.node.backup.stanza"))
 _NO_REPOSITORY = 103  # pgBackRest's exit status if, among other causes, the stanza is of another system
+# How the command of `primacy_backup` begins, in every release. A user's own command gets no batches.
+_OUR_COMMAND = "timeout --foreground -k 5 300 pgbackrest "
 
 
 def archive(agent: str, name: str, command: str, upgrade_stanza: str = UPGRADE_STANZA) -> int:
@@ -48,7 +51,34 @@ def archive(agent: str, name: str, command: str, upgrade_stanza: str = UPGRADE_S
         return _refuse("failover-archive", f"{name}: the command was killed: {status}")
     if status == 0 and (why := _why_not(agent, f"/archive?file={quote(name)}")):
         return _refuse("failover-archive", f"{name} was copied, but does not count as archived: {why}")
+    pgbackrest, _, path = command.partition(" archive-push ")
+    if status == 0 and pgbackrest.startswith(_OUR_COMMAND) and path == f'"pg_wal/{name}"':
+        try:
+            _archive_backlog(pgbackrest, name, lambda: _why_not(agent, f"/archive?file={quote(name)}"))
+        except OSError as error:
+            print(f"failover-archive: the backlog is archived one by one: {error}", file=sys.stderr)
     return status
+
+
+def _archive_backlog(pgbackrest: str, name: str, why_not: Callable[[], str]) -> None:
+    """Archive a batch of the segments that wait behind `name` on its timeline. Raises OSError.
+
+    The newest is left to PostgreSQL, so that `pg_stat_archiver` ends up naming it.
+    """
+    marks = os.listdir("pg_wal/archive_status")  # noqa: PTH208  # pathlib is slow to import
+    ready = sorted(m[:24] for m in marks if m[24:] == ".ready" and m[:8] == name[:8] and m[:24] > name)[:-1]
+    if len(name) != 24 or len(ready) < 2 or why_not():  # asked after the listing: all are of this lease
+        return
+    from failover_agent.adapters import wal_batch
+
+    deadline = time.monotonic() + wal_batch.TIMEOUT_S
+
+    def run_under_lease(command: str) -> bool:
+        # If xargs dies, its commands are left in the process group that `run` made for this shell.
+        run(f"{command}; kill -KILL -$$", lambda: "too slow" if time.monotonic() > deadline else why_not())
+        return not why_not()
+
+    wal_batch.push(pgbackrest, ready, run_under_lease)
 
 
 def restore(agent: str, name: str, command: str, wal_dir: str = "pg_wal") -> int:

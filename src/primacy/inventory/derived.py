@@ -56,6 +56,7 @@ def bootstrap_token(
 def backup_commands(stanza: str, partner_backup: Item) -> dict[str, str]:
     """Return archive_command and restore_command. The latter falls back on the partner's archive."""
     # Without --foreground, `timeout` would start its own process group and outlive the agent's permission.
+    # failover-archive recognizes the archive command by its text, and then archives a backlog in batches.
     command = "timeout --foreground -k 5 {} pgbackrest {}".format
     sources = [f"--stanza={stanza}"]
     if partner_backup:

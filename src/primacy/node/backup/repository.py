@@ -11,13 +11,15 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
-from itertools import chain
+from itertools import chain, dropwhile
 from pathlib import Path
 
+from failover_agent.adapters import wal_batch
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from, parse_history, restored_timeline
 from failover_agent.errors import BackupFailed
 from primacy.common import records
+from primacy.common.wait import poll
 from primacy.node.backup import checks, wal_gaps
 from primacy.node.backup.catalog import BackupInfo, Catalog, parse_backup_info
 from primacy.node.backup.checks import Check, Checks
@@ -29,6 +31,7 @@ from primacy.node.backup.storage import Storage, open_storage
 from primacy.node.backup.wal_gaps import Restorable
 
 AT_ONCE = 16  # requests
+UPLOAD_S = 10.0  # for which a segment may arrive after later ones of its batch
 _SEGMENT = re.compile(r"([0-9A-F]{24})-[0-9a-f]{40}(?:\.(?:gz|zst))?")
 _HISTORY = re.compile(r"[0-9A-F]{8}\.history")
 _DIRECTORY = re.compile(r"[0-9A-F]{16}")
@@ -64,7 +67,25 @@ class Repository:
             for one in info.earlier
             if one.backups
         )
-        return replace(self._catalog_of(info, all_wal), named=kept, earlier=earlier)
+        return replace(self._await_uploads(self._catalog_of(info, all_wal)), named=kept, earlier=earlier)
+
+    def _await_uploads(self, catalog: Catalog) -> Catalog:
+        """Add the segments that were still being uploaded. A batch arrives out of order, which is no gap."""
+        if not catalog.archived or not catalog.first:
+            return catalog
+        last, size = max(catalog.archived), catalog.segment_bytes
+        end, archive = wal_gaps.number_of(last, size), catalog.archived[last].rsplit("/", 2)[0]
+        start = max(end - wal_batch.SEGMENTS_MAX, wal_gaps.number_of(catalog.first, size))
+        recent = (wal_gaps.name_of(int(last[:8], 16), number, size) for number in range(start, end))
+        # A batch follows an archived segment of its timeline.
+        batch = set(dropwhile(lambda name: name not in catalog.archived, recent))
+        for _ in poll(UPLOAD_S, every_s=0.5):
+            if not (missing := {name for name in batch if name not in catalog.archived}):
+                break
+            found = self._segments(archive, sorted({name[:16] for name in missing}))[0]
+            arrived = {name: found[name] for name in missing & found.keys()}
+            catalog = replace(catalog, archived={**catalog.archived, **arrived})
+        return catalog
 
     def _catalog_of(self, info: BackupInfo, all_wal: bool) -> Catalog:
         archive = f"{self._root}/archive/{self._stanza}/{info.major_version}-{info.database}"
