@@ -20,7 +20,7 @@ from tests.lab.backups import archive_all_wal, back_up_what_is_due, backups
 from tests.lab.labs import LAB, fresh_lab
 from tests.lab.restore.test_in_place import has_rows, restore, rows, target_time, write
 
-from .reader import PAGE, PRINTED, Reader
+from .reader import PRINTED, Reader
 
 pytestmark = pytest.mark.long
 
@@ -58,9 +58,9 @@ def test_a_whole_bucket_passes_the_proof(reader: Reader) -> None:
     cluster.as_superuser(cluster.primary(), "sh", "-c", MINUTES, timeout_s=RESTORE_S)
     make_a_mistake(reader)
     cluster.as_superuser(cluster.primary(), "sh", "-c", MINUTES, timeout_s=RESTORE_S)
-    (named,) = re.findall(r'`(-e "prove_backup_to=.*")`', PAGE)
+    printed = reader.copy("prove_backup.yml -i inventory/NAME")
 
-    for command in (reader.copy("2>&1"), f"{reader.copy('prove_backup.yml -i inventory/NAME')} {named}"):
+    for command in (printed, f"{printed} -e \"prove_backup_to='{reader.moment}'\""):
         reader.on_the_controller(command)
 
         proved = told(cluster, "status")["proved"]

@@ -1,4 +1,4 @@
-"""On-demand prices in USD. docs/reference/iam-ports-costs.md lists them too."""
+"""On-demand prices in USD."""
 
 from __future__ import annotations
 
