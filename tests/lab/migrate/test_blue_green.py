@@ -79,9 +79,13 @@ def registered(both: BlueGreen) -> set[str]:
     return {name for name in states(both) | states(both, "read") if lab.instance_id(name) in ids}
 
 
+def published(cluster: Cluster, conninfo: str) -> str:
+    return "{} user={username} password={password}".format(conninfo, **secret(cluster))
+
+
 def with_secret(cluster: Cluster, conninfo: str) -> str:
     """Return the major version that the published login reaches; empty if it is refused."""
-    login = "{} user={username} password={password}".format(conninfo, **secret(cluster))
+    login = published(cluster, conninfo)
     return cluster.lab.execute(cluster.app, "psql", login, "-XAtqc", VERSION, check=False).strip()
 
 
@@ -213,7 +217,7 @@ def test_readers_and_a_password_rotated_since_the_comparison_follow_the_clients(
 
     assert_served_by(cluster, version)
     for database, (query, answer) in findings.OBSERVED.items():
-        assert as_application(cluster, f"service=writer dbname={database}", query) == answer
+        assert as_application(cluster, published(cluster, f"service=writer dbname={database}"), query) == answer
 
 
 def test_a_dropped_role_stops_the_switch_and_the_new_nodes_leave_the_balancer(both: BlueGreen) -> None:
