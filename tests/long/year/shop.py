@@ -17,6 +17,7 @@ import psycopg
 LOG = "/var/lib/shop/commits"
 PATIENT = {"connect_timeout": 20, "keepalives_idle": 2, "keepalives_interval": 2, "keepalives_count": 10}
 REFUSED = ("authentication failed", "not permitted to log in", "no such user", "pg_hba.conf", "pool_hba.conf")
+REFUSED += ("unable to get session context",)  # all that pgpool-II says to a role with NOLOGIN
 CLUSTER = sys.argv[2]
 secrets, sts = boto3.client("secretsmanager"), boto3.client("sts")
 
