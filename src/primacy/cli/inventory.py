@@ -145,8 +145,10 @@ def last_primary(sources: Sequence[str]) -> str:
 
 
 def remember_primary(sources: Sequence[str], name: str) -> None:
+    """Record the primary beside the cached inventory, if there is one."""
     with contextlib.suppress(OSError):
-        _cache(sources).with_suffix(".primary").write_text(name)
+        if (file := _cache(sources)).exists():
+            file.with_suffix(".primary").write_text(name)
 
 
 def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:

@@ -279,7 +279,8 @@ def test_other_nodes_are_asked_only_if_the_last_primary_no_longer_is(
         def do_GET(self) -> None:
             self.wfile.write(f"HTTP/1.0 200 -\r\n\r\n{json.dumps({'holder': primary})}".encode())
 
-    (site.folder / "cache/primacy").mkdir(parents=True)
+    (site.folder / "cached.json").touch()
+    monkeypatch.setattr(inventory, "_cache", lambda _: site.folder / "cached.json")
     inventory.remember_primary((), "db2")
     site.failoverctl(primary, "")
     monkeypatch.setattr("primacy.cli.choose.CONTROL_SOCKET", site.folder / "agent")

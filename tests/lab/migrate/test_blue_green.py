@@ -217,7 +217,9 @@ def test_readers_and_a_password_rotated_since_the_comparison_follow_the_clients(
 
     assert_served_by(cluster, version)
     for database, (query, answer) in findings.OBSERVED.items():
-        assert as_application(cluster, published(cluster, f"service=writer dbname={database}"), query) == answer
+        assert (
+            as_application(cluster, published(cluster, f"service=writer dbname={database}"), query) == answer
+        )
 
 
 def test_a_dropped_role_stops_the_switch_and_the_new_nodes_leave_the_balancer(both: BlueGreen) -> None:
