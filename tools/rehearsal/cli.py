@@ -320,9 +320,20 @@ def measure(
     if timings and page:
         raise click.UsageError("--page records unmodified profiles only: omit --timing or --page")
     names = (*only, *(DISTURBANCES if calm else ()))
-    cluster = (nodes, profiles, lab, mode or "")
+    pooler, mode = pooler or "", mode or ""
     asked = Request(
-        runs, *cluster, names, still, keep, pooler=pooler or "", stack=stack, timings=timings, **series
+        runs,
+        nodes,
+        profiles,
+        lab,
+        mode,
+        names,
+        still,
+        keep,
+        pooler=pooler,
+        stack=stack,
+        timings=timings,
+        **series,
     )
     _require_idle(lab, allow_busy)
     sys.exit(0 if perform(asked, json_file, page) else 1)
