@@ -25,6 +25,7 @@ EXCEPTIONS = {
     "src/failover_agent/adapters/postgres/upgrade/workspace.py": "only names programs",
     "src/failover_agent/adapters/postgres/upgrade/filtered_dump.py": "inherits pg_upgrade's PGOPTIONS",
     "src/primacy/cli/help.py": "only names commands",
+    "src/primacy/cli/main.py": "only names commands",
     "src/failover_agent/adapters/probes/attempt.py": "is given session.conninfo",
     "src/primacy/node/migrate/schema.py": "uses Server.conninfo",
     "src/primacy/hosts/pool_watch/login.py": "an ordinary role",
