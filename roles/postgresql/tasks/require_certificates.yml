@@ -24,6 +24,7 @@
         argv:
           - psql
           - -XAtq
+          - --host=/run/postgresql
           - --port={{ postgresql_port }}
           - --username=postgres
           - >-
