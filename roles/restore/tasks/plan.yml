@@ -16,7 +16,9 @@
       RestoreRefused: the inventory already has the cluster {{ primacy_cluster }}. Nothing was changed. HINT: this playbook creates a new
       cluster, which needs its own inventory. To recover this cluster in place, run `failoverctl restore --to TIME` on the primary. If it
       is permanently lost, run playbooks/teardown.yml with teardown_data_volumes and -e teardown_final_snapshot=false, and delete
-      {{ primacy_secrets_dir }}/system-identifier. With Secrets Manager, add -e teardown_secrets=true instead.
+      {{ primacy_secrets_dir }}/system-identifier. With Secrets Manager, add -e teardown_secrets=true instead. If an earlier run of this
+      playbook created the cluster and then failed, run site.yml, and delete the policy `restore` of the IAM role
+      {{ primacy_iam_prefix }}-db if it is still there.
 
 # There may be no table yet, or no permission to read it. Any other failure says nothing about the name.
 - name: Look for the lease of an earlier cluster of this name
@@ -30,9 +32,10 @@
   failed_when: restore__lease.result is not defined and restore__lease.msg is not search('ResourceNotFound|AccessDenied')
   check_mode: false
 
+# An interrupted run writes `adopting` after it has passed this check, and before its nodes create the lease.
 - name: Check that the name is free
   ansible.builtin.assert:
-    that: not restore__lease.result.exists | default(false)
+    that: not restore__lease.result.exists | default(false) or ((primacy_secrets_dir ~ '/adopting') is file and 'db' in groups)
     quiet: true
     fail_msg: >-
       RestoreRefused: the table {{ primacy_store_table }} has the lease of another cluster named {{ primacy_cluster }}, so the restored data

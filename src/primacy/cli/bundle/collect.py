@@ -43,7 +43,7 @@ IN_EFFECT = (
     " WHERE source NOT IN ('default', 'client') OR filed IS NOT NULL ORDER BY name"
 )
 PSQL = (
-    'PGOPTIONS="$3" runuser -u postgres -- psql -XAtw -d postgres -c "$1" -p'
+    'PGOPTIONS="$3" runuser -u postgres -- psql -XAtw -h /run/postgresql -d postgres -c "$1" -p'
     ' "$(sed -n "s/^port *= *\'\\?\\([0-9]*\\).*/\\1/p" "$2" | tail -n 1)"'
 )
 # Prints the newest files that match the patterns, as JSON by name.
