@@ -16,7 +16,7 @@ import yaml
 from ec2_lab.api import seed
 from primacy.common.ownership import tag_list
 from rehearsal.waiting import wait_for
-from tests.contract.provisioning.locked_region import ELSEWHERE, items, lock_of, region_with_table
+from tests.contract.provisioning.locked_region import ELSEWHERE, TABLE, items, lock_of, region_with_table
 from tests.unit.roles.region import ROOT, Region
 
 pytestmark = pytest.mark.playbook
@@ -111,6 +111,21 @@ def test_a_plan_is_refused_in_another_region(region: Region) -> None:
 
     assert not done
     assert re.search(r"ChangeRefused: primacy_region .*? the instance db2", said)
+
+
+@pytest.mark.parametrize(("has_restored", "has_nodes"), [(True, True), (True, False), (False, True)])
+def test_a_restore_accepts_only_the_lease_of_its_own_interrupted_run(region, has_restored, has_nodes):
+    lease = {"cluster": {"S": "shop"}, "item": {"S": "lease"}}
+    region.lab.client("dynamodb").put_item(TableName=TABLE, Item=lease)
+    (region.place / ".secrets").mkdir()
+    if has_restored:
+        (region.place / ".secrets/adopting").write_text("7000")
+    given, db = ("--tags=plan", "-e", "restore_cluster=old"), {"db1": instance()} if has_nodes else None
+
+    _, said = ended(start(region, PLAYBOOKS / "restore.yml", *given, db=db))
+
+    assert "Check that the name is free" in said
+    assert ("TASK [restore : Plan the restore]" in said) == (has_restored and has_nodes)
 
 
 def test_teardown_refuses_another_name_than_its_instances_have(region: Region) -> None:
