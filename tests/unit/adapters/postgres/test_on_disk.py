@@ -10,10 +10,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from failover_agent.adapters.postgres.data_dir.on_disk import (
+    ControlFile,
     parse_control,
     parse_history,
     record_end,
     segment_name,
+    segments_from,
     written_segments,
 )
 from failover_agent.core.model import Fork
@@ -145,6 +147,17 @@ def test_recycled_and_empty_segments_hold_nothing_yet(tmp_path: Path) -> None:
         ("000000010000000000000003", 0x3000000),
         ("000000010000000100000001", (1 << 32) + 0x1000000),
     ]
+
+
+@pytest.mark.parametrize(("fork", "timelines"), [(0, [1, 2, 3]), (0x3000200, [2, 3]), (0x3000208, [3])])
+def test_timelines_that_ended_before_the_fork_have_no_diverged_wal(tmp_path, fork, timelines) -> None:
+    for timeline in (1, 2, 3):
+        header = struct.pack("=HHIQII", 0xD113, 2, 1, 0x3000000, 0, 0)
+        (tmp_path / segment_name(timeline, 0x3000000, SEGMENT)).write_bytes(header)
+    (tmp_path / "00000003.history").write_text("1\t0/3000100\tfailover\n2\t0/3000200\tfailover\n")
+    control = ControlFile("7", "shut down", 3, 0, 0, SEGMENT, PAGE)
+
+    assert [segment.timeline for segment in segments_from(tmp_path, control, fork)] == timelines
 
 
 def test_a_position_lies_in_the_file_that_postgresql_names_so() -> None:

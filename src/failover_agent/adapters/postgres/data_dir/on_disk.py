@@ -331,8 +331,9 @@ def record_end(line: str, page_bytes: int, segment_bytes: int) -> int:
     return (end + _ALIGN - 1) // _ALIGN * _ALIGN
 
 
-def segments_from(plan: PostgresPlan, control: ControlFile, position: int) -> Iterator[Segment]:
-    """Segments that hold WAL at or after `position`, on any timeline."""
-    for segment in written_segments(plan.wal_dir, control.segment_bytes, partial=True):
-        if segment.start + control.segment_bytes > position:
+def segments_from(wal_dir: Path, control: ControlFile, position: int) -> Iterator[Segment]:
+    """Segments that hold WAL at or after `position`, on any timeline that had not ended before it."""
+    ended = {end.timeline for end in read_history(wal_dir, control.timeline) if end.lsn < position}
+    for segment in written_segments(wal_dir, control.segment_bytes, partial=True):
+        if segment.start + control.segment_bytes > position and segment.timeline not in ended:
             yield segment

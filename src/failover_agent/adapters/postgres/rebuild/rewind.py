@@ -293,7 +293,7 @@ def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tup
     try:
         place.mkdir(mode=0o700, parents=True, exist_ok=True)
         names = []
-        for segment in on_disk.segments_from(plan, control, fork):
+        for segment in on_disk.segments_from(plan.wal_dir, control, fork):
             progress(f"rewind: keeping {segment.path.name}")
             shutil.copy2(segment.path, place / segment.path.stem)
             names.append(segment.path.stem)
