@@ -39,6 +39,7 @@ each other. There are three nodes in `quorum` mode. {load}
 - Patroni {patroni} runs in synchronous mode, with etcd {etcd}. Its shortest settings are `ttl` 20,
   `loop_wait` 1, `retry_timeout` 3 and `primary_start_timeout` 0. Its client lists all nodes, times out after
   2 s, and logs in without TLS or a password.
+- A rejoin takes longer if the old primary has to be rewound, because pg_rewind copies all of `pg_wal`.
 - Each fault follows one lease TTL of health; a second failure within that time takes longer.
 {others}
 [Fault tests](../development/fault-tests.md) describes the faults, and the options that measure other stacks,
@@ -75,9 +76,9 @@ def text(runs: Report, stem: str) -> str:
     ours, theirs = runs["measured"][0]["versions"], runs["measured"][-1]["versions"]
     parts = (ours[name] for name in ("host", "postgresql", "agent"))
     machine = f"{runs['cores']} cores, kernel {ours['kernel']}, {', '.join(parts)}"
-    lost = {"Primacy in `quorum`": 0, "in `async`": 0, "Patroni": 0}
+    lost = defaultdict[str, int](int)
     for one in runs["measured"]:
-        whose = list(lost)[2 if one["stack"] == "patroni" else one["mode"] == "async"]
+        whose = "Patroni" if one["stack"] == "patroni" else f"Primacy in `{one['mode']}`"
         lost[whose] += sum(step["lost"] for step in one["steps"])
     ahead = "; ".join(where_a_peer_is_ahead(runs))
     others = list(other_rows(runs))
