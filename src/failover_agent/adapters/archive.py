@@ -18,7 +18,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from types import FrameType
 from urllib.parse import quote
@@ -71,11 +70,9 @@ def _archive_backlog(pgbackrest: str, name: str, why_not: Callable[[], str]) -> 
         return
     from failover_agent.adapters import wal_batch
 
-    deadline = time.monotonic() + wal_batch.TIMEOUT_S
-
     def run_under_lease(command: str) -> bool:
         # If xargs dies, its commands are left in the process group that `run` made for this shell.
-        run(f"{command}; kill -KILL -$$", lambda: "too slow" if time.monotonic() > deadline else why_not())
+        run(f"{command}; kill -KILL -$$", why_not)
         return not why_not()
 
     wal_batch.push(pgbackrest, ready, run_under_lease)

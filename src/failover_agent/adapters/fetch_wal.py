@@ -41,7 +41,7 @@ def fetch(ranges: str, local_before: str, tries: int, name: str, path: str, comm
     for attempt in range(tries):
         time.sleep(2**attempt // 2)
         try:
-            status = _run(command, TIMEOUT_S, "archive-get", name, str(Path(path).absolute()))
+            status = _run(command, "archive-get", name, str(Path(path).absolute()))
         except subprocess.TimeoutExpired:
             continue
         if status == 0:
@@ -68,7 +68,7 @@ def _prefetch(command: Sequence[str], names: Sequence[str]) -> None:
 
     def get(name: str) -> None:
         partial = PREFETCHED.absolute() / f"{name}.partial"
-        if _run(command, wal_batch.TIMEOUT_S, "archive-get", name, str(partial)):
+        if _run(command, "archive-get", name, str(partial)):
             raise FileNotFoundError(name)  # `map` then cancels those that have not begun
         partial.rename(PREFETCHED / name)
 
@@ -79,10 +79,10 @@ def _prefetch(command: Sequence[str], names: Sequence[str]) -> None:
             list(pool.map(get, names))
 
 
-def _run(command: Sequence[str], timeout_s: float, *args: str) -> int:
+def _run(command: Sequence[str], *args: str) -> int:
     env = {"PATH": os.environ.get("PATH", os.defpath), "TZ": "UTC"}
     argv = (*command, f"--pg1-path={Path.cwd()}", *args)
-    return subprocess.run(argv, env=env, timeout=timeout_s).returncode
+    return subprocess.run(argv, env=env, timeout=TIMEOUT_S).returncode
 
 
 if __name__ == "__main__":

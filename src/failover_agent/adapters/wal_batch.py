@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import shlex
 import tempfile
+import time
 from collections.abc import Callable, Sequence
 from itertools import takewhile
 from pathlib import Path
 
 SEGMENTS_MAX, BYTES_MAX, PROCESSES = 64, 1 << 30, 12
-TIMEOUT_S = 30.0
+START_WITHIN_S = 20  # no upload begins later, because PostgreSQL's statistics stand still during a batch
 STOP_XARGS = 255  # after this exit status, xargs starts no further command
 
 
@@ -24,7 +25,8 @@ def push(pgbackrest: str, ready: Sequence[str], run: Callable[[str], bool]) -> N
     """
     names = ready[: min(SEGMENTS_MAX, BYTES_MAX // Path("pg_wal", ready[0]).stat().st_size)]
     with tempfile.NamedTemporaryFile("r", prefix="wal-batch-") as log:
-        one = f'{pgbackrest} archive-push "pg_wal/$1" && echo "$1" >>"$0" || exit {STOP_XARGS}'
+        in_time = f"[ $(date +%s) -lt {int(time.time()) + START_WITHIN_S} ]"
+        one = f'{in_time} && {pgbackrest} archive-push "pg_wal/$1" && echo "$1" >>"$0" || exit {STOP_XARGS}'
         if run(f"echo {shlex.join(names)} | xargs -n 1 -P {PROCESSES} sh -c {shlex.join((one, log.name))}"):
             for name in takewhile(log.read().split().__contains__, names):
                 mark = Path("pg_wal/archive_status", f"{name}.ready")

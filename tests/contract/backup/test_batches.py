@@ -14,7 +14,7 @@ from rehearsal.benchmarks.archive import agent, archive_command
 from rehearsal.waiting import wait_for
 from tests.contract.archived_server import CLUSTER, archived_server
 
-SOON_S = 20  # less than a batch's own time limit
+SOON_S = 20  # less than an upload's own time limit
 
 
 class Backlog:
