@@ -7,6 +7,7 @@ import shlex
 import sys
 from dataclasses import fields
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -14,6 +15,9 @@ from ec2_lab.image.recipe import DEBIAN_OF, PGDG
 from ec2_lab.model import REGIONS
 from rehearsal.errors import NoCluster, RehearsalError
 from rehearsal.lab import Lab
+
+if TYPE_CHECKING:
+    from rehearsal.benchmarks.measure import Request
 
 HELP = {"help_option_names": ["-h", "--help"]}
 CLUSTER_LAB = os.environ.get("EC2_LAB", "primacy")
@@ -310,13 +314,6 @@ def measure(
         raise click.UsageError("--short shortens a comparison: add --peer patroni")
     if unknown := sorted(set(only) - set(KINDS)):
         raise click.BadParameter(f"unknown: {', '.join(unknown)}; choose from {', '.join(KINDS)}")
-    if (series["rewinds"] or series["backups"]) and (nodes < 3 or mode not in (None, "quorum")):
-        raise click.UsageError("--rewinds and --backups need two standbys: use --nodes 3 --mode quorum")
-    if series["backups"] and (stack == "pacemaker" or len(profiles) > 1):
-        raise click.UsageError("--backups alters the cluster for good: use --stack agents --profile balanced")
-    builds_more = any(series[name] for name in ("major_upgrade", "blue_green", "replicas", "region"))
-    if builds_more and (keep or len(profiles) > 1):
-        raise click.UsageError("this needs a new cluster: use --profile balanced, without --keep")
     if timings and page:
         raise click.UsageError("--page records unmodified profiles only: omit --timing or --page")
     names = (*only, *(DISTURBANCES if calm else ()))
@@ -335,8 +332,19 @@ def measure(
         timings=timings,
         **series,
     )
+    _refuse_unsuitable_cluster(asked)
     _require_idle(lab, allow_busy)
     sys.exit(0 if perform(asked, json_file, page) else 1)
+
+
+def _refuse_unsuitable_cluster(asked: Request) -> None:
+    if (asked.rewinds or asked.backups) and (asked.nodes < 3 or asked.mode not in ("", "quorum")):
+        raise click.UsageError("--rewinds and --backups need two standbys: use --nodes 3 --mode quorum")
+    if asked.backups and (asked.stack == "pacemaker" or len(asked.profiles) > 1):
+        raise click.UsageError("--backups alters the cluster for good: use --stack agents --profile balanced")
+    builds_more = asked.major_upgrade or asked.blue_green or asked.replicas or asked.region
+    if builds_more and (asked.keep or len(asked.profiles) > 1):
+        raise click.UsageError("this needs a new cluster: use --profile balanced, without --keep")
 
 
 def _compare(
