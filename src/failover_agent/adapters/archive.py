@@ -39,21 +39,23 @@ _OUR_COMMAND = "timeout --foreground -k 5 300 pgbackrest "
 
 def archive(agent: str, name: str, command: str, upgrade_stanza: str = UPGRADE_STANZA) -> int:
     """Run archive_command. Returns 0 only if `name` was archived and this node held the lease throughout."""
-    if why := _why_not(agent, f"/archive?file={quote(name)}"):
+
+    def why_not() -> str:
+        return _why_not(agent, f"/archive?file={quote(name)}")
+
+    if why := why_not():
         return _refuse("failover-archive", f"{name} is not archived: {why}")
-    status = run(command, lambda: _why_not(agent, f"/archive?file={quote(name)}"))
+    status = run(command, why_not)
     if status == _NO_REPOSITORY and os.path.exists(UPGRADED_FROM):  # noqa: PTH110  # pathlib is slow to import
-        status = run(
-            f"{upgrade_stanza} && {command}", lambda: _why_not(agent, f"/archive?file={quote(name)}")
-        )
+        status = run(f"{upgrade_stanza} && {command}", why_not)
     if isinstance(status, str):
         return _refuse("failover-archive", f"{name}: the command was killed: {status}")
-    if status == 0 and (why := _why_not(agent, f"/archive?file={quote(name)}")):
+    if status == 0 and (why := why_not()):
         return _refuse("failover-archive", f"{name} was copied, but does not count as archived: {why}")
     pgbackrest, _, path = command.partition(" archive-push ")
     if status == 0 and pgbackrest.startswith(_OUR_COMMAND) and path == f'"pg_wal/{name}"':
         try:
-            _archive_backlog(pgbackrest, name, lambda: _why_not(agent, f"/archive?file={quote(name)}"))
+            _archive_backlog(pgbackrest, name, why_not)
         except OSError as error:
             print(f"failover-archive: the backlog is archived one by one: {error}", file=sys.stderr)
     return status

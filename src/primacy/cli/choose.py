@@ -17,7 +17,7 @@ STATUS = ("failoverctl", "status", "--json")
 STATUS_TIMEOUT_S = 30.0
 PATIENCE_S = 5.0  # how much later than the first node another may answer; tunnels open at different speeds
 HEAD_START_S = 1.0  # of the last known primary, before connections to the other nodes are opened
-# Prints the agent's status in a tenth of failoverctl's time.
+# Prints the agent's status without failoverctl's imports.
 READ_STATUS = """
 import socket, sys
 agent = socket.socket(socket.AF_UNIX)
