@@ -19,7 +19,8 @@
     fail_msg: >-
       StillAttached: {{ primacy_cluster }} is attached to {{ partner__status.partner.cluster | default('') }}, as
       {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: if this is the writer and its partner is to remain,
-      run `failoverctl region switchover` first. Then run `failoverctl region detach` in the cluster that remains.
+      run `failoverctl region switchover` first. Then run `failoverctl region detach` in the cluster that remains, and this playbook with
+      -e teardown_final_snapshot=false.
   vars:
     partner__pair: "{{ partner__status.partner | default({}, true) }}"
   when: partner__read.rc | default(1) == 0

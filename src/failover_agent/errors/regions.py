@@ -48,8 +48,9 @@ class PartnerDetached(AgentError):
     """The partner has ended the pair, so this cluster no longer receives WAL, and cannot be cloned again."""
 
     remedy = (
-        "Remove it with teardown.yml. Or, if it has a running standby, keep the partner's clients from it and"
-        " run `failoverctl region detach --independent-copy`: it then accepts writes beside the partner."
+        "Remove it with `teardown.yml -e teardown_final_snapshot=false`. Or, if it has a running standby,"
+        " keep the partner's clients from it and run `failoverctl region detach --independent-copy`: it then"
+        " accepts writes beside the partner."
     )
 
 

@@ -1,7 +1,9 @@
 """`primacy stop` and `primacy start`: power a cluster off and on, without an alert or a failover.
 
 Failover is paused meanwhile, so only the last primary may claim the lease. It stops first: the standbys are
-still in its sync set then, and can replace it without loss if its instance should never start again.
+still in its sync set then, and can replace it without loss if its instance should never start again. In a
+pair, both clusters are silenced before either stops, and the writer stops first, so that its partner has
+all its WAL.
 """
 
 from __future__ import annotations
@@ -10,8 +12,8 @@ import contextlib
 import os
 import threading
 import time
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -44,90 +46,147 @@ if test -e {TIMER}; then systemctl disable -q --now failover-monitor.timer; rm {
 MIGRATES = ("systemctl", "is-enabled", "-q", "failover-migration.service")
 
 
+@dataclass(slots=True)
+class Side:
+    """The cluster, or one of a pair, with the record of its stop."""
+
+    cluster: Cluster
+    power: Power
+    record: Stop
+
+    def save(self, **changes: Any) -> None:
+        self.record = replace(self.record, **changes)
+        self.power.record(self.record)
+
+    def switch(self, ids: Sequence[str], *, on: bool) -> None:
+        if ids:
+            names = ", ".join(self.record.instances[one][0] for one in ids)
+            progress(f"{'Starting' if on else 'Stopping'} {names} of {self.cluster.name}")
+            self.power.switch(ids, on=on)
+
+
 @click.command(short_help="Stop all of the cluster's instances, without alerts.")
 @click.option("--yes", is_flag=True, help="Stop the cluster. Without it, only run the checks.")
+@pair.partner_option
 @click.pass_obj
-def stop(cluster: Cluster, yes: bool) -> None:
+def stop(cluster: Cluster, yes: bool, partner: Sequence[str]) -> None:
     """Pause failover, silence the alerts, and stop all instances. Their volumes are still billed.
 
     All sessions end. If the command is interrupted, run it again, or run `primacy start`.
     """
+    other = pair.partner_of(cluster, partner)
     operations.require(cluster, "stop")
-    with _power(cluster, "primacy stop") as power:
-        record, running = power.recorded(), power.running()
-        is_serving = record is None or not record.is_quiet or record.ids("db")[0] in running
-        if record is None or is_serving:
-            record = _checked(cluster, power, record)
-        if not yes:
-            names = ", ".join(name for name, _ in running.values()) or "none"
-            raise Failure("NotConfirmed", f"these instances would stop: {names}", "Confirm that with --yes.")
-        power.record(record)
-        power.mute(record.alarms)
-        _switch(power, record, record.ids("mon"), on=False)
+    with contextlib.ExitStack() as locks:
+        powers = {one: locks.enter_context(_power(one, "primacy stop")) for one in (cluster, other) if one}
+        sides = _recorded(powers)
+        is_quiet = len(sides) == len(powers) and all(side.record.is_quiet for side in sides)
+        is_serving = not is_quiet or all(side.record.ids("db")[0] in side.power.running() for side in sides)
         if is_serving:
-            record = _quiesce(cluster, power, record)
-        nodes = record.ids("db")
-        for ids in (nodes[:1], nodes[1:], record.ids(but=("db", "mon", "nat"))):
-            _switch(power, record, ids, on=False)
-        if record.ids("nat") and (users := power.egress_users()):
-            note(f"the NAT instances keep running for {', '.join(users)}")
-        else:
-            _switch(power, record, record.ids("nat"), on=False)
-    click.echo(printable(f"{cluster.name} is stopped. `primacy start` makes {record.primary} the primary."))
+            clusters = pair.writer_first(cluster, other) if other else (cluster,)
+            sides = [_checked(one, powers[one]) for one in clusters]
+        if not yes:
+            names = "; ".join(map(_running_names, sides))
+            raise Failure("NotConfirmed", f"these instances would stop: {names}", "Confirm that with --yes.")
+        for side in sides:
+            side.save()
+            side.power.mute(side.record.alarms)
+            side.switch(side.record.ids("mon"), on=False)
+        if is_serving:
+            _quiesce(sides)
+        for side in sides:
+            _power_off(side)
+    for side in sides:
+        click.echo(printable(f"{side.cluster.name} is stopped. `primacy start` starts it again."))
 
 
 @click.command(short_help="Start a cluster that `primacy stop` has stopped.")
+@pair.partner_option
 @click.pass_obj
-def start(cluster: Cluster) -> None:
+def start(cluster: Cluster, partner: Sequence[str]) -> None:
     """Start the instances, wait until the cluster is healthy, and resume failover and the alerts.
 
-    If the command is interrupted, run it again.
+    If the command is interrupted, run it again. Without --partner, the writer of a pair starts alone.
     """
-    with _power(cluster, "primacy start") as power:
-        if (record := power.recorded()) is None:
-            running = power.running()
-            if down := [node.name for node in cluster.nodes if node.instance_id not in running]:
-                hint = "It may have been fenced. See `primacy ctl status` before you start it in EC2."
-                raise Failure("NotStopped", f"`primacy stop` has not stopped {', '.join(down)}", hint)
-            click.echo(printable(f"{cluster.name} is not stopped."))
-            return
-        _switch(power, record, record.ids(but=("db", "mon")), on=True)
-        _switch(power, record, record.ids("db"), on=True)
-        progress("Waiting until the cluster is healthy")
-        primary = _await_healthy(cluster, HEALTHY_S, AGAIN)["holder"]
-        power.record(replace(record, is_quiet=False))
-        if not record.was_paused:
-            _run(cluster, [primary], "failoverctl", "resume")
-        _run(cluster, _running_nodes(power), "sh", "-c", UNMUTE, f"{record.at:.0f}")
-        _switch(power, record, record.ids("mon"), on=True)
-        for alarm in power.unmute(record.alarms):
-            note(f"the alarm {alarm} has not returned to OK")
-        power.forget()
-    paused = " Failover is still paused, as before the stop." if record.was_paused else ""
-    click.echo(printable(f"{cluster.name} is running, and {primary} is the primary.{paused}"))
+    other = pair.partner_of(cluster, partner) if partner else None
+    with contextlib.ExitStack() as locks:
+        powers = {one: locks.enter_context(_power(one, "primacy start")) for one in (cluster, other) if one}
+        sides = _recorded(powers)
+        for one in powers.keys() - {side.cluster for side in sides}:
+            _require_running(one, powers[one])
+        for side in sides:
+            side.switch(side.record.ids(but=("db", "mon")), on=True)
+        for side in sides:
+            side.switch(side.record.ids("db"), on=True)
+        holders = {}
+        for side in sides:
+            progress(f"Waiting until {side.cluster.name} is healthy")
+            holders[side.cluster] = _await_healthy(side.cluster, HEALTHY_S, AGAIN)["holder"]
+        for side in sides:
+            side.save(is_quiet=False, primary=holders[side.cluster])
+            if not side.record.was_paused:
+                _run(side.cluster, [side.record.primary], "failoverctl", "resume")
+        for side in sides:
+            _run(side.cluster, _running_nodes(side.power), "sh", "-c", UNMUTE, f"{side.record.at:.0f}")
+        for side in sides:
+            _finish_start(side)
 
 
-def _checked(cluster: Cluster, power: Power, earlier: Stop | None) -> Stop:
-    """Return the record of a cluster that may stop. An `earlier` one knows what was changed since."""
+def _recorded(powers: Mapping[Cluster, Power]) -> list[Side]:
+    return [Side(one, power, record) for one, power in powers.items() if (record := power.recorded())]
+
+
+def _running_names(side: Side) -> str:
+    return f"{', '.join(name for name, _ in side.power.running().values()) or 'none'} of {side.cluster.name}"
+
+
+def _require_running(cluster: Cluster, power: Power) -> None:
+    running = power.running()
+    if down := ", ".join(node.name for node in cluster.nodes if node.instance_id not in running):
+        hint = "It may have been fenced. See `primacy ctl status` before you start it in EC2."
+        raise Failure("NotStopped", f"`primacy stop` has not stopped {down} of {cluster.name}", hint)
+    click.echo(printable(f"{cluster.name} is not stopped."))
+
+
+def _checked(cluster: Cluster, power: Power) -> Side:
+    """Return a cluster that may stop. The record of an interrupted stop knows what was changed since."""
     from primacy.controller.power import Stop
 
     status = _await_healthy(cluster, 15, "Nothing was stopped. See `primacy ctl status`.")
     if cluster.run(status["holder"], MIGRATES).ok or any(one.group == "db_next" for one in cluster.hosts):
         operations.require(cluster, "stop", {"migration": "see `primacy migrate status`"})
-    stop = earlier or Stop(time.time(), "", status["paused"], {}, [])
-    alarms = sorted({*stop.alarms, *power.enabled_alarms()})
-    return replace(stop, primary=status["holder"], instances=stop.instances | power.running(), alarms=alarms)
+    stop = power.recorded() or Stop(time.time(), "", status["paused"], {}, [])
+    alarms, instances = sorted({*stop.alarms, *power.enabled_alarms()}), stop.instances | power.running()
+    return Side(cluster, power, replace(stop, primary=status["holder"], instances=instances, alarms=alarms))
 
 
-def _quiesce(cluster: Cluster, power: Power, record: Stop) -> Stop:
-    """Stop the monitors, which also start and stop replicas, and pause failover. Returns the final record."""
+def _quiesce(sides: Sequence[Side]) -> None:
+    """Stop the monitors, which also start and stop replicas, and pause failover."""
     progress("Stopping the monitors, and pausing failover")
-    _run(cluster, _running_nodes(power), "sh", "-c", MUTE)
-    _run(cluster, [record.primary], "failoverctl", "pause")
-    primary = _await_healthy(cluster, ORDER_S, AGAIN)["holder"]
-    record = replace(record, primary=primary, instances=record.instances | power.running(), is_quiet=True)
-    power.record(record)
-    return record
+    for side in sides:
+        _run(side.cluster, _running_nodes(side.power), "sh", "-c", MUTE)
+    for side in sides:
+        _run(side.cluster, [side.record.primary], "failoverctl", "pause")
+        primary = _await_healthy(side.cluster, ORDER_S, AGAIN)["holder"]
+        side.save(primary=primary, instances=side.record.instances | side.power.running(), is_quiet=True)
+
+
+def _power_off(side: Side) -> None:
+    nodes, nat = side.record.ids("db"), side.record.ids("nat")
+    for ids in (nodes[:1], nodes[1:], side.record.ids(but=("db", "mon", "nat"))):
+        side.switch(ids, on=False)
+    if nat and (users := side.power.egress_users()):
+        note(f"the NAT instances keep running for {', '.join(users)}")
+    else:
+        side.switch(nat, on=False)
+
+
+def _finish_start(side: Side) -> None:
+    side.switch(side.record.ids("mon"), on=True)
+    for alarm in side.power.unmute(side.record.alarms):
+        note(f"the alarm {alarm} has not returned to OK")
+    side.power.forget()
+    paused = " Failover is still paused, as before the stop." if side.record.was_paused else ""
+    click.echo(printable(f"{side.cluster.name} is running, and {side.record.primary} leads it.{paused}"))
 
 
 def _await_healthy(cluster: Cluster, timeout_s: float, hint: str) -> Any:
@@ -156,12 +215,6 @@ def _run(cluster: Cluster, hosts: Sequence[str], *argv: str) -> None:
                 raise Failure("RemoteCommandFailed", f"{host}: {done.stderr.strip()}", AGAIN)
 
     call_with_retry(attempt, lambda error: isinstance(error, Failure), ORDER_S, 2)
-
-
-def _switch(power: Power, record: Stop, ids: Sequence[str], *, on: bool) -> None:
-    if ids:
-        progress(f"{'Starting' if on else 'Stopping'} {', '.join(record.instances[one][0] for one in ids)}")
-        power.switch(ids, on=on)
 
 
 @contextlib.contextmanager

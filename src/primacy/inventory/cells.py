@@ -139,14 +139,14 @@ _OPERATIONS = (
         for operation in ("remove-standby", "remove")
     ),
     Cell(
-        "remove", "iam-logins", "IamLoginsRemain", Basis.PRECONDITION,
-        "without their verifier, these roles could not log in",
+        "remove", "iam-logins", "IamLoginsRemain", Basis.POSTGRESQL,
+        "it cannot verify an IAM token itself, so these roles could not log in",
         ("remove `postgresql_iam_logins`, and give each of its roles a password_file", _SITE),
         ("roles/remove/tasks/refuse.yml", "IamLoginsRemain"),
     ),
     Cell(
-        "remove", "balancer", "BalancerRemains", Basis.PRECONDITION,
-        "without agents, it would send sessions to every node",
+        "remove", "balancer", "BalancerRemains", Basis.AWS,
+        "when no agent answers its health checks, a load balancer sends sessions to every node",
         ("move its clients to another endpoint", "set `primacy_reader_balancer: false`",
          "set `primacy_writer_balancer: false`", _SITE),
         ("roles/remove/tasks/refuse.yml", "BalancerRemains"),
@@ -160,18 +160,14 @@ _OPERATIONS = (
         "teardown", "partner", "StillAttached", Basis.PRECONDITION,
         "the partner would go on waiting for this cluster",
         ("if this is the writer and its partner is to remain, run `failoverctl region switchover` first",
-         "run `failoverctl region detach` in the cluster that remains"),
+         "run `failoverctl region detach` in the cluster that remains",
+         "add `-e teardown_final_snapshot=false`, because a standby cluster takes no backups"),
         ("roles/partner/tasks/require_detached.yml", "StillAttached"),
     ),
     Cell(
         "clone", "no-backups", "RestoreRefused", Basis.PRECONDITION,
         "a copy is restored from the backups",
         (_BACKUPS, "run `playbooks/backup.yml`"),
-    ),
-    Cell(
-        "stop", "partner", "NotInAPair", Basis.PRECONDITION,
-        "the partner would report the loss of this region",
-        _DETACH,
     ),
     Cell(
         "stop", "pacemaker", "PacemakerDecides", Basis.UNSUPPORTED,

@@ -72,6 +72,7 @@ class Shop:
         return Result(host, int(argv == commands.MIGRATES and not self.migrates), b"", "")
 
     def on_progress(self, text: str) -> None:
+        text = text.removesuffix(" of shop")
         if text.startswith("Stopping db"):
             assert (self.is_paused, self.muted, self.loud()) == (True, {"db1", "db2"}, 0)
         if text == self.killed_at:
@@ -170,8 +171,9 @@ def test_a_refusal_changes_nothing(shop: Shop) -> None:
     refusals = [shop.primacy("stop")]
     shop.migrates = True
     refusals.append(shop.primacy("stop", "--yes"))
-    for record in ("stack", "pair.json"):
-        (shop.secrets_dir / record).touch()
+    paired = json.dumps({"partner": {"cluster": "shop-dr", "region": "eu-west-1"}})
+    for record, text in (("stack", ""), ("pair.json", paired)):
+        (shop.secrets_dir / record).write_text(text)
         refusals.append(shop.primacy("stop", "--yes"))
     lock = lock_keeper.lock_for(lock_keeper.Request(REGION, "primacy", "shop", "site.yml", processes.name(1)))
     lock.take()

@@ -20,7 +20,7 @@ from rehearsal.pair import ROUND_TRIP_S, Pair, name_of, region
 from tests.lab.backups import back_up_what_is_due
 
 from . import application, judge
-from .operations import ALL_AWAY, Operation, order
+from .operations import ALL_AWAY, Operation, order, stop_and_start
 from .team import Team, sql
 
 COPY = "copy"
@@ -32,7 +32,7 @@ def live(lab_name: str, seed: int, pair: bool, until: float = float("inf")) -> T
         provide(Cluster(Lab(lab_name)), everything.SPEC, fresh=False, verbose=False)
     team = Team(lab_name, seed, pair)
     assert (team.notes.seed, team.notes.pair) == (seed, pair), f"the lab {lab_name} has another year"
-    operations = [Operation(first_week, ALL_AWAY), *order(seed, pair)]
+    operations = [Operation(first_week, ALL_AWAY), *order(seed, pair), Operation(stop_and_start)]
     for number, operation in enumerate(operations, start=1):
         team.operation = operation.name
         if f"{operation.name}: judge" in team.notes.done:

@@ -282,6 +282,12 @@ def major_upgrade(team: Team) -> None:
     _upgrade(team, max(PGDG))
 
 
+def stop_and_start(team: Team) -> None:
+    team.primacy(team.writer, "stop", "--yes", *_partner(team))
+    assert team.once("look", lambda: [host for one in team.clusters for host in one.lab.running("")]) == []
+    team.primacy(team.writer, "start", *_partner(team), step="primacy start")
+
+
 def restore_test(team: Team) -> None:
     team.play(team.writer, "prove_backup.yml")
 
