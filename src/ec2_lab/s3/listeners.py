@@ -21,6 +21,7 @@ from ec2_lab.s3.iam import Caller
 
 THREADS = 16  # per listener; each may hold an object part in memory. Idle connections use none
 IDLE_S = 20
+BACKLOG = 128  # cheroot's 5 would drop connections of parallel transfers, which then wait for seconds
 BODY_BYTES_MAX = 256 << 20  # per request; the body is briefly held in memory
 # cheroot does the TLS handshake on the accepting thread, so a host that dies midway must not block it long.
 HANDSHAKE_S = 2
@@ -69,7 +70,7 @@ class Listeners:
             server.stop()
 
     def _serve(self, where: tuple[str, int] | str, app: Wsgi, tls: _Tls | None = None) -> None:
-        server = wsgi.Server(where, app, timeout=IDLE_S)
+        server = wsgi.Server(where, app, timeout=IDLE_S, request_queue_size=BACKLOG)
         server.requests = ThreadPool(server, min=THREADS, max=THREADS)
         server.shutdown_timeout = 1
         server.max_request_body_size = BODY_BYTES_MAX
