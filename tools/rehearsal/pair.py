@@ -82,7 +82,7 @@ class Pair:
 
         def accepted() -> dict[str, Any] | None:
             try:
-                return region(to, "switchover", "--to", name_of(to), "--yes")
+                return region(to, "switchover", "--to", name_of(to), "--yes", "--reason", "a rehearsal")
             except BuildFailed as refused:
                 dead_ends.retry_after(refused)
                 return None

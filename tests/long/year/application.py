@@ -112,6 +112,10 @@ def commits(cluster: Cluster) -> dict[int, str]:
     return {int(line[0]): line[1] for line in lines if len(line) == 2}
 
 
+def has_written(cluster: Cluster, since_ns: int) -> bool:
+    return any(order > since_ns and way == "direct" for order, way in commits(cluster).items())
+
+
 def install_subscriber(cluster: Cluster) -> None:
     """Start a server in a unit of its own, because Debian's units are masked on the cluster's hosts."""
     on_host(cluster, "apt-get", "install", "-y", "--no-install-recommends", f"postgresql-{POSTGRES}")

@@ -61,7 +61,9 @@ def _discard_since(team: Team, since: float) -> None:
 def _subscribe_again(team: Team) -> None:
     team.wait_until_healthy()
     slot = f"orders_{len(team.notes.done)}"
-    team.once("subscribe again", lambda: application.subscribe(team.cluster_in(REGIONS[0]), slot))
+    first, now = team.cluster_in(REGIONS[0]), time.time_ns()
+    wait_for("the DNS name to reach the writer", partial(application.has_written, first, now), 180, 2)
+    team.once("subscribe again", partial(application.subscribe, first, slot))
 
 
 def _standby(team: Team) -> str:

@@ -18,7 +18,7 @@ from tests.unit.monitor.recorded import RecordedWorld
 from tests.unit.runtime import test_restoring, test_upgrade_go_back, test_upgrading
 
 import failover_agent
-from failover_agent.core.model import Absent
+from failover_agent.core.model import Absent, Pairing
 from failover_agent.core.rules import RULES
 from failover_agent.core.rules.rule import Rule
 from failover_agent.runtime.primary_changes import GIVING_UP
@@ -30,7 +30,7 @@ from primacy.node.monitor.events.targets import text
 from primacy.node.monitor.history.changes import CLAIMS, RELEASES, Change, read_changes
 from primacy.node.monitor.history.store import Recorder
 from primacy.node.monitor.history.text import as_text
-from primacy.node.upgrade.go_back import go_back
+from primacy.node.upgrade.go_back import await_copy, go_back
 
 # Rules that are in neither table, because the history learns their cause elsewhere.
 EXPLAINED_OTHERWISE = {
@@ -134,6 +134,36 @@ def test_going_back_is_named_unless_the_lease_was_not_handed_over(
     assert (change["kind"], change["old"]) == (kind, "db1")
     if kind == "downgrade":
         assert (change["from_version"], change["to_version"], change["lost"]["state"]) == (18, 17, "unknown")
+
+
+def claimed_in_a_pair(store: MemoryLeaseStore, directory: Path, *earlier: str, **claim: object) -> Change:
+    recorder = Recorder("db1", directory / "state.json", lambda: store)
+    claim |= {"step": "claim", "epoch": 4, "old": "db1", "released": True, "term": 1}
+    for line in (*earlier, logfmt.line("primary-change", claim), "event=phase name=claimed epoch=5"):
+        recorder.read(9.0, line)
+    recorder.store()
+    return read_changes(store)[0]
+
+
+def test_a_standby_clusters_copy_of_an_upgraded_writer_is_named(tmp_path: Path) -> None:
+    store = MemoryLeaseStore()
+    store.write(test_upgrade_go_back.UPGRADED.but(pairing=Pairing("shop", 1, "standby")), only_if=Absent())
+    await_copy(store, "newer", lambda _: None)
+
+    assert claimed_in_a_pair(store, tmp_path, rule="claim-to-rebuild", follows=True)["kind"] == "created"
+
+
+@pytest.mark.parametrize(
+    ("versions", "kind"), [({"from_version": OLD, "to_version": NEW}, "upgrade"), ({}, "region-change")]
+)
+def test_an_upgrade_in_the_epoch_of_an_attach_is_no_change_of_region(tmp_path: Path, versions, kind) -> None:
+    attached = ("event=phase name=claimed epoch=4", "event=term state=writer writer=shop because=attached")
+
+    change = claimed_in_a_pair(
+        MemoryLeaseStore(), tmp_path, *attached, rule="claim", offered_to="db1", **versions
+    )
+
+    assert change["kind"] == kind
 
 
 @pytest.mark.parametrize(("ago_s", "by", "reason"), [(0, "ana", "drill D"), (3600, None, None)])

@@ -56,6 +56,7 @@ def await_copy(store: LeaseStore, identifier: str, sleep: Callable[[float], None
     if item.system_identifier != identifier:
         pairing = replace(item.pairing, streamed=False)
         named = item.but(system_identifier=identifier, pairing=pairing, released_by=item.last_holder)
+        store.note(*announcement(item.epoch, what="copy"))
         _write_released(store, item, named.but(offered_to=""), sleep)
 
 

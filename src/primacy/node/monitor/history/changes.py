@@ -153,6 +153,8 @@ def _announced(change: Change, note: Note) -> Change:
             "cause": f"an operator went back from {versions}, to the standby that was held back",
             "lost": _loss(None, "everything since the upgrade was discarded, as requested"),
         }
+    if note.get("what") == "copy" and change["kind"] == "unknown":
+        return {"kind": "created", "cause": "the writer changed its major version, and was copied again"}
     is_fault = note.get("what") == "drill" and change["kind"] in ("failover", "restart")
     if is_fault and (change["at"] or 0.0) <= float(note["until"]):
         cause = f"a drill caused a fault ({note['fault']}); {change['cause']}"
@@ -207,7 +209,7 @@ def _in_pair(old: str, claim: Note, left: Note) -> Change:
         found |= _without_primary([], "", "") | {
             "lost": _loss(0, "a standby cluster has no commits of its own")
         }
-    if "term_state" not in left or claim.get("offered_to") != old:
+    if "term_state" not in left or "to_version" in claim or claim.get("offered_to") != old:
         return found
     because = left["term_because"]
     found |= {name: left.get(f"region_{name}") or None for name in ("by", "reason")}
