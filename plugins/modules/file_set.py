@@ -10,6 +10,7 @@ import shlex
 import stat
 import subprocess
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -42,6 +43,21 @@ options:
   root:
     description: Write the entries under this directory instead of /, owned by the calling user.
     type: path
+  units:
+    description:
+      - The systemd units to enable and start afterwards, in this order.
+      - If a file has changed, systemd reloads first. Check mode then ignores the units, which may not exist.
+    type: list
+    elements: dict
+    default: []
+    suboptions:
+      name: {description: The unit., type: str, required: true}
+      restart: {description: Restart it if a file has changed., type: bool, default: false}
+      wait: {description: Wait until it has started., type: bool, default: true}
+  changed_before:
+    description: An earlier task has changed a file of these units.
+    type: bool
+    default: false
 """
 
 EXAMPLES = r"""
@@ -68,11 +84,16 @@ ENTRY = {
     "keep": {"type": "bool", "default": False},
     "validate": {"type": "str"},
 }
+UNIT = {
+    "name": {"type": "str", "required": True},
+    "restart": {"type": "bool", "default": False},
+    "wait": {"type": "bool", "default": True},
+}
 VALIDATE_TIMEOUT_S = 60
 
 
 class Refused(Exception):
-    """The entry cannot be applied."""
+    """The entry or unit cannot be applied."""
 
 
 class FileSet:
@@ -203,6 +224,36 @@ class FileSet:
         self.diffs.append({"prepared": "".join(lines)})
 
 
+def start_units(
+    run: Callable[[list[str]], tuple[int, str, str]], units: list[dict[str, Any]], *, stale: bool, dry: bool
+) -> bool:
+    """Enable and start the units; `stale` if their files have changed. True for a change. Raises Refused."""
+    if not units or (dry and stale):
+        return False
+    orders = []
+
+    def order(*args: str) -> None:
+        orders.append(args)
+        status, out, err = (0, "", "") if dry else run(["systemctl", *args])
+        if status != 0:
+            raise Refused(f"`systemctl {' '.join(args)}` exited with {status}: {out}{err}")
+
+    def ask(question: str, name: str) -> str:
+        return run(["systemctl", question, name])[1].strip()
+
+    if stale:
+        order("daemon-reload")
+    for unit in units:
+        name, options = unit["name"], () if unit["wait"] else ("--no-block",)
+        if ask("is-enabled", name) not in ("enabled", "static"):
+            order("enable", name)
+        if ask("is-active", name) not in ("active", "activating"):
+            order("start", *options, name)
+        elif stale and unit["restart"]:
+            order("restart", *options, name)
+    return bool(orders)
+
+
 def _ids(entry: dict[str, Any]) -> tuple[int, int]:
     try:
         return pwd.getpwnam(entry["owner"]).pw_uid, grp.getgrnam(entry["group"]).gr_gid
@@ -239,6 +290,8 @@ def main() -> None:
         argument_spec={
             "entries": {"type": "list", "elements": "dict", "required": True, "options": ENTRY},
             "root": {"type": "path"},
+            "units": {"type": "list", "elements": "dict", "default": [], "options": UNIT},
+            "changed_before": {"type": "bool", "default": False},
         },
         supports_check_mode=True,
     )
@@ -255,7 +308,12 @@ def main() -> None:
                 files.settle(entry)
         except (Refused, OSError, subprocess.TimeoutExpired) as refused:
             module.fail_json(msg=f"{entry['path']}: {refused}", changed_paths=files.changed)
-    module.exit_json(changed=bool(files.changed), changed_paths=files.changed, diff=files.diffs)
+    stale = bool(files.changed) or module.params["changed_before"]
+    try:
+        started = start_units(module.run_command, module.params["units"], stale=stale, dry=module.check_mode)
+    except Refused as refused:
+        module.fail_json(msg=str(refused), changed_paths=files.changed)
+    module.exit_json(changed=bool(files.changed) or started, changed_paths=files.changed, diff=files.diffs)
 
 
 if __name__ == "__main__":

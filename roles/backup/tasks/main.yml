@@ -9,23 +9,13 @@
     name: pgbackrest
     install_recommends: false
 
-- name: Write the backup configuration
+- name: Write the backup configuration and units, and start the timers
   file_set:
-    entries: "{{ backup__files }}"
-
-- name: Write the backup units
-  file_set:
-    entries: "{{ backup__units }}"
+    entries: "{{ backup__files + backup__units }}"
+    units: >-
+      {{ [{'name': 'failover-backup.timer'}, {'name': 'failover-backup-ledger.timer'}]
+      + ([{'name': 'failover-backup.path'}] if primacy_pair else []) }}
   register: backup__written
-
-- name: Start the timers for backups and restore markers
-  ansible.builtin.systemd_service:
-    name: "{{ item }}"
-    enabled: true
-    state: started
-    daemon_reload: "{{ backup__written is changed }}"
-  loop: "{{ ['failover-backup.timer', 'failover-backup-ledger.timer'] + (['failover-backup.path'] if primacy_pair else []) }}"
-  when: not (ansible_check_mode and backup__written is changed)
 
 - name: Stop watching for a new term # noqa: command-instead-of-module
   ansible.builtin.shell: |

@@ -1,5 +1,5 @@
 ---
-- name: Write the kernel parameters, the NAT rules and their unit
+- name: Write the kernel parameters, the NAT rules and their unit, and start it
   file_set:
     entries:
       - path: /etc/sysctl.d/61-primacy-nat.conf
@@ -10,13 +10,5 @@
         validate: /usr/sbin/nft -c -f %s
       - path: /etc/systemd/system/primacy-nat.service
         content: "{{ lookup('ansible.builtin.file', 'primacy-nat.service', rstrip=false) }}"
-  register: nat_instance__files
+    units: [{name: primacy-nat.service}]
   notify: [Apply the forwarding settings, Load the NAT rules]
-
-- name: Load the NAT rules now and at every boot
-  ansible.builtin.systemd_service:
-    name: primacy-nat.service
-    enabled: true
-    state: started
-    daemon_reload: "{{ nat_instance__files is changed }}"
-  when: not (ansible_check_mode and nat_instance__files is changed)

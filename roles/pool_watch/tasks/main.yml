@@ -3,11 +3,6 @@
 #   /usr/local/lib/primacy/pool_watch.*, /usr/local/bin/failover-pool-watch
 #   primacy-pool-watch.service
 #   /etc/primacy/pool-watch.password     only if PgBouncer's clients are to wait during a switchover
-- name: Write the pool watch and its unit
-  file_set:
-    entries: "{{ pool_watch__files + pool_watch__units }}"
-  register: pool_watch__written
-
 - name: Write the pool watch's password
   file_set:
     entries: "{{ pool_watch__passwords }}"
@@ -15,13 +10,11 @@
   register: pool_watch__login
 
 # Restarting the watch does not affect sessions.
-- name: Enable and start the pool watch
-  ansible.builtin.systemd_service:
-    name: primacy-pool-watch.service
-    enabled: true
-    state: "{{ 'restarted' if pool_watch__written is changed or pool_watch__login is changed else 'started' }}"
-    daemon_reload: "{{ pool_watch__written is changed }}"
-  when: not (ansible_check_mode and pool_watch__written is changed)
+- name: Write the pool watch and its unit, and start it
+  file_set:
+    entries: "{{ pool_watch__files + pool_watch__units }}"
+    units: [{name: primacy-pool-watch.service, restart: true}]
+    changed_before: "{{ pool_watch__login is changed }}"
 
 - name: Verify the pooler and the pool watch
   ansible.builtin.import_tasks: verify.yml

@@ -2,6 +2,7 @@
 - name: Write or remove the units of {{ unit_set_name }}
   file_set:
     entries: "{{ unit_set_files + unit_set__units }}"
+    units: "{{ [{'name': unit_set_name ~ '.' ~ unit_set_trigger}] if unit_set_is_on and not ansible_check_mode else [] }}"
   register: unit_set__written
   vars:
     unit_set__path: /etc/systemd/system/{{ unit_set_name }}
@@ -9,14 +10,6 @@
     unit_set__units:
       - {path: "{{ unit_set__path }}.service", state: "{{ unit_set__state }}", content: "{{ unit_set_service_text }}"}
       - {path: "{{ unit_set__path }}.{{ unit_set_trigger }}", state: "{{ unit_set__state }}", content: "{{ unit_set_trigger_text }}"}
-
-- name: Start the trigger of {{ unit_set_name }}
-  ansible.builtin.systemd_service:
-    name: "{{ unit_set_name }}.{{ unit_set_trigger }}"
-    enabled: true
-    state: started
-    daemon_reload: "{{ unit_set__written is changed }}"
-  when: unit_set_is_on and not ansible_check_mode
 
 - name: Stop {{ unit_set_name }}
   ansible.builtin.shell: |

@@ -139,3 +139,44 @@ def test_an_image_tree_is_written_with_its_modes_and_without_changing_owners(
 
     assert (tmp_path / "etc/deep/f").read_text() == "x\n"
     assert (mode_of(tmp_path / "etc"), mode_of(tmp_path / "etc/deep/f")) == (0o755, 0o640)
+
+
+@pytest.mark.parametrize(
+    ("differs", "orders", "is_change"),
+    [
+        ({}, [], False),
+        ({"is-active": "activating", "restart": True}, [], False),
+        ({"is-active": "failed"}, ["start u"], True),
+        ({"is-active": "inactive", "wait": False}, ["start --no-block u"], True),
+        ({"is-enabled": "enabled-runtime"}, ["enable u"], True),
+        ({"stale": True}, ["daemon-reload"], True),
+        ({"stale": True, "restart": True}, ["daemon-reload", "restart u"], True),
+        ({"is-active": "inactive", "dry": True}, [], True),
+        ({"is-active": "inactive", "dry": True, "stale": True}, [], False),
+    ],
+)
+def test_a_unit_gets_only_the_orders_that_it_needs(
+    file_set: Any, differs: dict[str, Any], orders: list[str], is_change: bool
+) -> None:
+    case = {"name": "u", "wait": True, "restart": False, "is-enabled": "enabled", "is-active": "active"}
+    case |= differs
+    calls = []
+
+    def run(argv: list[str]) -> tuple[int, str, str]:
+        calls.append(" ".join(argv[1:]))
+        return 0, f"{case.get(argv[1])}\n", ""
+
+    assert file_set.start_units(run, [case], stale="stale" in case, dry="dry" in case) == is_change
+    assert [call for call in calls if not call.startswith("is-")] == orders
+
+
+def test_no_unit_starts_after_one_has_failed(file_set: Any) -> None:
+    units, names = [{"name": name, "wait": True} for name in ("gate", "agent")], set()
+
+    def run(argv: list[str]) -> tuple[int, str, str]:
+        names.add(argv[-1])
+        return int(argv[1] == "start"), "", ""
+
+    with pytest.raises(file_set.Refused):
+        file_set.start_units(run, units, stale=False, dry=False)
+    assert names == {"gate"}
