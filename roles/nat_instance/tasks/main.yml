@@ -13,12 +13,6 @@
 - name: Run the pending handlers
   ansible.builtin.meta: flush_handlers
 
-# Nothing else syncs this host's disk, and an early power loss can leave the nft binary empty.
-- name: Flush the file systems to disk
-  ansible.builtin.command: sync
-  changed_when: false
-  when: not ansible_check_mode
-
 - name: Verify the NAT configuration
   ansible.builtin.import_tasks: verify.yml
   when: not ansible_check_mode

@@ -1,7 +1,8 @@
 ---
-- name: Read the active NAT rules
+# Nothing else syncs this host's disk, and an early power loss can leave the nft binary empty.
+- name: Flush the file systems to disk, and read the active NAT rules
   ansible.builtin.command:
-    argv: [sh, -c, "cat /proc/sys/net/ipv4/ip_forward; nft list chain inet primacy_nat out"]
+    argv: [sh, -c, "sync && cat /proc/sys/net/ipv4/ip_forward; nft list chain inet primacy_nat out"]
   register: nat_instance__live
   changed_when: false
   failed_when: false

@@ -21,7 +21,6 @@
   delegate_to: "{{ groups['prove_primary'][0] }}"
 
 - name: Record the digests
-  ansible.builtin.copy:
-    content: "{{ postgresql__digests.query_result[0].digests | to_nice_json }}\n"
-    dest: /etc/primacy/logins.json
-    mode: "0600"
+  file_set:
+    entries:
+      - {path: /etc/primacy/logins.json, content: "{{ postgresql__digests.query_result[0].digests | to_nice_json }}\n", mode: "0600"}
