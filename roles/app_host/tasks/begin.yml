@@ -4,6 +4,7 @@
 - name: Mask the server that comes with pgbench
   file_set:
     entries: "{{ app_host__masks }}"
+  when: app_host__packages is not subset(primacy__found_packages)
 
 - name: Install psql, pgbench and psycopg in the background
   ansible.builtin.command:
@@ -11,3 +12,4 @@
     creates: /usr/lib/postgresql/{{ app_host_postgres_version }}/bin/pgbench
   vars:
     app_host__background: [systemd-run, --quiet, --collect, --no-block, --setenv=DEBIAN_FRONTEND=noninteractive]
+  when: app_host__packages is not subset(primacy__found_packages)

@@ -8,3 +8,4 @@
     name: "{{ app_host__packages }}"
     install_recommends: false
     lock_timeout: 900 # tasks/begin.yml may still hold the lock
+  when: app_host__packages is not subset(primacy__found_packages)

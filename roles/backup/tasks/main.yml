@@ -8,6 +8,7 @@
   ansible.builtin.apt:
     name: pgbackrest
     install_recommends: false
+  when: "'pgbackrest' not in primacy__found_packages"
 
 - name: Write the backup configuration and units, and start the timers
   file_set:

@@ -3,6 +3,7 @@
   ansible.builtin.apt:
     name: "{{ failover_agent_packages }}"
     install_recommends: false
+  when: failover_agent_packages is not subset(primacy__found_packages)
 
 # `.complete` is written last, so an interrupted installation starts over.
 - name: Check whether the release is installed
@@ -11,10 +12,11 @@
   register: failover_agent__there
   changed_when: false
   check_mode: false
+  when: (failover_agent__release_dir ~ '/.complete') not in primacy__found_paths
 
 - name: Install the release next to the current one
   ansible.builtin.include_tasks: release.yml
-  when: failover_agent__there.stdout_lines[0] == 'missing' and not ansible_check_mode
+  when: failover_agent__there is not skipped and failover_agent__there.stdout_lines[0] == 'missing' and not ansible_check_mode
 
 - name: Activate the release
   file_set:

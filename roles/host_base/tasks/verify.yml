@@ -1,12 +1,8 @@
 ---
-- name: Read the active host settings
+- name: Read the active host settings, and what is installed
   ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - >-
-        hostname; getent ahostsv4 "$(hostname)" | head -n 1;
-        cat /proc/sys/net/ipv4/tcp_keepalive_time; systemctl is-enabled suspend.target
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/files/inspect.sh') }}"]
+    expand_argument_vars: false
   register: host_base__live
   changed_when: false
   failed_when: false
@@ -14,11 +10,13 @@
 - name: Verify the host name, the kernel parameters and that suspend is masked
   ansible.builtin.assert:
     that:
-      - host_base__live.stdout_lines[0] == host_base_hostname
-      - host_base__live.stdout_lines[-2] == host_base_sysctls['net.ipv4.tcp_keepalive_time'] | string
-      - host_base__live.stdout_lines[-1] == 'masked'
+      - host_base__active[0] == host_base_hostname
+      - host_base__active[-2] == host_base_sysctls['net.ipv4.tcp_keepalive_time'] | string
+      - host_base__active[-1] == 'masked'
     quiet: true
     fail_msg: >-
-      HostNotAsAsked: {{ inventory_hostname }} reports {{ host_base__live.stdout_lines }}. HINT: expected the host name
+      HostNotAsAsked: {{ inventory_hostname }} reports {{ host_base__active }}. HINT: expected the host name
       {{ host_base_hostname }}, its address, tcp_keepalive_time {{ host_base_sysctls['net.ipv4.tcp_keepalive_time'] }} and a masked
       suspend.target.
+  vars:
+    host_base__active: "{{ host_base__live.stdout_lines | reject('match', 'found ') | list }}"

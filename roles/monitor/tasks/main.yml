@@ -12,6 +12,7 @@
     home: /nonexistent
     create_home: false
     shell: /usr/sbin/nologin
+  when: "'primacy_monitor' not in primacy__found_users"
 
 - name: Install the monitor's certificate and key, and the targets of events
   file_set:

@@ -6,6 +6,7 @@
   ansible.builtin.apt:
     name: nftables
     install_recommends: false
+  when: "'nftables' not in primacy__found_packages"
 
 - name: Configure forwarding and masquerading
   ansible.builtin.import_tasks: forward.yml

@@ -12,8 +12,11 @@
 
 - name: Install PgBouncer, nftables, and psycopg for the pool watch
   ansible.builtin.apt:
-    name: [pgbouncer, nftables, python3-psycopg]
+    name: "{{ pgbouncer__packages }}"
     install_recommends: false
+  when: pgbouncer__packages is not subset(primacy__found_packages)
+  vars:
+    pgbouncer__packages: [pgbouncer, nftables, python3-psycopg]
 
 - name: Create the pgbouncer user
   ansible.builtin.user:
@@ -22,6 +25,7 @@
     home: /nonexistent
     create_home: false
     shell: /usr/sbin/nologin
+  when: "'pgbouncer' not in primacy__found_users"
 
 # First, so that a running PgBouncer never depends on a function that does not exist yet.
 - name: Prepare the logins

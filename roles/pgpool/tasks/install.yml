@@ -6,8 +6,11 @@
 
 - name: Install pgpool-II
   ansible.builtin.apt:
-    name: [pgpool2, nftables]
+    name: "{{ pgpool__packages }}"
     install_recommends: false
+  when: pgpool__packages is not subset(primacy__found_packages)
+  vars:
+    pgpool__packages: [pgpool2, nftables]
 
 - name: Create the pgpool user
   ansible.builtin.user:
@@ -16,3 +19,4 @@
     home: /nonexistent
     create_home: false
     shell: /usr/sbin/nologin
+  when: "'pgpool' not in primacy__found_users"

@@ -42,12 +42,15 @@
 
 - name: Install PostgreSQL
   ansible.builtin.apt:
-    name: >-
-      {{ postgresql__packages + ['python3-psycopg'] + primacy_audit_packages + primacy_extension_packages
-      + (postgresql_extension_packages or []) }}
+    name: "{{ postgresql__all_packages }}"
     install_recommends: false
   register: postgresql__installed
   failed_when: postgresql__installed is failed and postgresql__installed.msg | default('') is not match('No package matching')
+  when: postgresql__all_packages is not subset(primacy__found_packages)
+  vars:
+    postgresql__all_packages: >-
+      {{ postgresql__packages + ['python3-psycopg'] + primacy_audit_packages + primacy_extension_packages
+      + (postgresql_extension_packages or []) }}
 
 # Check mode has not added the repository.
 - name: Refuse a version or an extension that the package sources lack
@@ -65,6 +68,7 @@
   register: postgresql__hold
   # "postgresql-17 set on hold." or "postgresql-17 was already set on hold."
   changed_when: postgresql__hold.stdout is search('(?<!already) set on hold')
+  when: postgresql__installed is changed or postgresql__held is not subset(primacy__found_held)
 
 - name: Install the extension aws_s3
   ansible.builtin.include_tasks: aws_s3.yml
@@ -74,4 +78,4 @@
 - name: Close all buckets to the extension aws_s3
   file_set:
     entries: [{path: /etc/primacy/aws_s3.json, state: absent}]
-  when: not primacy_has_aws_s3
+  when: not primacy_has_aws_s3 and (not primacy__found_paths or '/etc/primacy/aws_s3.json' in primacy__found_paths)

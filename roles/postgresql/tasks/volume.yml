@@ -4,6 +4,7 @@
   community.general.filesystem:
     dev: "{{ postgresql_data_device }}"
     fstype: ext4
+  when: postgresql_data_device not in primacy__found_ext4
 
 - name: Mount the data volume now and at every boot
   ansible.builtin.systemd_service:

@@ -1,10 +1,17 @@
 ---
+# Skipped only if there is nothing to write, and the host is known to have nothing to remove.
 - name: Write or remove the units of {{ unit_set_name }}
   file_set:
     entries: "{{ unit_set_files + unit_set__units }}"
     units: "{{ [{'name': unit_set_name ~ '.' ~ unit_set_trigger}] if unit_set_is_on and not ansible_check_mode else [] }}"
   register: unit_set__written
+  when: >-
+    unit_set_is_on or not primacy__found_paths
+    or unit_set_files | map(attribute='state', default='file') | list is not subset(['absent'])
+    or unit_set__paths | map('dirname') | list is not subset(['/etc/primacy', '/etc/systemd/system'])
+    or unit_set__paths | intersect(primacy__found_paths) | length > 0
   vars:
+    unit_set__paths: "{{ (unit_set_files + unit_set__units) | map(attribute='path') | list }}"
     unit_set__path: /etc/systemd/system/{{ unit_set_name }}
     unit_set__state: "{{ 'file' if unit_set_is_on else 'absent' }}"
     unit_set__units:
