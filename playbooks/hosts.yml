@@ -17,7 +17,7 @@
     host_base__ahead: [nftables]
   pre_tasks: &arrive
     - name: Wait for SSH
-      ansible.builtin.wait_for_connection:
+      primacy.primacy.wait_for_ssh:
         timeout: 300
         sleep: 1
 
