@@ -139,8 +139,9 @@ def test_going_back_is_named_unless_the_lease_was_not_handed_over(
 def claimed_in_a_pair(store: MemoryLeaseStore, directory: Path, *earlier: str, **claim: object) -> Change:
     recorder = Recorder("db1", directory / "state.json", lambda: store)
     claim |= {"step": "claim", "epoch": 4, "old": "db1", "released": True, "term": 1}
-    for line in (*earlier, logfmt.line("primary-change", claim), "event=phase name=claimed epoch=5"):
-        recorder.read(9.0, line)
+    lines = (*earlier, logfmt.line("primary-change", claim), "event=phase name=claimed epoch=5")
+    for at, line in enumerate(lines, start=1):
+        recorder.read(at, line)
     recorder.store()
     return read_changes(store)[0]
 
