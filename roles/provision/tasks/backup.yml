@@ -1,8 +1,7 @@
 ---
-- name: Look up the AWS account
-  amazon.aws.aws_caller_info:
-  register: provision_backup_caller
-  when: provision_backup_bucket == 'create'
+- name: Find the AWS account
+  ansible.builtin.include_tasks: account.yml
+  when: provision_caller is not defined and provision_backup_bucket == 'create'
 
 # Uses a script, because amazon.aws has no module for bucket lifecycle rules.
 - name: Create the backup bucket

@@ -25,7 +25,7 @@
       iam_roles: "{{ provision_iam_roles | selectattr('is_needed') | map(attribute='name') | list }}"
       profile: "{{ primacy_profile | default('balanced') }}"
       pooler: "{{ primacy_pooler }}"
-      account: "{{ provision_backup_caller.account | default('ACCOUNT') }}"
+      account: "{{ provision_caller.account | default('ACCOUNT') }}"
       subscriptions: "{{ primacy_sns_subscriptions }}"
       partner: "{{ primacy_partner | default({}, true) }}"
       witness_region: "{{ primacy_witness_region }}"

@@ -1,7 +1,7 @@
 ---
-- name: Look up the AWS account
-  amazon.aws.aws_caller_info:
-  register: provision_caller
+- name: Find the AWS account
+  ansible.builtin.include_tasks: account.yml
+  when: provision_caller is not defined
 
 # An existing key policy is kept; it may have been changed, for example to let another account restore EBS snapshots. The key is never
 # deleted: without it, every volume and snapshot that it encrypts is lost.

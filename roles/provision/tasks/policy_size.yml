@@ -26,7 +26,7 @@
     provision__account: "123456789012"
     provision__key: arn:aws:kms:{{ provision_region }}:{{ provision__account }}:key/{{ 'k' * 36 }}
     provision_volume_keys: ["{{ provision__key }}", "{{ provision__key }}"] # the default key may have changed once
-    provision_backup_caller: {account: "{{ provision__account }}"}
+    provision_caller: {account: "{{ provision__account }}"}
     provision_named_table_ids: >-
       {{ ['rtb-' ~ 'f' * 17] * (provision_private_subnet_ids | length + provision_shared_route_table_ids | length) }}
     primacy_writer_record: "{{ {'zone_id': 'Z' * 32, 'name': primacy_writer_name} if primacy_writer_name else {} }}"

@@ -1,9 +1,9 @@
 ---
 # A stanza is bound to one system identifier, and to a new one by each major upgrade. With other data, archiving would fail while
 # clients write.
-- name: Look up the AWS account
-  amazon.aws.aws_caller_info:
-  register: provision_backup_caller
+- name: Find the AWS account
+  ansible.builtin.include_tasks: account.yml
+  when: provision_caller is not defined
 
 - name: Look for backups under this cluster's name
   primacy.primacy.controller:
