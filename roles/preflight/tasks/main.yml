@@ -1,13 +1,13 @@
 ---
 # Changes nothing. Each failure names the error, the actual and the expected value, and a remedy.
 - name: Check the basic settings
-  ansible.builtin.include_tasks: choices.yml
+  ansible.builtin.import_tasks: choices.yml
 
 - name: Check the timings and the PostgreSQL version
-  ansible.builtin.include_tasks: timings.yml
+  ansible.builtin.import_tasks: timings.yml
 
 - name: Check the fencing configuration
-  ansible.builtin.include_tasks: fencing.yml
+  ansible.builtin.import_tasks: fencing.yml
 
 - name: Check the load balancers' configuration
   ansible.builtin.include_tasks: balancer.yml
@@ -15,26 +15,26 @@
   loop_control: {loop_var: preflight__side}
 
 - name: Check the pooler configuration
-  ansible.builtin.include_tasks: pooling.yml
+  ansible.builtin.import_tasks: pooling.yml
 
 - name: Check the cluster name and the endpoints
-  ansible.builtin.include_tasks: names.yml
+  ansible.builtin.import_tasks: names.yml
 
 - name: Check the backup configuration
   ansible.builtin.include_tasks: backup.yml
   when: preflight_backup | bool
 
 - name: Check the delayed standbys
-  ansible.builtin.include_tasks: late_replay.yml
+  ansible.builtin.import_tasks: late_replay.yml
 
 - name: Check the IDs of existing network resources
-  ansible.builtin.include_tasks: named_network.yml
+  ansible.builtin.import_tasks: named_network.yml
 
 - name: Check the network layout
-  ansible.builtin.include_tasks: network.yml
+  ansible.builtin.import_tasks: network.yml
 
 - name: Compare the instance types with the inventory
-  ansible.builtin.include_tasks: instance_types.yml
+  ansible.builtin.import_tasks: instance_types.yml
 
 - name: Check the size of the nodes' IAM policies
   ansible.builtin.include_role:
