@@ -39,6 +39,8 @@ class FilterModule:
             "security_groups": layout.security_groups,
             "route_targets": layout.route_targets,
             "route_tables": layout.route_tables,
+            "settled_subnets": layout.settled_subnets,
+            "settled_tables": layout.settled_tables,
             "tables_with_egress": layout.tables_with_egress,
             "missing_routes": layout.missing_routes,
             "ids_by_name": layout.ids_by_name,

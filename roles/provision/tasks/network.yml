@@ -2,7 +2,7 @@
 - name: Create the VPC, or look up the existing one
   ansible.builtin.include_tasks: "{{ 'named_vpc.yml' if provision_vpc_id else 'vpc.yml' }}"
 
-- name: Find the cluster's existing instances
+- name: Find what the VPC contains
   ansible.builtin.include_tasks: before.yml
   when: provision_vpc.vpc is defined
 
@@ -30,7 +30,7 @@
     map_public: "{{ item.public }}"
     tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-' ~ item.name}) }}"
     purge_tags: false
-  loop: "{{ provision_own_subnets }}"
+  loop: "{{ provision_own_subnets | rejectattr('name', 'in', provision_settled_subnets) }}"
   loop_control: {label: "{{ item.name }}"}
   async: "{{ provision_async }}"
   poll: 0
@@ -52,5 +52,5 @@
 - name: Record the subnet IDs
   ansible.builtin.set_fact:
     provision_subnet_ids: >-
-      {{ dict(provision_own_subnets | map(attribute='name') | zip(provision_finished | map(attribute='subnet.id')))
-      | combine(dict(provision_named_subnets | map(attribute='name') | zip(provision_named_subnets | map(attribute='id')))) }}
+      {{ dict(provision_subnet_jobs.results | map(attribute='item.name') | zip(provision_finished | map(attribute='subnet.id')))
+      | combine(provision_settled_subnets, provision_named_subnets | items2dict(key_name='name', value_name='id')) }}

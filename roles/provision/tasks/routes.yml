@@ -20,7 +20,7 @@
     purge_routes: false
     tags: "{{ provision_tags | combine({'Name': provision_table_name, 'primacy:table': item.kind}) }}"
     purge_tags: false
-  loop: "{{ provision_tables }}"
+  loop: "{{ provision_tables | rejectattr('name', 'in', provision_settled_tables) }}"
   loop_control: {label: "{{ item.name }}"}
   async: "{{ provision_async }}"
   poll: 0
@@ -49,5 +49,6 @@
 - name: Record the private route tables
   ansible.builtin.set_fact:
     provision_route_table_ids: >-
-      {{ (provision_finished | map(attribute='route_table') | selectattr('tags.primacy:table', 'equalto', 'private')
+      {{ ((provision_finished | map(attribute='route_table') | list + provision_settled_tables.values() | list)
+      | selectattr('tags.primacy:table', 'equalto', 'private')
       | map(attribute='id') | list + provision_named_table_ids | default([])) | unique | sort }}

@@ -93,6 +93,39 @@ def route_tables(subnets: list[Item], targets: Item, internet_gateway: Item) -> 
     return tables
 
 
+def settled_subnets(planned: list[Item], found: list[Item], tags: Item) -> Item:
+    """Return, by name, the IDs of the planned subnets that need no change. `found` has EC2's fields."""
+    return {
+        plan["name"]: one["SubnetId"]
+        for plan in planned
+        for one in found
+        if (one.get("CidrBlock"), one["MapPublicIpOnLaunch"]) == (plan["cidr"], plan["public"])
+        and one["State"] == "available"
+        and not one.get("Ipv6CidrBlockAssociationSet")
+        and _has_tags(one, plan["name"], tags)
+    }
+
+
+def settled_tables(
+    planned: list[Item], found: list[Item], tags: Item, subnet_ids: Item, with_egress: Names
+) -> Item:
+    """Return, by name, the planned route tables that need no change. A subnet may use another table."""
+    associated = {link.get("subnet_id") for one in found for link in one["associations"]}
+    return {
+        plan["name"]: one
+        for plan in planned
+        for one in found
+        if _has_tags(one, plan["name"], {**tags, "primacy:table": plan["kind"]})
+        and associated.issuperset(subnet_ids[name] for name in plan["subnets"])
+        and (not plan["target"] or one["id"] in with_egress)
+    }
+
+
+def _has_tags(resource: Item, name: str, tags: Item) -> bool:
+    wanted = {**tags, "Name": f"{tags['primacy:cluster']}-{name}"}
+    return all(resource.get("tags", {}).get(key) == str(value) for key, value in wanted.items())
+
+
 def tables_with_egress(tables: list[Item], instances: list[Item], replaced: Names) -> Names:
     """Return the IDs of the tables with an active default route, unless its instance is down or replaced."""
     dead = [*replaced, *(one["instance_id"] for one in instances if one["state"]["name"] not in UP)]

@@ -134,3 +134,30 @@ def test_only_nodes_need_a_data_volume():
     ]
 
     assert layout.without_data_volume(instances, ["db"]) == ["db2"]
+
+
+OURS = {"primacy:cluster": "shop", "team": "payments"}
+TAGS = {**OURS, "Name": "shop-private-a", "primacy:table": "private"}
+OTHER_TAGS = [{"tags": {**TAGS, key: "other"}} for key in (*OURS, "Name")]
+
+
+@pytest.mark.parametrize(
+    "drift", [{"CidrBlock": "10.0.2.0/24"}, {"MapPublicIpOnLaunch": True}, {"State": "pending"}, *OTHER_TAGS]
+)
+def test_a_subnet_is_passed_over_only_if_nothing_differs(drift):
+    planned = [{"name": "private-a", "cidr": "10.0.1.0/24", "public": False}]
+    found = {"SubnetId": "s-1", "CidrBlock": "10.0.1.0/24", "MapPublicIpOnLaunch": False}
+    found |= {"State": "available", "tags": TAGS}
+
+    assert layout.settled_subnets(planned, [found], OURS) == {"private-a": "s-1"}
+    assert layout.settled_subnets(planned, [found | drift], OURS) == {}
+
+
+@pytest.mark.parametrize("drift", [{"id": "without-egress"}, {"associations": []}, *OTHER_TAGS])
+def test_a_route_table_is_passed_over_only_if_nothing_differs(drift):
+    planned = [{"name": "private-a", "kind": "private", "subnets": ["a"], "target": {"gateway_id": "nat-1"}}]
+    found = {"id": "rtb-1", "associations": [{"subnet_id": "s-1"}], "tags": TAGS}
+    known = (OURS, {"a": "s-1"}, ["rtb-1"])
+
+    assert layout.settled_tables(planned, [found], *known) == {"private-a": found}
+    assert layout.settled_tables(planned, [found | drift], *known) == {}

@@ -40,6 +40,12 @@ provision_own_tables: "{{ provision_tables_before.route_tables | primacy.primacy
 provision_subnets_with_table: >-
   {{ provision_tables_before.route_tables | map(attribute='associations') | flatten
   | selectattr('subnet_id', 'defined') | map(attribute='subnet_id') }}
+# These are passed over, because a module takes more than a second to find nothing to change.
+provision_settled_subnets: >-
+  {{ provision_own_subnets | primacy.primacy.settled_subnets(provision_before.subnets, provision_tags) }}
+provision_settled_tables: >-
+  {{ provision_tables
+  | primacy.primacy.settled_tables(provision_tables_before.route_tables, provision_tags, provision_subnet_ids, provision_ways_out) }}
 
 # Credentials come from instance metadata, and DynamoDB and S3 have gateway endpoints.
 provision_interface_services: >-

@@ -9,15 +9,17 @@ from primacy.common.ownership import Owner
 from primacy.controller import aws, program
 from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
 from primacy.controller.network.dependents import Dependents
-from primacy.controller.network.vpc import VPC, Vpc
+from primacy.controller.network.vpc import GATEWAY, INSTANCE, SUBNET, VPC, Vpc
 
-STEPS = ("groups", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
+STEPS = ("list", "groups", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
 
 
 def run(client: Callable[[str], Any], owner: Owner, step: str, request: dict[str, Any]) -> dict[str, Any]:
     vpc, check = Vpc(client("ec2"), request["vpc_id"]), request.get("check", False)
     if step not in STEPS:
         raise ValueError(step)
+    if step == "list":
+        return _list(vpc, owner)
     if step == "groups":
         return groups.apply(vpc, owner, request["groups"], check=check)
     if step == "gateway-endpoints":
@@ -38,6 +40,23 @@ def run(client: Callable[[str], Any], owner: Owner, step: str, request: dict[str
         deleted = routes.delete(found, request["named"], request["virtual_ips"], check=check)
         return {"changed": bool(deleted), "deleted": deleted}
     return removal.remove(found, client, check=check)
+
+
+def _list(vpc: Vpc, owner: Owner) -> dict[str, Any]:
+    """Return what the role provision plans from. Instances have the field names of amazon.aws."""
+    return {
+        "instances": [
+            {
+                "instance_id": one.id,
+                "tags": one.tags,
+                "placement": {"availability_zone": one["Placement"]["AvailabilityZone"]},
+            }
+            for one in vpc.all(INSTANCE)
+            if one.creator == owner.cluster and one.state != "shutting-down"
+        ],
+        "subnets": [{**one.fields, "tags": one.tags} for one in vpc.all(SUBNET)],
+        "gateway_ids": [one.id for one in vpc.all(GATEWAY)],
+    }
 
 
 def _apply(changes: Iterable[endpoints.Change], *, check: bool) -> dict[str, Any]:
