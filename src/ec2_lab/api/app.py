@@ -99,7 +99,7 @@ class ApiServer:
                     hint="wait for the playbook or program that calls the API to finish, then freeze again",
                 )
             own = (self.front.quotas, self.front.tokens, paths.api_history.read_text())
-            moto_state.save(paths.api_state, (*own, self.front.monitoring.alarms))
+            moto_state.save(paths.api_state, (*own, *self.front.monitoring.regions.values()))
 
     def close(self) -> None:
         self.front.monitoring.close()
@@ -218,7 +218,7 @@ class ApiFrontend:
 
     def _under_lock(self, call: Call, environ: dict[str, Any]) -> tuple[Answer, list[Future[Any]]]:
         self.throttle.take(call)
-        known = (call, self.engine.backend, self.monitoring.alarms.tags)
+        known = (call, self.engine.backend, self.monitoring.alarms_in(call.region).tags)
         self.iam.check(call, iam_resources.requests(*known))
         iam_resources.check_tags(*known)
         if call.service in MONITORING_ADDRESSES:

@@ -188,3 +188,14 @@ def test_a_region_saved_without_alarms_starts_and_runs_no_thread_until_it_has_on
         assert "alarms" not in {thread.name for thread in set(threading.enumerate()) - before}
         lab.client("cloudwatch").put_metric_alarm(**NO_PRIMARY)
         assert "alarms" in {thread.name for thread in set(threading.enumerate()) - before}
+
+
+def test_each_region_has_its_own_alarms_and_metrics(tmp_path: Path) -> None:
+    with fresh_lab(tmp_path) as lab:
+        Watched(lab).period(1)
+        far = lab.client("cloudwatch", region="eu-west-1")
+        assert far.describe_alarms()["MetricAlarms"] == far.list_metrics()["Metrics"] == []
+
+        far.put_metric_alarm(**NO_PRIMARY, AlarmActions=["arn:aws:sns:eu-west-1:123456789012:db"])
+
+        assert far.describe_alarms()["MetricAlarms"][0]["AlarmArn"].split(":")[3] == "eu-west-1"

@@ -41,8 +41,7 @@ from ec2_lab.api.monitoring.evaluation import (
 )
 from ec2_lab.api.monitoring.metrics import DAY_S, HOUR_S, Json, Metrics, key_of
 
-ARN = f"arn:aws:cloudwatch:{REGION}:{ACCOUNT}:alarm:"
-REGION_NAME = "EU (Frankfurt)"
+REGION_NAMES = {"eu-central-1": "EU (Frankfurt)", "eu-west-1": "EU (Ireland)"}
 HISTORY_MAX, PAGE = 10_000, 50
 _ACTIONS = {ALARM: "AlarmActions", OK: "OKActions", INSUFFICIENT_DATA: "InsufficientDataActions"}
 _REQUIRED = ("MetricName", "Namespace", "Statistic", "Period", "EvaluationPeriods", "Threshold")
@@ -57,17 +56,19 @@ _UNSUPPORTED = {
 
 @dataclass
 class Alarms:
-    """The alarms, as DescribeAlarms returns them."""
+    """The alarms of one region, as DescribeAlarms returns them."""
 
     metrics: Metrics
+    region: str = REGION
     by_name: dict[str, Json] = field(default_factory=dict)
     tags: dict[str, dict[str, str]] = field(default_factory=dict)  # by ARN
     history: deque[Json] = field(default_factory=lambda: deque(maxlen=HISTORY_MAX))
     evaluated_until: dict[str, int] = field(default_factory=dict)
 
     def put(self, asked: Json, now: float) -> Json:
-        _check(asked)
+        _check(asked, self.region)
         name = asked["AlarmName"]
+        arn = f"arn:aws:cloudwatch:{self.region}:{ACCOUNT}:alarm:{name}"
         new = {
             "StateValue": INSUFFICIENT_DATA,
             "StateReason": "Unchecked: Initial alarm creation",
@@ -76,7 +77,7 @@ class Alarms:
         }
         verb = "updated" if name in self.by_name else "created"
         self.by_name[name] = {
-            "AlarmArn": ARN + name,
+            "AlarmArn": arn,
             "AlarmConfigurationUpdatedTimestamp": now,
             "ActionsEnabled": True,
             **{key: [] for key in ("Dimensions", *_ACTIONS.values())},
@@ -84,7 +85,7 @@ class Alarms:
             "Threshold": float(asked["Threshold"]),
             **{key: self.by_name.get(name, new)[key] for key in new},
         }
-        self.tags.setdefault(ARN + name, {tag["Key"]: tag["Value"] for tag in asked.get("Tags", [])})
+        self.tags.setdefault(arn, {tag["Key"]: tag["Value"] for tag in asked.get("Tags", [])})
         self._note(name, now, "ConfigurationUpdate", f'Alarm "{name}" {verb}', {})
         return {}
 
@@ -123,7 +124,7 @@ class Alarms:
 
     def delete(self, asked: Json, now: float) -> Json:
         for name in self.by_name.keys() & asked["AlarmNames"]:
-            del self.by_name[name], self.tags[ARN + name]
+            del self.tags[self.by_name.pop(name)["AlarmArn"]]
             self.evaluated_until.pop(name, None)
             self._note(name, now, "ConfigurationUpdate", f'Alarm "{name}" deleted', {})
         return {}
@@ -173,9 +174,10 @@ class Alarms:
         alarm.update(
             StateValue=state, StateReason=reason, StateUpdatedTimestamp=now, StateTransitionedTimestamp=now
         )
-        subject = f'{state}: "{name if len(name) <= 55 else name[:52] + "..."}" in {REGION_NAME}'
+        place = REGION_NAMES.get(self.region, self.region)
+        subject = f'{state}: "{name if len(name) <= 55 else name[:52] + "..."}" in {place}'
         for topic in alarm[_ACTIONS[state]] if alarm["ActionsEnabled"] else ():
-            error = sns.notify(topic, subject, json.dumps(_message(alarm, old), separators=(",", ":")))
+            error = sns.notify(topic, subject, json.dumps(_message(alarm, old, place), separators=(",", ":")))
             summary = f"{'Failed to execute' if error else 'Successfully executed'} action {topic}"
             result = {"actionState": "Failed" if error else "Succeeded", "error": error or None}
             self._note(name, now, "Action", summary, result)
@@ -193,7 +195,7 @@ def _actions(alarm: Json) -> list[str]:
     return [arn for key in _ACTIONS.values() for arn in alarm.get(key, [])]
 
 
-def _check(asked: Json) -> None:
+def _check(asked: Json, region: str) -> None:
     if asked.keys() & _UNSUPPORTED or "WallClockWindow" in asked.get("EvaluationWindow", {}):
         raise NotImplementedError(f"alarms with {', '.join(sorted(_UNSUPPORTED))} or WallClockWindow")
     if missing := [key for key in _REQUIRED if key not in asked]:
@@ -217,8 +219,8 @@ def _check(asked: Json) -> None:
             raise _invalid(f"Invalid arn syntax: {arn}")
         if parts[2] != "sns":
             raise NotImplementedError(f"the alarm action {arn}")
-        if parts[3] != REGION:
-            raise _invalid(f"Invalid region {parts[3]} specified. Only {REGION} is supported.")
+        if parts[3] != region:
+            raise _invalid(f"Invalid region {parts[3]} specified. Only {region} is supported.")
 
 
 def _reason(alarm: Json, state: str, values: dict[int, float]) -> str:
@@ -239,7 +241,7 @@ def _time(at: float) -> str:
     return datetime.fromtimestamp(at, UTC).isoformat(timespec="milliseconds").replace("+00:00", "+0000")
 
 
-def _message(alarm: Json, old: str) -> Json:
+def _message(alarm: Json, old: str, place: str) -> Json:
     same = ("MetricName", "Namespace", "Period", "EvaluationPeriods", "DatapointsToAlarm", "Threshold")
     return {
         "AlarmName": alarm["AlarmName"],
@@ -249,7 +251,7 @@ def _message(alarm: Json, old: str) -> Json:
         "NewStateValue": alarm["StateValue"],
         "NewStateReason": alarm["StateReason"],
         "StateChangeTime": _time(alarm["StateUpdatedTimestamp"]),
-        "Region": REGION_NAME,
+        "Region": place,
         "AlarmArn": alarm["AlarmArn"],
         "OldStateValue": old,
         **{key: alarm[key] for key in _ACTIONS.values()},

@@ -3,6 +3,7 @@
 Invariant: no thread runs and no service model is loaded until the region has an alarm or gets such a call.
 
 Simulated:
+- [documented] metrics and alarms exist only in their region <CloudWatch user guide: using alarms>
 - [documented] CloudWatch speaks JSON, with the error codes of its query protocol, and accepts gzip
   <botocore's service models>
 - [not supported by the lab] CloudWatch's query and CBOR protocols, which the locked botocore does not use;
@@ -29,15 +30,18 @@ TICK_S = 10
 
 
 class Monitoring:
-    """The three services. `alarms` holds all state that moto does not; `now` returns Unix time."""
+    """The three services. `regions` holds all state that moto does not; `now` returns Unix time."""
 
-    def __init__(self, alarms: Alarms | None = None) -> None:
-        self.alarms = alarms or Alarms(Metrics())
+    def __init__(self, *saved: Alarms) -> None:
+        self.regions = {alarms.region: alarms for alarms in saved}
         self.now: Callable[[], float] = time.time
         self.lock = threading.Lock()
         self._closed = threading.Event()
         self._evaluating = False
         self._start_evaluating()
+
+    def alarms_in(self, region: str) -> Alarms:
+        return self.regions.get(region) or self.regions.setdefault(region, Alarms(Metrics(), region))
 
     def answer(self, call: Call) -> Answer | None:
         """Answer the call, or return None if moto should. Use under `lock`. Raises Refused."""
@@ -50,7 +54,8 @@ class Monitoring:
 
     def evaluate(self) -> None:
         with self.lock:
-            self.alarms.evaluate(self.now())
+            for alarms in list(self.regions.values()):
+                alarms.evaluate(self.now())
 
     def close(self) -> None:
         self._closed.set()
@@ -63,7 +68,7 @@ class Monitoring:
             dashboards.check(asked.get("DashboardName", ""), asked.get("DashboardBody", ""))
         if "Dashboard" in call.action or ":dashboard/" in asked.get("ResourceARN", ""):
             return None
-        if (handler := self._handlers().get(call.action)) is None:
+        if (handler := self._handlers(self.alarms_in(call.region)).get(call.action)) is None:
             raise NotImplementedError(call.action)
         if len(call.body) > REQUEST_BYTES_MAX:
             raise Refused("RequestEntityTooLarge", f"Request size exceeded {REQUEST_BYTES_MAX} bytes", 413)
@@ -73,8 +78,8 @@ class Monitoring:
         self._start_evaluating()
         return json_answer(result)
 
-    def _handlers(self) -> dict[str, Callable[[Json, float], Json]]:
-        alarms, metrics = self.alarms, self.alarms.metrics
+    def _handlers(self, alarms: Alarms) -> dict[str, Callable[[Json, float], Json]]:
+        metrics = alarms.metrics
         return {
             "PutMetricData": metrics.put,
             "GetMetricStatistics": metrics.statistics,
@@ -92,7 +97,7 @@ class Monitoring:
         }
 
     def _start_evaluating(self) -> None:
-        if self.alarms.by_name and not self._evaluating:
+        if not self._evaluating and any(alarms.by_name for alarms in list(self.regions.values())):
             self._evaluating = True
             threading.Thread(target=self._keep_evaluating, name="alarms", daemon=True).start()
 
