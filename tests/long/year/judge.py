@@ -9,6 +9,9 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from itertools import chain
 
 from ec2_lab.model import REGIONS
 from primacy.common.wait import poll
@@ -30,20 +33,17 @@ STANDBY_WAYS = ("direct", "reader", "balancer")
 
 def findings(team: Team, may_fire: Collection[str]) -> list[str]:
     ended = time.time()
-    checks: list[tuple[Callable[[], Iterator[str]], float]] = [
-        (lambda: writes(team, ended), SETTLE_S),
-        (lambda: rows(team), 0),
-        (lambda: logins(team), 0),
-        (lambda: subscriber(team), SETTLE_S),
-        (lambda: s3(team), 0),
-        (lambda: verify(team), 60),
-        (lambda: backup(team), SETTLE_S),
-        (lambda: doctor(team), 60),
-        (lambda: stuck_alerts(team), SETTLE_S + 300),  # failed logins count for five minutes
-        (lambda: events(team, may_fire), 0),
-        (lambda: history(team), 60),
+    stages: list[dict[Callable[[Team], Iterator[str]], float]] = [  # the checks of a stage run in parallel
+        {partial(writes, since=ended): SETTLE_S},
+        {rows: 0, logins: 0, s3: 0, subscriber: SETTLE_S, verify: 60, backup: SETTLE_S, doctor: 60},
+        {stuck_alerts: SETTLE_S + 300, history: 60},  # failed logins count for five minutes
+        {partial(events, may_fire=may_fire): 0},
     ]
-    return [finding for check, within_s in checks for finding in _settled(check, within_s)]
+    found: list[str] = []
+    for stage in stages:
+        with ThreadPoolExecutor(len(stage)) as pool:
+            found += chain(*pool.map(_settled, (partial(check, team) for check in stage), stage.values()))
+    return found
 
 
 def _settled(check: Callable[[], Iterator[str]], within_s: float) -> list[str]:
