@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from ec2_lab import call_lock, control
 from ec2_lab.errors import CommandFailed
+from ec2_lab.image import pgdg
 from ec2_lab.model import (
     API_ADDRESS,
     DYNAMODB_ADDRESS,
@@ -72,6 +73,19 @@ class Endpoint:
         flags = os.O_CREAT | os.O_WRONLY | os.O_TRUNC
         with os.fdopen(os.open(self.file(paths), flags, 0o600), "w") as file:
             json.dump(asdict(self), file)
+
+
+def exports(paths: LabPaths, image_root: Path) -> dict[str, str]:
+    """Return the environment variables that point AWS clients and the playbooks at a running lab."""
+    endpoint, fingerprint = Endpoint.read(paths), pgdg.fingerprint(image_root)
+    return {
+        "AWS_ENDPOINT_URL": endpoint.url,
+        "AWS_REGION": endpoint.region,
+        "AWS_DEFAULT_REGION": endpoint.region,
+        "AWS_ACCESS_KEY_ID": endpoint.access_key_id,
+        "AWS_SECRET_ACCESS_KEY": endpoint.secret_access_key,
+        **({"EC2_LAB_PGDG_FINGERPRINT": fingerprint} if fingerprint else {}),
+    }
 
 
 def _fresh_endpoint(port: int) -> Endpoint:

@@ -13,6 +13,7 @@ from typing import Any
 import yaml
 
 from ec2_lab.image.recipe import PGDG, POSTGRES, release_of
+from failover_agent.paths import CONTROL_SOCKET
 from rehearsal import dead_ends
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
@@ -21,7 +22,7 @@ from rehearsal.waiting import Check, wait_for
 ORDER_S = 180.0  # how long a refused command is retried
 CHANGE_S = 900.0
 ROOT = Path(__file__).resolve().parents[2]
-AGENT_SOCKET = "/run/failover-agent/control.sock"
+AGENT_SOCKET = str(CONTROL_SOCKET)
 SPEEDUPS = ("ANSIBLE_ACTION_PLUGINS", "ANSIBLE_CONNECTION_PLUGINS")  # as `./run` sets them
 Say = Callable[[str], None]
 Status = dict[str, Any]

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
-from ec2_lab import control, enter
+from ec2_lab import control, daemon, enter
 from ec2_lab.errors import LabError
 from ec2_lab.image.recipe import POSTGRES
 from ec2_lab.model import REGIONS, LabPaths, host_name
@@ -145,11 +145,7 @@ class Lab:
         The secrets are stored and removed with the lab's disks. Otherwise the controller would mistake a new
         lab for the cluster that it has already initialised.
         """
-        exported = {}
-        for line in self.call("env").splitlines():
-            if line.startswith("export ") and "=" in line:
-                key, value = line.removeprefix("export ").split("=", 1)
-                exported[key] = value.strip("'\"")
+        exported = daemon.exports(LabPaths(self.name), Path(self._ask("/status")["image"]))
         here = dict.fromkeys(("AWS_REGION", "AWS_DEFAULT_REGION"), self.region)
         return {
             **os.environ,

@@ -225,21 +225,9 @@ def _table(rows: list[dict[str, Any]], columns: tuple[str, ...]) -> None:
 @click.pass_obj
 def env(paths: LabPaths) -> None:
     """Print the variables that point AWS clients at the lab: eval "$(ec2-lab env)"."""
-    from ec2_lab.daemon import Endpoint
-    from ec2_lab.image import pgdg
+    from ec2_lab.daemon import exports
 
-    fingerprint = pgdg.fingerprint(Path(call(paths, "/status")["image"]))
-    endpoint = Endpoint.read(paths)
-    exports = {
-        "AWS_ENDPOINT_URL": endpoint.url,
-        "AWS_REGION": endpoint.region,
-        "AWS_DEFAULT_REGION": endpoint.region,
-        "AWS_ACCESS_KEY_ID": endpoint.access_key_id,
-        "AWS_SECRET_ACCESS_KEY": endpoint.secret_access_key,
-    }
-    if fingerprint:
-        exports["EC2_LAB_PGDG_FINGERPRINT"] = fingerprint
-    for name, value in exports.items():
+    for name, value in exports(paths, Path(call(paths, "/status")["image"])).items():
         click.echo(f"export {name}={value}")
 
 

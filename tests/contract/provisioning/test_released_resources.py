@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 import shutil
-import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +17,7 @@ import pytest
 import yaml
 
 from primacy.node.monitor.cloudwatch import names
+from rehearsal.release import unpack
 from tests.contract.provisioning.account import REGIONS, Account, Key, Snapshot, differences
 from tests.contract.provisioning.operators import EVERY_FEATURE, TAG, VALUE, Operator
 from tests.unit.ec2_lab.api_lab import Lab
@@ -61,8 +61,7 @@ class Upgrader(Operator):
         super().__init__(lab, place)
         self.tree = place / "release"
         self.tree.mkdir()
-        packed = subprocess.run(["git", "archive", release], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-        subprocess.run(["tar", "-x", "-C", self.tree], input=packed.stdout, check=True)
+        unpack(release, self.tree)
         shutil.rmtree(self.inventory)
         shutil.copytree(self.tree / "inventory/example", self.inventory)
         self.sets(**FEATURES[release])
