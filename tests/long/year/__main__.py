@@ -12,8 +12,9 @@ from rehearsal.errors import RehearsalError
 from rehearsal.frozen import REGIONS
 from rehearsal.lab import Lab
 
-from .life import live
+from .life import live, recover_from_freeze
 from .operations import order
+from .team import Team
 
 UNFINISHED = 3
 
@@ -38,6 +39,7 @@ def main() -> int:
         if saved in REGIONS.names() and not lab.is_up():
             lab.call("up", "--from", saved, timeout_s=900)
             REGIONS.delete(saved)
+            recover_from_freeze(Team(lab.name, args.seed, args.pair))
         team = live(lab.name, args.seed, args.pair, time.time() + args.minutes * 60)
     except (AssertionError, RehearsalError, KeyboardInterrupt) as error:
         print(f"{type(error).__name__}: {error}", file=sys.stderr)

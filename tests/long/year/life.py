@@ -17,11 +17,12 @@ from rehearsal.cluster import Cluster
 from rehearsal.demos.demo import provide
 from rehearsal.lab import Lab
 from rehearsal.pair import ROUND_TRIP_S, Pair, name_of, region
+from rehearsal.waiting import wait_for
 from tests.lab.backups import back_up_what_is_due
 
 from . import application, judge
 from .operations import ALL_AWAY, Operation, order, stop_and_start
-from .team import Team, sql
+from .team import HEALTHY_S, Team, sql
 
 COPY = "copy"
 
@@ -37,7 +38,7 @@ def live(lab_name: str, seed: int, pair: bool, until: float = float("inf")) -> T
         team.operation = operation.name
         if f"{operation.name}: judge" in team.notes.done:
             continue
-        if time.time() > until:
+        if number > 1 and time.time() > until:
             return None
         team.say(f"operation {number} of {len(operations)}")
         team.once("begin", time.time)
@@ -47,6 +48,16 @@ def live(lab_name: str, seed: int, pair: bool, until: float = float("inf")) -> T
     team.operation = "the_end"
     the_end(team)
     return team
+
+
+def recover_from_freeze(team: Team) -> None:
+    """Wait for the hosts, and discard the alerts about their power-off, which no operation has caused."""
+    team.wait_until_healthy()
+    wait_for("the alerts to end", lambda: not any(judge.stuck_alerts(team)), HEALTHY_S, 5)
+    for cluster in team.clusters:
+        list(judge.received(cluster))
+    if team.notes.pair:
+        Pair.in_lab(team.lab_name).fault("peering", "delay", str(ROUND_TRIP_S))
 
 
 def _judge(team: Team, operation: Operation) -> None:
