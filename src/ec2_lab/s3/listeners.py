@@ -72,6 +72,7 @@ class Listeners:
     def _serve(self, where: tuple[str, int] | str, app: Wsgi, tls: _Tls | None = None) -> None:
         server = wsgi.Server(where, app, timeout=IDLE_S, request_queue_size=BACKLOG)
         server.requests = ThreadPool(server, min=THREADS, max=THREADS)
+        server.keep_alive_conn_limit = BACKLOG  # above the default of 10, pgBackRest repeats its uploads
         server.shutdown_timeout = 1
         server.max_request_body_size = BODY_BYTES_MAX
         server.ssl_adapter = tls
