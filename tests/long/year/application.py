@@ -112,8 +112,9 @@ def commits(cluster: Cluster) -> dict[int, str]:
     return {int(line[0]): line[1] for line in lines if len(line) == 2}
 
 
-def has_written(cluster: Cluster, since_ns: int) -> bool:
-    return any(order > since_ns and way == "direct" for order, way in commits(cluster).items())
+def ways_since(cluster: Cluster, since_ns: float) -> set[str]:
+    """Return the ways by which the application has written since then."""
+    return {way for order, way in commits(cluster).items() if order > since_ns}
 
 
 def install_subscriber(cluster: Cluster) -> None:

@@ -60,7 +60,7 @@ def _settled(check: Callable[[], Iterator[str]], within_s: float) -> list[str]:
 
 def writes(team: Team, since: float) -> Iterator[str]:
     for cluster in team.clusters:
-        ways = {way for order, way in application.commits(cluster).items() if order > since * NS}
+        ways = application.ways_since(cluster, since * NS)
         for way in {"direct", *(["pool"] if cluster == team.writer else [])} - ways:
             log = application.on_host(cluster, "journalctl", "-u", "shop", "-o", "cat", "-n", "2")
             yield f"the application of {name_of(cluster)} does not write {way}: {log}"

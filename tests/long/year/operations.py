@@ -62,7 +62,9 @@ def _subscribe_again(team: Team) -> None:
     team.wait_until_healthy()
     slot = f"orders_{len(team.notes.done)}"
     first, now = team.cluster_in(REGIONS[0]), time.time_ns()
-    wait_for("the DNS name to reach the writer", partial(application.has_written, first, now), 180, 2)
+    wait_for(
+        "the DNS name to reach the writer", lambda: "direct" in application.ways_since(first, now), 180, 2
+    )
     team.once("subscribe again", partial(application.subscribe, first, slot))
 
 
