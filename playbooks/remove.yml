@@ -41,11 +41,16 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
-- name: Remove the CloudWatch alarms and dashboard, before the monitors stop
+- name: Keep the autoscaler and CloudWatch from reacting to the removal
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
+    - name: Hold the read replicas
+      ansible.builtin.include_role:
+        name: remove
+        tasks_from: hold_replicas
+
     - name: Remove the alarms and the dashboard
       ansible.builtin.include_role:
         name: monitor
@@ -102,9 +107,22 @@
     - name: Refresh the inventory
       ansible.builtin.meta: refresh_inventory
 
+    - name: Report the read replicas that were stopped
+      ansible.builtin.debug:
+        msg: >-
+          ReplicasRemain: {{ remove_left | join(', ') }} did not run and still has Primacy, so it will serve no client. HINT: terminate
+          the instance and delete its data volume, which holds only an old copy of the database.
+      when: remove_hosts | default([]) | length == 0 and remove_left | length > 0
+      vars:
+        remove_left: >-
+          {{ primacy_replica_hosts | difference(groups['remove_standby'] | default([]) + groups['remove_no_more'] | default([])) | sort }}
+
 - name: Remove the standbys from Prometheus's targets
   ansible.builtin.import_playbook: internal/prometheus.yml
   when: remove_hosts | default([]) | length > 0
+
+- name: Hand the other read replicas back to the autoscaler
+  ansible.builtin.import_playbook: internal/release_replicas.yml
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -4,7 +4,7 @@
 #   ansible-playbook playbooks/restore.yml -i inventory/NAME -e restore_cluster=NAME [-e restore_to=2026-12-24T16:05:00Z]
 - name: Check the values
   ansible.builtin.import_playbook: internal/check_values.yml
-  vars: {check_takes_lock: true, check_operation: restore}
+  vars: {check_takes_lock: true}
 
 - name: Plan the restore
   hosts: localhost
@@ -81,6 +81,9 @@
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
+
+- name: Describe the cluster to its future partner
+  ansible.builtin.import_playbook: internal/partner.yml
 
 - name: Report what is left to do
   hosts: localhost

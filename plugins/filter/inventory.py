@@ -58,7 +58,7 @@ def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = ""
 def operation_problems(hostvars: Variables, operation: str, secrets_dir: str) -> list[str]:
     """Return one message for each feature of the cluster that rules the operation out."""
     nodes = hostvars["localhost"]["groups"].get("db", [])
-    found = features.built(Path(secrets_dir).expanduser(), nodes)
+    found = features.built(Path(secrets_dir).expanduser())
     for host in ("localhost", *sorted(nodes)[:1]):  # a node also has the variables of its groups
         found |= features.declared(_values(hostvars[host], features.VARIABLES))
     return [str(refused) for refused in matrix.refusals(operation, found)]

@@ -15,7 +15,8 @@ partner__own:
     primacy_witness_region: "{{ primacy_witness_region }}"
   limits: "{{ {'max_connections': postgresql_max_connections | default(200)} | combine(postgresql_settings | default({}, true)) }}"
   replication_auth: "{{ primacy_replication_auth }}"
-  brings_data: "{{ postgresql_adopt_host | default('', true) != '' and primacy_identifier_file is not file }}"
+  brings_data: >-
+    {{ (postgresql_adopt_host | default('') or restore_cluster | default('')) is truthy and primacy_identifier_file is not file }}
   backup: >-
     {{ {'bucket': primacy_backup_bucket, 'stanza': primacy_stanza, 'kms_key': primacy_backup_kms_key} if primacy_backup | bool else none }}
   writer_name: "{{ primacy_writer_name }}"

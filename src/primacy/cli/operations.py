@@ -11,7 +11,7 @@ from primacy.inventory import features, matrix
 
 def require(cluster: Cluster, operation: str, more: Mapping[str, str] | None = None) -> None:
     """Raise Failure with all refusals by what is built, and by `more`. A playbook adds the declared."""
-    built = features.built(cluster.secrets_dir, (host.name for host in cluster.replicas))
+    built = features.built(cluster.secrets_dir)
     if refusals := matrix.refusals(operation, {**built, **(more or {})}):
         first, *others = refusals
         hint = "\n".join((first.hint[:1].upper() + first.hint[1:], *map(str, others)))

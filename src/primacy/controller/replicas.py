@@ -76,7 +76,7 @@ def hold(
     else:
         skipped = dict.fromkeys(waiting, f"it did not start in {START_S} s") | skipped
     # The autoscaler must not start a replica with an outdated pg_hba.conf or certificate.
-    item.update(skipped=" ".join(sorted({*skipped, *note.get("skipped", "").split()} & instances.keys())))
+    item.update(skipped=" ".join(sorted({*skipped, *note.get("skipped", "").split()})))
     return skipped
 
 

@@ -74,7 +74,6 @@ _DETACH_MEANWHILE = (
     "afterwards, tear the former standby cluster down, and build one with another name or backup bucket",
 )
 _LEAVE_PACEMAKER = ("set `ha_stack: agents`", "run `playbooks/change_stack.yml`")
-_DROP_REPLICAS = ("remove `primacy_replicas`", "run `playbooks/shrink.yml`")
 _STOP_INSTANCE = "set `primacy_fencing.method: stop-instance`"
 _NAT = ("set `primacy_way_out: nat-instances`, or nat-gateway",)
 _BACKUPS = "set `primacy_backup: true`"
@@ -83,8 +82,8 @@ _WHOLE_SUBNET = "a network ACL isolates a whole subnet"
 # fmt: off
 _OPERATIONS = (
     Cell(
-        "major-upgrade", "no-backups", "NoFallback", Basis.PRECONDITION,
-        "an upgrade cannot be undone once the new version has started",
+        "major-upgrade", "no-backups", "NoFallback", Basis.POSTGRESQL,
+        "`pg_upgrade --link` cannot be undone once the new version has started",
         ("with the old postgresql_version, set `primacy_backup: true` and run `playbooks/backup.yml`; or keep"
          " a standby on the old version with `-e upgrade_hold_back=NODE`",),
         ("src/primacy/inventory/upgrade.py", "the cluster has no backups"),
@@ -117,18 +116,11 @@ _OPERATIONS = (
         _DETACH_MEANWHILE,
     ),
     Cell(
-        "restore", "partner", "NotInAPair", Basis.PRECONDITION,
-        "a standby cluster is copied from a writer that already serves",
-        ("remove `primacy_partner` from the new cluster's inventory",
-         "give it a primacy_secrets_dir without a pair.json", "after the restore, build a standby cluster"),
-    ),
-    *(
-        Cell(
-            operation, "replicas", "ReplicasRemain", Basis.PRECONDITION,
-            "they would be left without an autoscaler and a WAL archive",
-            _DROP_REPLICAS,
-        )
-        for operation in ("remove-standby", "remove")
+        "restore", "built-partner", "PartnerRefused", Basis.POSTGRESQL,
+        "a restored cluster begins a timeline of its own, so it cannot be the standby of a running one",
+        ("to rebuild one cluster of a pair, run `playbooks/site.yml` instead, which copies the partner",
+         "for a new pair, name a partner that does not exist yet, and build it after the restore"),
+        ("src/primacy/controller/partner/pairing.py", "would adopt or restore another"),
     ),
     *(
         Cell(
@@ -152,8 +144,8 @@ _OPERATIONS = (
         ("roles/remove/tasks/refuse.yml", "BalancerRemains"),
     ),
     Cell(
-        "remove", "partner", "NotInAPair", Basis.PRECONDITION,
-        "without agents, nothing would keep the two clusters from both accepting writes",
+        "remove", "partner", "NotInAPair", Basis.POSTGRESQL,
+        "a primary does not notice that a standby was promoted, so without agents both regions could write",
         _DETACH,
     ),
     Cell(

@@ -6,7 +6,7 @@ Values may be unvalidated, because remove.yml and teardown.yml must work with a 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -96,6 +96,7 @@ FEATURES = {
         "secrets in a directory", _when("primacy_secrets", lambda is_: is_ != "secrets-manager", "directory")
     ),
     "postgresql-13": Feature("PostgreSQL 13", _when("postgresql_version", lambda is_: str(is_) == "13")),
+    "built-partner": Feature("a partner that is already built"),
     "migration": Feature("a migration or a blue/green upgrade in progress"),
     "old-pgbouncer": Feature("PgBouncer before 1.20"),
     "archive-command": Feature("one WAL archive of your own for all generations"),
@@ -111,12 +112,10 @@ def declared(values: Values) -> dict[str, str]:
     return {name: setting for name, setting in found.items() if setting}
 
 
-def built(secrets_dir: Path, db_hosts: Iterable[str]) -> dict[str, str]:
+def built(secrets_dir: Path) -> dict[str, str]:
     """Return the features that the cluster still has, whatever the inventory says, each with the evidence."""
     records = {"partner": secrets_dir / "pair.json", "pacemaker": secrets_dir / "stack"}
-    found = {name: f"recorded in {file}" for name, file in records.items() if file.is_file()}
-    replicas = sorted(host for host in db_hosts if re.fullmatch(r"read\d+", host))
-    return found | ({"replicas": ", ".join(replicas)} if replicas else {})
+    return {name: f"recorded in {file}" for name, file in records.items() if file.is_file()}
 
 
 def installed(

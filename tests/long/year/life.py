@@ -2,29 +2,23 @@
 
 from __future__ import annotations
 
-import json
-import shutil
 import time
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
-from typing import Any
 
 from ec2_lab.model import REGIONS
 from rehearsal import everything, replicas
-from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.demos.demo import provide
 from rehearsal.lab import Lab
-from rehearsal.pair import ROUND_TRIP_S, Pair, name_of, region
+from rehearsal.pair import ROUND_TRIP_S, Pair, name_of
 from rehearsal.waiting import wait_for
 from tests.lab.backups import back_up_what_is_due
 
 from . import application, judge
+from .end import the_end
 from .operations import ALL_AWAY, Operation, order, stop_and_start
-from .team import HEALTHY_S, Team, sql
-
-COPY = "copy"
+from .team import HEALTHY_S, Team
 
 
 def live(lab_name: str, seed: int, pair: bool, until: float = float("inf")) -> Team | None:
@@ -110,51 +104,3 @@ def _add_partner(team: Team, first: Cluster) -> None:
     for turn, cluster in enumerate([*pair.both, *pair.both], start=1):
         team.play(cluster, "site.yml", step=f"site.yml {turn} of 4")
     pair.fault("peering", "delay", str(ROUND_TRIP_S))
-
-
-def the_end(team: Team) -> None:
-    """Tear everything down, and find every order in a new cluster that is restored from the final backup."""
-    writer = team.writer
-
-    def stop() -> list[int]:
-        for cluster in team.clusters:
-            application.on_host(cluster, "systemctl", "stop", "shop")
-        return sorted(judge.promised(team))
-
-    promised = team.once("stop the application", stop)
-    if team.notes.pair:
-        team.once("detach", partial(region, writer, "detach", "--yes"))
-    for cluster in team.clusters:
-        no_backup: dict[str, Any] = {} if cluster == writer else {"teardown_final_snapshot": False}
-        team.play(cluster, "teardown.yml", teardown_confirm=name_of(cluster), **no_backup)
-    copy = Cluster(writer.lab, inventory=team.once("copy the inventory", partial(_inventory_of_copy, team)))
-    team.play(copy, "restore.yml", restore_cluster=name_of(writer))
-
-    def check() -> None:
-        assert set(promised) <= set(map(int, sql(copy, "SELECT id FROM orders").split()))
-        stored = client(copy.lab, "secretsmanager").get_secret_value(SecretId=f"primacy/{COPY}/roles/app")
-        login = json.loads(stored["SecretString"])
-        way = f"service=pool user={login['username']} password={login['password']}"
-        assert int(application.on_host(copy, "psql", way, "-XAtc", "SELECT count(*) FROM orders"))
-
-    team.once("find every order in the copy", check)
-    team.play(copy, "teardown.yml", step="teardown.yml of the copy", teardown_confirm=COPY)
-    assert [host for cluster in team.clusters for host in cluster.lab.running("")] == []
-
-
-def _inventory_of_copy(team: Team) -> str:
-    source = Path(team.writer.inventory)
-    copy = replace(
-        team.writer, inventory=str(shutil.copytree(source, source.with_name(COPY), dirs_exist_ok=True))
-    )
-    team.edit(
-        copy,
-        primacy_cluster=COPY,
-        primacy_secrets_dir="{{ inventory_dir }}/.secrets",
-        primacy_node_count=1,
-        primacy_mode="async",
-        primacy_partner={},
-        primacy_witness_region="",
-        primacy_writer_dns={},
-    )
-    return copy.inventory

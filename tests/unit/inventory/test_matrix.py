@@ -155,13 +155,13 @@ def test_every_operation_that_the_table_refuses_consults_it() -> None:
 
 
 def test_what_is_built_is_refused_although_the_inventory_no_longer_has_it(tmp_path: Path) -> None:
-    assert matrix.refusals("remove", features.built(tmp_path, ["db1", "db2"])) == []
+    assert matrix.refusals("remove", features.built(tmp_path)) == []
     (tmp_path / "pair.json").touch()
     (tmp_path / "stack").touch()
 
-    refusals = matrix.refusals("remove", features.built(tmp_path, ["db1", "read1"]))
+    refusals = matrix.refusals("remove", features.built(tmp_path))
 
-    assert {one.name for one in refusals} >= {"NotInAPair", "PacemakerDecides", "ReplicasRemain"}
+    assert {one.name for one in refusals} >= {"NotInAPair", "PacemakerDecides"}
 
 
 def test_malformed_values_do_not_keep_an_operation_from_being_checked() -> None:

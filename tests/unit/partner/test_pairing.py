@@ -102,6 +102,20 @@ def test_a_new_cluster_never_creates_a_database_beside_a_partner_that_may_have_o
     assert named in new.refusal()
 
 
+def test_a_restored_cluster_may_name_a_partner_that_is_not_built(lab, tmp_path, new):
+    new.names(Cluster(lab, tmp_path, "later", "eu-central-1", 3))
+    new.own["brings_data"] = True
+
+    new.build()
+
+    assert new.partner() is None
+
+
+def test_a_cluster_is_not_restored_beside_its_standby_cluster_even_if_that_is_unreachable(shop, standby):
+    shop.own["brings_data"] = True
+    assert "would adopt or restore" in shop.refusal(silence="timed out")
+
+
 def test_a_new_cluster_is_refused_while_the_partners_region_is_unreachable(shop, new):
     shutil.rmtree(shop.root)
     assert "timed out" in new.refusal(silence="timed out")

@@ -87,6 +87,12 @@ def plan(own: Description, request: Request, ours: Files, partner: Partner) -> P
             f" {recorded['cluster']} in {recorded['region']}, and a pair takes no third cluster",
             "detach the pair, remove primacy_partner and run site.yml before you name another",
         )
+    if own["brings_data"] and (recorded or partner.nodes["members"]):
+        raise Refused(
+            f"{named['cluster']} has a database, and this cluster would adopt or restore another",
+            "to copy the partner, run site.yml without postgresql_adopt_host and restore_cluster. Otherwise"
+            " remove primacy_partner, or name one that does not exist yet",
+        )
     other = their_record.get("own")
     if other:
         _check_name(other, named)
@@ -157,11 +163,6 @@ def _first_files(
         )
     if not (partner.nodes["members"] and shared_secrets.identifier(partner.files, other["generation"])):
         raise Refused(f"{name} has no database to copy", "run its site.yml to the end first")
-    if own["brings_data"]:
-        raise Refused(
-            f"{name} has a database, and this cluster would adopt or restore another",
-            "remove postgresql_adopt_host and restore_cluster: a standby cluster copies its partner",
-        )
     if own["backup"] and existing_systems(own["region"], own["backup"]["bucket"], own["backup"]["stanza"]):
         # Even with the same system identifier, it may hold timelines that the pair would use again (N2).
         raise Refused(
