@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -22,6 +23,7 @@ from primacy.cli import operations, pair
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, reported
 from primacy.cli.text import note, printable, progress
+from primacy.common import errors
 from primacy.common.ownership import Owner
 from primacy.common.wait import call_with_retry, poll
 from primacy.hosts import healthy
@@ -33,7 +35,7 @@ if TYPE_CHECKING:
 HEALTHY_S = 900.0
 ORDER_S = 120.0
 COMMAND_S = 240.0  # longer than the monitor's TimeoutStartSec
-AGAIN = "Remove the cause, then run `primacy stop --yes` or `primacy start`."
+AGAIN = "Remove the cause, then run `primacy stop --yes` or `primacy start`; in a pair, with --partner."
 TIMER = "/etc/systemd/system/failover-monitor.timer"
 # The timer starts the monitor if a node runs on without `primacy start`, which would otherwise go unnoticed.
 MUTE = f"""set -e; test -e /etc/systemd/system/failover-monitor.service || exit 0
@@ -76,14 +78,13 @@ def stop(cluster: Cluster, yes: bool, partner: Sequence[str]) -> None:
     """
     other = pair.partner_of(cluster, partner)
     operations.require(cluster, "stop")
-    with contextlib.ExitStack() as locks:
-        powers = {one: locks.enter_context(_power(one, "primacy stop")) for one in (cluster, other) if one}
-        sides = _recorded(powers)
-        is_quiet = len(sides) == len(powers) and all(side.record.is_quiet for side in sides)
-        is_serving = not is_quiet or all(side.record.ids("db")[0] in side.power.running() for side in sides)
-        if is_serving:
-            clusters = pair.writer_first(cluster, other) if other else (cluster,)
-            sides = [_checked(one, powers[one]) for one in clusters]
+    with _locked("primacy stop", cluster, other) as powers:
+        quiet = [side for side in _recorded(powers) if side.record.is_quiet]
+        if all(side.record.ids("db")[0] in side.power.running() for side in quiet):
+            quiet = []  # no primary is off yet, so all are checked again
+        left = [one for one in powers if one not in {side.cluster for side in quiet}]
+        serving = [_checked(one, powers[one]) for one in (pair.writer_first(*left) if left[1:] else left)]
+        sides = serving + quiet
         if not yes:
             names = "; ".join(map(_running_names, sides))
             raise Failure("NotConfirmed", f"these instances would stop: {names}", "Confirm that with --yes.")
@@ -91,12 +92,13 @@ def stop(cluster: Cluster, yes: bool, partner: Sequence[str]) -> None:
             side.save()
             side.power.mute(side.record.alarms)
             side.switch(side.record.ids("mon"), on=False)
-        if is_serving:
-            _quiesce(sides)
+        if serving:
+            _quiesce(serving)
         for side in sides:
             _power_off(side)
+    again = shlex.join(["primacy", "start", *(f"--partner={one}" for one in partner)])
     for side in sides:
-        click.echo(printable(f"{side.cluster.name} is stopped. `primacy start` starts it again."))
+        click.echo(printable(f"{side.cluster.name} is stopped. `{again}` starts it again."))
 
 
 @click.command(short_help="Start a cluster that `primacy stop` has stopped.")
@@ -105,30 +107,25 @@ def stop(cluster: Cluster, yes: bool, partner: Sequence[str]) -> None:
 def start(cluster: Cluster, partner: Sequence[str]) -> None:
     """Start the instances, wait until the cluster is healthy, and resume failover and the alerts.
 
-    If the command is interrupted, run it again. Without --partner, the writer of a pair starts alone.
+    If the command is interrupted, run it again. In a pair, only a writer with a witness becomes healthy
+    without its partner.
     """
     other = pair.partner_of(cluster, partner) if partner else None
-    with contextlib.ExitStack() as locks:
-        powers = {one: locks.enter_context(_power(one, "primacy start")) for one in (cluster, other) if one}
-        sides = _recorded(powers)
+    with _locked("primacy start", cluster, other) as powers:
+        sides, failures = _recorded(powers), []
         for one in powers.keys() - {side.cluster for side in sides}:
             _require_running(one, powers[one])
-        for side in sides:
-            side.switch(side.record.ids(but=("db", "mon")), on=True)
-        for side in sides:
-            side.switch(side.record.ids("db"), on=True)
-        holders = {}
-        for side in sides:
-            progress(f"Waiting until {side.cluster.name} is healthy")
-            holders[side.cluster] = _await_healthy(side.cluster, HEALTHY_S, AGAIN)["holder"]
-        for side in sides:
-            side.save(is_quiet=False, primary=holders[side.cluster])
-            if not side.record.was_paused:
-                _run(side.cluster, [side.record.primary], "failoverctl", "resume")
-        for side in sides:
-            _run(side.cluster, _running_nodes(side.power), "sh", "-c", UNMUTE, f"{side.record.at:.0f}")
-        for side in sides:
-            _finish_start(side)
+        for step in (_power_on, _resume_failover, _start_monitors, _finish_start):
+            for side in tuple(sides):
+                try:
+                    step(side)
+                except errors.Failure as failure:
+                    failures.append(failure)
+                    sides.remove(side)
+                    if other:
+                        note(f"{side.cluster.name} has not started: {failure.message}")
+        if failures:
+            raise failures[0]
 
 
 def _recorded(powers: Mapping[Cluster, Power]) -> list[Side]:
@@ -180,10 +177,34 @@ def _power_off(side: Side) -> None:
         side.switch(nat, on=False)
 
 
+def _power_on(side: Side) -> None:
+    """Start all but Prometheus. Only a node that fails ends this; `_finish_start` tries the others again."""
+    replicas = [one for one in side.record.ids("db") if side.record.instances[one][0].startswith("read")]
+    try:
+        side.switch([*side.record.ids(but=("db", "mon")), *replicas], on=True)
+    except errors.Failure as failure:
+        note(failure.message)
+    side.switch([one for one in side.record.ids("db") if one not in replicas], on=True)
+
+
+def _resume_failover(side: Side) -> None:
+    progress(f"Waiting until {side.cluster.name} is healthy")
+    side.save(is_quiet=False, primary=_await_healthy(side.cluster, HEALTHY_S, AGAIN)["holder"])
+    if not side.record.was_paused:
+        _run(side.cluster, [side.record.primary], "failoverctl", "resume")
+
+
+def _start_monitors(side: Side) -> None:
+    _run(side.cluster, _running_nodes(side.power), "sh", "-c", UNMUTE, f"{side.record.at:.0f}")
+
+
 def _finish_start(side: Side) -> None:
-    side.switch(side.record.ids("mon"), on=True)
-    for alarm in side.power.unmute(side.record.alarms):
-        note(f"the alarm {alarm} has not returned to OK")
+    running = side.power.running()
+    try:
+        side.switch([one for one in side.record.instances if one not in running], on=True)
+    finally:
+        for alarm in side.power.unmute(side.record.alarms):
+            note(f"the alarm {alarm} has not returned to OK")
     side.power.forget()
     paused = " Failover is still paused, as before the stop." if side.record.was_paused else ""
     click.echo(printable(f"{side.cluster.name} is running, and {side.record.primary} leads it.{paused}"))
@@ -215,6 +236,12 @@ def _run(cluster: Cluster, hosts: Sequence[str], *argv: str) -> None:
                 raise Failure("RemoteCommandFailed", f"{host}: {done.stderr.strip()}", AGAIN)
 
     call_with_retry(attempt, lambda error: isinstance(error, Failure), ORDER_S, 2)
+
+
+@contextlib.contextmanager
+def _locked(command: str, *clusters: Cluster | None) -> Iterator[dict[Cluster, Power]]:
+    with contextlib.ExitStack() as locks:
+        yield {one: locks.enter_context(_power(one, command)) for one in clusters if one}
 
 
 @contextlib.contextmanager

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from botocore.exceptions import ClientError
 from click.testing import CliRunner
 
 from primacy.cli import power as commands
@@ -165,6 +166,25 @@ def test_either_command_can_follow_an_interrupted_one(shop: Shop, killed_at: str
         assert shop.primacy(command, *["--yes"] * (command == "stop")) == ""
 
     assert is_as_before(shop)
+
+
+def test_a_host_that_cannot_start_keeps_neither_the_nodes_nor_the_alarms_off(shop: Shop, clients) -> None:
+    def refuse(params: dict[str, Any], **_: object) -> None:
+        if params["InstanceIds"] == [shop.ids["app1"]]:
+            raise ClientError({"Error": {"Code": "InsufficientInstanceCapacity"}}, "StartInstances")
+
+    shop.primacy("stop", "--yes")
+    clients["ec2"].meta.events.register(event := "provide-client-params.ec2.StartInstances", refuse)
+    error = shop.primacy("start")
+    clients["ec2"].meta.events.unregister(event, refuse)
+
+    assert (error, RUNNING - shop.running(), shop.is_paused, shop.loud()) == (
+        "AwsCallFailed",
+        {"app1"},
+        False,
+        4,
+    )
+    assert (shop.primacy("start"), is_as_before(shop)) == ("", True)
 
 
 def test_a_refusal_changes_nothing(shop: Shop) -> None:
