@@ -143,8 +143,8 @@
       when:
         - not primacy_has_exporters
         - >-
-          groups['all'] | difference(['localhost']) | map('extract', hostvars) | rejectattr('exporters__retired.rc', 'defined')
-          | length == 0
+          groups['all'] | difference(['localhost'] + groups['db_retired'] | default([])) | map('extract', hostvars)
+          | rejectattr('exporters__retired.rc', 'defined') | length == 0
 
     - name: Store their deletion
       ansible.builtin.include_role:

@@ -334,3 +334,15 @@ def test_status_lists_the_largest_unfinished_tables_and_counts_the_rest():
 )
 def test_invalid_options_are_refused_before_any_node_is_called(nodes, args):
     assert (migrate(*args).exit_code, nodes.calls) == (2, [])
+
+
+@pytest.mark.parametrize(("status", "is_resumed"), [(NONE, True), (REPLICATING, False)])
+def test_a_retired_node_that_runs_does_not_stand_in_for_a_later_migration(
+    nodes, monkeypatch, status, is_resumed
+):
+    resumed, nodes.answers["status"] = [], [status]
+    monkeypatch.setattr(generations, "resume_retirement", lambda _: resumed.append(1) or True)
+
+    assert as_json("abort", "--yes")["ok"]
+
+    assert (bool(resumed), bool(nodes.callers_of("abort"))) == (is_resumed, not is_resumed)

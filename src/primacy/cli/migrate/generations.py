@@ -26,6 +26,10 @@ from primacy.common.wait import wait_until
 ROLE = "primacy_migration"
 CURRENT, NEXT, RETIRED = "db", "db_next", "db_retired"
 AGAIN = "Repeat the command when there is a primary."
+SILENCE = (
+    *("amtool", "silence", "add", "--alertmanager.url=http://127.0.0.1:9093", "--duration=15m"),
+    *("--comment=primacy migrate", 'alertname=~"Primacy(AllNodes|Host|Monitor|Exporter)Unreachable"'),
+)
 AGENT_CONFIG = """
 import json, yaml
 print(json.dumps(yaml.safe_load(open("/etc/failover-agent/agent.yml"))["postgres"]))
@@ -179,23 +183,33 @@ def _require_clients(remaining: Cluster, instead: str) -> None:
 
 def _retire(cluster: Cluster, nodes: Sequence[Host], version: int) -> None:
     """Stop a generation, and configure the cluster without it."""
+    _silence(cluster, nodes)
     with _ec2(cluster, f"stop {_names(nodes)}") as ec2:
         _retag(cluster, nodes, RETIRED)
         ids = [node.instance_id for node in nodes]
-        pending = [
-            {"Name": "instance-state-name", "Values": ["pending"]}
-        ]  # a replica; EC2 cannot stop it yet
+        # A replica may be starting, and EC2 cannot stop it yet.
+        pending = [{"Name": "instance-state-name", "Values": ["pending"]}]
         wait_until(
             lambda: not ec2.describe_instances(InstanceIds=ids, Filters=pending)["Reservations"], 300, 2
         )
         ec2.stop_instances(InstanceIds=ids)
     progress(f"Stopped {_names(nodes)}. `primacy migrate finish --remove-old` terminates them.")
     progress(f"Configuring {_names(cluster.nodes)} as the only generation")
+    hint = f"The migration has ended. To complete it, run site.yml with postgresql_version: {version}."
     try:
         play("site", cluster.sources, _extra_vars({"postgresql_version": version}))
     except Failure as failure:
-        hint = f"The migration has ended. Correct this, and run site.yml with postgresql_version: {version}."
         raise failure.with_hint(hint) from None
+    except KeyboardInterrupt:
+        raise Failure("Canceled", "interrupted", hint) from None
+
+
+def _silence(cluster: Cluster, nodes: Sequence[Host]) -> None:
+    """Silence Prometheus, which scrapes these nodes until site.yml ends. An alert about all names no node."""
+    names = "|".join(node.name for node in nodes)
+    for host in _members(cluster, "mon"):
+        with contextlib.suppress(Failure):
+            cluster.run(host, [*SILENCE, f'node=~"|{names}"'])
 
 
 def _retag(cluster: Cluster, nodes: Sequence[Host], role: str) -> None:

@@ -145,8 +145,6 @@ def move_clients(cluster: Cluster, target: Target, verb: str, timeout_s: float) 
 def end(cluster: Cluster, verb: str, yes: bool, source_is_gone: bool, waive: bool = False) -> Json:
     """Run `finish` or `abort`, or what an interrupted one has left undone. Without `yes`, return the plan."""
     is_generation = generations.has_next(cluster)
-    if yes and not is_generation and generations.resume_retirement(cluster):
-        return {}
     with target_of(cluster) as target:
         is_halfway = is_generation and not target.is_enabled()  # `start` or an earlier run of this stopped
         state = {"phase": "none"} if is_halfway else target.call_with_retry("status")
@@ -156,7 +154,10 @@ def end(cluster: Cluster, verb: str, yes: bool, source_is_gone: bool, waive: boo
         elif not is_running and is_generation:
             _require_clients_on(_side_with_clients(cluster, target.cluster), verb)
         elif not is_running and not target.is_enabled():
-            raise Failure("NoMigration", "no migration is under way", "There is nothing to end.")
+            if yes and generations.resume_retirement(cluster):
+                return {}
+            hint = "There is nothing to end. If the end of a blue/green upgrade was cut short, run site.yml."
+            raise Failure("NoMigration", "no migration is under way", hint)
         if not yes:
             return {"plan": list(report.ending(verb, state, is_generation, source_is_gone, waive))}
         flags = ["--source-is-gone"] * source_is_gone + ["--waive"] * waive
