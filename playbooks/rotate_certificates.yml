@@ -161,6 +161,10 @@
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
 
+- name: Hand the read replicas back to the autoscaler
+  ansible.builtin.import_playbook: internal/release_replicas.yml
+
+# Last, because a run that is repeated after this step begins another rotation.
 - name: Finish the rotation
   hosts: localhost
   any_errors_fatal: true
@@ -170,9 +174,6 @@
       ansible.builtin.include_role: *step
       vars: {cluster_secrets__authority_step: finish}
       when: hostvars['localhost'].rotate__takes.drop
-
-- name: Hand the read replicas back to the autoscaler
-  ansible.builtin.import_playbook: internal/release_replicas.yml
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -15,3 +15,4 @@
 
 - name: Publish ca.crt to the applications
   ansible.builtin.import_tasks: publish.yml
+  when: cluster_secrets__authority_step != 'finish' # which does not change ca.crt

@@ -5,6 +5,7 @@ Each step follows from the clusters' state, so the same command continues after 
 
 from __future__ import annotations
 
+import contextlib
 import json
 import math
 import shlex
@@ -86,20 +87,29 @@ def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check
         status = _status_of_primary(writer)
         identifier, is_detached = _identifier(status), status["partner"]["state"] == "detached"
         if not is_detached and _identifier(pair.status_of(standby)) not in ("", identifier):
-            _order(writer, "detach", "--as-writer", "--yes")  # it may have gone back without a primary
+            # It may have gone back without a primary.
+            _order(writer, "detach", "--as-writer", "--yes", "--reason=primacy upgrade")
             is_detached = True
         if is_detached:
             run(standby, upgrade_pair_copies=identifier)
             _order(writer, "attach", "--again")
     except Failure as failure:
-        if pair.state_of(writer) != "detached":
-            raise
-        hint = f"{writer.name} has no second region meanwhile. To attach it without an upgrade that has not"
-        raise failure.with_hint(
-            f"{failure.hint} {hint} happened, set postgresql_version back first."
-        ) from None
+        raise _with_warning(failure, writer) from None
+    except KeyboardInterrupt:
+        raise _with_warning(Failure("Canceled", "interrupted", "Repeat the command."), writer) from None
     run(standby)  # it waits for the copy
     click.echo(printable(f"{writer.name} is the writer, and {standby.name} is attached to it."))
+
+
+def _with_warning(failure: Failure, writer: Cluster) -> Failure:
+    """Add to the hint if the failure has left the writer detached."""
+    with contextlib.suppress(Failure):
+        if pair.state_of(writer) == "detached":
+            return failure.with_hint(
+                f"{failure.hint} {writer.name} has no second region meanwhile. To attach it without an"
+                " upgrade that has not happened, set postgresql_version back first."
+            )
+    return failure
 
 
 def _status_of_primary(writer: Cluster) -> pair.Status:
