@@ -114,6 +114,8 @@ def test_a_restored_cluster_may_name_a_partner_that_is_not_built(lab, tmp_path, 
 def test_a_cluster_is_not_restored_beside_its_standby_cluster_even_if_that_is_unreachable(shop, standby):
     shop.own["brings_data"] = True
     assert "would adopt or restore" in shop.refusal(silence="timed out")
+    (shop.root / "pair.json").unlink()  # as a teardown does
+    assert "timed out" in shop.refusal(silence="timed out")
 
 
 def test_a_new_cluster_is_refused_while_the_partners_region_is_unreachable(shop, new):

@@ -87,12 +87,8 @@ def plan(own: Description, request: Request, ours: Files, partner: Partner) -> P
             f" {recorded['cluster']} in {recorded['region']}, and a pair takes no third cluster",
             "detach the pair, remove primacy_partner and run site.yml before you name another",
         )
-    if own["brings_data"] and (recorded or partner.nodes["members"]):
-        raise Refused(
-            f"{named['cluster']} has a database, and this cluster would adopt or restore another",
-            "to copy the partner, run site.yml without postgresql_adopt_host and restore_cluster. Otherwise"
-            " remove primacy_partner, or name one that does not exist yet",
-        )
+    if own["brings_data"]:
+        _require_no_database(named["cluster"], partner, is_recorded=bool(recorded))
     other = their_record.get("own")
     if other:
         _check_name(other, named)
@@ -138,16 +134,30 @@ def _check_name(other: Description, named: Mapping[str, str]) -> None:
         )
 
 
-def _first_files(
-    own: Description, other: Description | None, name: str, partner: Partner
-) -> dict[str, bytes]:
-    """Return what a new cluster inherits. It creates a database only if the partner is known to have none."""
+def _require_answer(name: str, partner: Partner) -> None:
     if partner.silence:
         raise Refused(
             f"this cluster is new, and the region of {name} does not say whether it has a database:"
             f" {partner.silence}",
             "run this again when it answers",
         )
+
+
+def _require_no_database(name: str, partner: Partner, *, is_recorded: bool) -> None:
+    if is_recorded or partner.nodes["members"]:
+        raise Refused(
+            f"{name} has a database, and this cluster would adopt or restore another",
+            "to copy the partner, run site.yml without postgresql_adopt_host and restore_cluster. Otherwise"
+            " name no partner or a new one, and use a primacy_secrets_dir without a pair.json",
+        )
+    _require_answer(name, partner)
+
+
+def _first_files(
+    own: Description, other: Description | None, name: str, partner: Partner
+) -> dict[str, bytes]:
+    """Return what a new cluster inherits. It creates a database only if the partner is known to have none."""
+    _require_answer(name, partner)
     if "ca.crt" not in partner.files:
         if partner.nodes["members"]:
             raise Refused(
