@@ -110,7 +110,7 @@
     - name: Report the read replicas that were stopped
       ansible.builtin.debug:
         msg: >-
-          ReplicasRemain: {{ remove_left | join(', ') }} did not run and still has Primacy, so it will serve no client. HINT: terminate
+          ReplicasRemain: {{ remove_left | join(', ') }} was stopped and still has Primacy, so it will serve no client. HINT: terminate
           the instance and delete its data volume, which holds only an old copy of the database.
       when: remove_hosts | default([]) | length == 0 and remove_left | length > 0
       vars:

@@ -5,6 +5,8 @@ agent=false; [ -e /etc/systemd/system/failover-agent.service ] && agent=true
 agent_runs=false; systemctl --quiet is-active failover-agent.service && agent_runs=true
 plain=false; grep -q '^WantedBy=' /etc/systemd/system/primacy-postgresql.service 2>/dev/null && plain=true
 iam=false; [ -e /etc/failover-iam-login.json ] && iam=true
+follows=false; grep -qs "^primary_conninfo = '[^']" /etc/primacy/postgresql/agent.conf && follows=true
 recovery=$(runuser -u postgres -- psql -h /run/postgresql -p "$1" -d postgres -XAtc 'select pg_is_in_recovery()' 2>/dev/null)
 case $recovery in t) server=standby ;; f) server=primary ;; *) server=silent ;; esac
-printf '{"agent": %s, "agent_runs": %s, "plain": %s, "iam": %s, "server": "%s"}\n' "$agent" "$agent_runs" "$plain" "$iam" "$server"
+printf '{"agent": %s, "agent_runs": %s, "plain": %s, "iam": %s, "follows": %s, "server": "%s"}\n' \
+    "$agent" "$agent_runs" "$plain" "$iam" "$follows" "$server"

@@ -31,4 +31,4 @@
   changed_when: false
   vars:
     remove__applies: >-
-      {{ (remove__inspection.stdout | from_json).agent and (remove_hosts | length == 0 or inventory_hostname in remove_hosts) }}
+      {{ inventory_hostname in remove_hosts if remove_hosts else (remove__inspection.stdout | from_json).agent }}

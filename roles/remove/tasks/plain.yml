@@ -13,3 +13,15 @@
       data_dir: "{{ remove_data_dir }}"
       port: "{{ remove_port | int }}"
       replication_port: "{{ remove_replication_port | int }}"
+
+# Plain standbys use no slot. A server that is stopped keeps its slots until max_slot_wal_keep_size invalidates them.
+- name: Drop the agents' replication slots, which would retain WAL
+  ansible.builtin.command:
+    argv: [runuser, -u, postgres, --, psql, -h, /run/postgresql, -p, "{{ remove_port }}", -d, postgres, -XAt]
+    stdin: >-
+      SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+      WHERE slot_type = 'physical' AND NOT active AND starts_with(slot_name, 'primacy_')
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  register: remove__slots
+  changed_when: remove__slots.stdout != ''
+  failed_when: false

@@ -9,7 +9,7 @@
     remove__led.rc == 0 and (remove__led.stdout | from_json).endpoints | selectattr('leads_to', 'defined')
     | selectattr('leads_to', 'equalto', 'reader') | rejectattr('target', 'equalto', inventory_hostname) | length == 0
   when:
-    - remove_vip == 'keep'
+    - remove_vip == 'keep' and not ansible_check_mode
     - (remove__inspection.stdout | from_json).agent_runs
 
 # All other agents are stopped. After a crash following the first step, the gate closes when the lease expires, leaving no writer. After
@@ -44,3 +44,4 @@
   retries: 60
   delay: 1
   until: (remove__after.stdout | from_json).server == 'primary'
+  when: not ansible_check_mode

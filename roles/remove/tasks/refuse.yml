@@ -36,6 +36,20 @@
       Primacy from the whole cluster (omit remove_hosts).
   when: remove__with_agent | length > 0 or remove__removed != ''
 
+- name: Check that the standbys which are to keep replicating have joined
+  ansible.builtin.assert:
+    that: remove__joining | length == 0
+    quiet: true
+    fail_msg: >-
+      ClusterNotWhole: {{ remove__joining | join(', ') }} does not follow the primary yet, and never would without its agent. Nothing was
+      changed. HINT: run this again when `failoverctl status` shows it streaming, or add -e remove_standbys=stop.
+  when: remove_standbys == 'stream' and remove__holder != ''
+  vars:
+    remove__managed: "{{ remove__seen | dict2items | selectattr('value.agent_runs') | rejectattr('key', 'eq', remove__primary) }}"
+    remove__joined: "{{ remove__managed | selectattr('value.follows') | selectattr('value.server', 'eq', 'standby') }}"
+    remove__joining: >-
+      {{ remove__managed | reject('in', remove__joined) | map(attribute='key') | intersect(remove_hosts or ansible_play_hosts_all) }}
+
 # By what is installed, because the inventory may have changed since site.yml. Once the removal is recorded, site.yml can change nothing.
 - name: Check that nothing depends on the agents
   when: remove_hosts | length == 0 and remove__with_agent | length > 0 and (remove_secrets_dir ~ '/removed') is not file

@@ -5,11 +5,13 @@
     name: failover-agent.service
     state: stopped
     enabled: false
+  when: (remove__inspection.stdout | from_json).agent
 
 - name: Convert the node to a plain PostgreSQL server
   ansible.builtin.include_tasks: plain.yml
   vars:
     remove__role: standby
+  when: (remove__inspection.stdout | from_json).agent
 
 - name: Delete the instance's cluster tags to end its membership
   amazon.aws.ec2_tag:

@@ -3,7 +3,7 @@ remove__partition: "{{ remove_cluster }}{{ '' if primacy_generation | default(1)
 remove__stanza: "{{ remove__partition | replace('#', '-g') }}"
 remove__removed: "{{ remove__store.result.removed }}"
 remove__holder: "{{ remove__store.result.holder }}"
-# {host: {agent, plain, iam, server}}
+# {host: {agent, agent_runs, plain, iam, follows, server}}
 remove__seen: >-
   {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars, ['remove__inspection', 'stdout'])
   | map('from_json'))) }}
