@@ -56,7 +56,6 @@ WITHOUT_BACKUPS = ClusterSpec(nodes=3, upgradable_to=18)
 PACEMAKER = ClusterSpec(nodes=3, stack="pacemaker", mode="quorum", upgradable_to=18)  # also once shrunk
 UPGRADABLE = ClusterSpec(nodes=3, backup=True, pooler="pgbouncer", upgradable_to=18)
 POSTGRES_15 = replace(UPGRADABLE, settings=SETTINGS, postgres=15)
-WITH_AWS_S3 = ClusterSpec(nodes=2, stack="agents", upgradable_to=18, s3_bucket=BUCKET)
 BLUE_GREEN = ClusterSpec(
     nodes=2,
     stack="agents",

@@ -10,6 +10,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from rehearsal import replicas
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
@@ -54,6 +56,12 @@ def the_end(team: Team) -> None:
 
 def _remove_primacy(team: Team, copy: Cluster) -> None:
     """Follow the steps of remove.yml's refusals. The former IAM role must then read on the replica."""
+
+    def refused() -> None:
+        with pytest.raises(AssertionError, match="IamLoginsRemain"):
+            team.play(copy, "remove.yml", remove_confirm=COPY)
+
+    team.once("be refused", refused)
     roles = team.settings(copy)["postgresql_roles"]
     roles = [role | {"password_file": "orders"} if role["name"] == "orders" else role for role in roles]
     team.edit(copy, postgresql_roles=roles, postgresql_iam_logins=[], primacy_reader_balancer=False)
@@ -70,6 +78,8 @@ def _remove_primacy(team: Team, copy: Cluster) -> None:
         way = f"host={address} dbname=app sslmode=require"
         found = partial(_query, copy, "orders", way, f"SELECT id FROM orders WHERE id = {order}")  # noqa: S608
         wait_for("the new order on the former replica", found, 120, every_s=2)
+        assert _query(copy, "app", "service=writer", "SELECT count(*) FROM pg_replication_slots") == "0"
+        assert [_query(copy, "app", "service=writer", one) for one in judge.through_s3(7)][-1] == "7"
 
     team.once("replicate without agents", check)
 

@@ -112,14 +112,19 @@ def subscriber(team: Team) -> Iterator[str]:
         yield f"the subscriber lacks {len(published - subscribed())} rows"
 
 
-def s3(team: Team) -> Iterator[str]:
-    number, place = time.time_ns() % NS, f"'{BUCKET}', 'number', '{REGIONS[0]}'"
-    statements = (
+def through_s3(number: int) -> tuple[str, ...]:
+    """Return the statements that export a number, import it, and select it."""
+    place = f"'{BUCKET}', 'number', '{REGIONS[0]}'"
+    return (
         f"SELECT rows_uploaded FROM aws_s3.query_export_to_s3('SELECT {number}', {place})",  # noqa: S608
         f"SELECT aws_s3.table_import_from_s3('imported', '', '', {place})",
         f"SELECT n FROM imported WHERE n = {number}",  # noqa: S608
     )
-    found = application.call(team.writer, *(("query", ["direct", statement]) for statement in statements))
+
+
+def s3(team: Team) -> Iterator[str]:
+    number = time.time_ns() % NS
+    found = application.call(team.writer, *(("query", ["direct", one]) for one in through_s3(number)))
     if found[-1] != [[number]]:
         yield f"a row did not return from S3: {found}"
 
