@@ -157,7 +157,7 @@ def _new_token(environ: dict[str, Any], vm: VirtualMachine, tokens: dict[str, An
     if not asked.isdigit() or not 1 <= int(asked) <= TOKEN_TTL_MAX_S:
         return "400 Bad Request", ""
     now = time.monotonic()
-    for old in [t for t, (_, end) in tokens.items() if end < now]:
+    for old in [t for t, (_, end) in tokens.copy().items() if end < now]:  # other threads add theirs
         tokens.pop(old, None)
     token = secrets.token_urlsafe(40)
     tokens[token] = (vm.instance_id, now + int(asked))

@@ -94,8 +94,7 @@ def _start_service(cluster: Cluster, name: str, command: str) -> None:
 
 def _command(cluster: Cluster, verb: str) -> list[str]:
     aws = (f"AWS_ENDPOINT_URL=http://{API_ADDRESS}", f"AWS_DEFAULT_REGION={cluster.lab.region}")
-    patient = ("AWS_METADATA_SERVICE_TIMEOUT=10", "AWS_METADATA_SERVICE_NUM_ATTEMPTS=3")  # default: once, 1 s
-    return ["/usr/bin/env", *aws, *patient, "/opt/shop/bin/python", PROGRAM, verb, name_of(cluster)]
+    return ["/usr/bin/env", *aws, "/opt/shop/bin/python", PROGRAM, verb, name_of(cluster)]
 
 
 def call(cluster: Cluster, *requests: tuple[str, list[Any]]) -> list[Any]:
