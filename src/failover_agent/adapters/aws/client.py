@@ -58,6 +58,14 @@ _NO_IDENTITY = frozenset(
 _NO_TABLE = "ResourceNotFoundException"
 
 
+def new_session() -> botocore.session.Session:
+    """Return a session that retries the instance metadata service, which botocore by default asks once."""
+    session = botocore.session.get_session()
+    session.set_config_variable("metadata_service_timeout", METADATA_TIMEOUT_S)
+    session.set_config_variable("metadata_service_num_attempts", METADATA_ATTEMPTS)
+    return session
+
+
 class CredentialsAhead(botocore.credentials.Credentials):
     """Credentials that a background thread refreshes, so that no lease renewal waits for them.
 
@@ -86,11 +94,7 @@ class CredentialsAhead(botocore.credentials.Credentials):
             return  # keep the old ones; a call reports it when they no longer work
 
     def _source(self) -> botocore.session.Session:
-        # A new session each time: one that found no credentials would not search again.
-        session = botocore.session.get_session()
-        session.set_config_variable("metadata_service_timeout", METADATA_TIMEOUT_S)
-        session.set_config_variable("metadata_service_num_attempts", METADATA_ATTEMPTS)
-        return session
+        return new_session()  # each time: one that found no credentials would not search again
 
     def _keep_fresh(self) -> None:
         while True:

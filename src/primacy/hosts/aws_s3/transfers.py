@@ -69,7 +69,9 @@ def reported(request: dict[str, Any]) -> Iterator[None]:
 
 def begin(settings: dict[str, Any], request: dict[str, Any]) -> Download | Upload:
     """Return the requested transfer, without calling S3 yet."""
-    s3 = botocore.session.get_session().create_client(
+    session = botocore.session.get_session()
+    session.set_config_variable("metadata_service_num_attempts", 3)
+    s3 = session.create_client(
         "s3",
         request["region"] or settings["region"],
         endpoint_url=settings["endpoint_url"] or None,

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-import botocore.session
 from botocore.config import Config
 from botocore.exceptions import (
     BotoCoreError,
@@ -17,6 +16,7 @@ from botocore.exceptions import (
     ResponseStreamingError,
 )
 
+from failover_agent.adapters.aws.client import new_session
 from failover_agent.errors import BackupFailed
 
 CONNECTIONS, READ_TRIES = 16, 3
@@ -94,7 +94,7 @@ def _client(bucket: str, region: str, endpoint: str = "", ca_file: str = "", sty
         retries={"mode": "standard", "max_attempts": 5},
     )
     with _reported(bucket):
-        return botocore.session.get_session().create_client(
+        return new_session().create_client(
             "s3", region, endpoint_url=endpoint or None, verify=ca_file or None, config=config
         )
 

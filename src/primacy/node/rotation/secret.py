@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
-import botocore.session
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from failover_agent.adapters.aws.client import new_session
 from primacy.node.rotation.settings import RotationFailed, Settings
 
 CURRENT, PENDING, PREVIOUS = "AWSCURRENT", "AWSPENDING", "AWSPREVIOUS"
@@ -30,7 +30,7 @@ class Version:
 
 def client(settings: Settings) -> Any:  # botocore creates its client classes at run time
     config = Config(connect_timeout=5, read_timeout=10, retries={"mode": "standard", "total_max_attempts": 3})
-    return botocore.session.get_session().create_client(
+    return new_session().create_client(
         "secretsmanager", settings.region, endpoint_url=settings.endpoint_url or None, config=config
     )
 
