@@ -18,7 +18,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from ec2_lab import enter
-from ec2_lab.errors import CommandFailed, HostOff, LabError
+from ec2_lab.errors import CommandFailed, LabError
 from ec2_lab.image import debs, recipe
 from ec2_lab.model import LabPaths
 from ec2_lab.updates import kernel, suite
@@ -75,7 +75,7 @@ def install_running_kernel(paths: LabPaths, host: str) -> None:
     )
     try:
         argv = enter.command_in(paths, host, ["sh", "-c", script])
-    except HostOff:
+    except enter.HostOff:
         return  # it has stopped since the hosts were listed, as a read replica may
     done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode:
