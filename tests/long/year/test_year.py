@@ -9,7 +9,7 @@ from .life import live
 pytestmark = [pytest.mark.long, pytest.mark.timeout(8 * 3600)]
 
 
-@pytest.mark.parametrize(("seed", "pair"), [(1, False), (3, True)])
+@pytest.mark.parametrize(("seed", "pair"), [(1, False), (417805, True)])
 def test_no_operation_loses_a_commit_revives_a_login_or_leaves_an_alert(seed, pair):
     with removed_afterwards(f"{LAB}-year") as lab:
         assert live(lab.name, seed, pair).notes.findings == []
