@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from primacy.cli.upgrade import upgrade
 
-DETACH, ATTACH = "detach --as-writer --yes", "attach --again"
+DETACH, ATTACH = "detach --as-writer --yes --reason=primacy upgrade", "attach --again"
 
 
 def status(state: str, data: str, lease: str | None) -> dict[str, object]:

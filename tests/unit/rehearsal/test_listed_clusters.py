@@ -7,7 +7,7 @@ from tests.lab import clusters, labs
 
 
 def test_the_number_of_clusters_does_not_grow_unnoticed():
-    assert len(clusters.ALL) == 16
+    assert len(clusters.ALL) == 15
 
 
 def test_no_two_clusters_differ_only_in_a_default_or_in_how_ansible_runs():
