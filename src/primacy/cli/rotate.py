@@ -101,7 +101,7 @@ def _authority_of_pair(one: Cluster, other: Cluster, extra: Sequence[str], yes: 
         names = f"{one.name} and {other.name}"
         click.echo(printable(f"Would replace {REPLACES['authority']} of {names}. The pair stays attached."))
         return
-    # The first run checks only its own cluster.
+    other.reload()  # the first run checks only its own cluster
     needed = (host for host in other.hosts if host.group not in ("mon", "db_retired") and not host.is_replica)
     if stopped := ", ".join(host.name for host in needed if host.is_off):
         hint = "Nothing was changed. Start the instances in EC2, and run this again."

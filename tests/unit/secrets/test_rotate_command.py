@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
+from primacy.cli.inventory import Host
 from primacy.cli.rotate import rotate
 
 
@@ -53,7 +54,7 @@ def test_a_pairs_rotation_continues_without_a_third_authority(tmp_path, monkeypa
         (folder := tmp_path / name).mkdir()
         for file, key in zip(("ca.key", "next-ca.key"), keys, strict=True):
             (folder / file).write_text(key)
-        clusters.append(SimpleNamespace(name=name, inventory=name, secrets_dir=folder))
+        clusters.append(SimpleNamespace(name=name, inventory=name, secrets_dir=folder, hosts=[], reload=list))
     monkeypatch.setattr("primacy.cli.pair.partner_of", lambda *_: clusters[1])
     monkeypatch.setattr(
         "primacy.cli.rotate.play", lambda _, at, *words, **__: runs.append((at, words[-1].partition("=")[2]))
@@ -62,3 +63,20 @@ def test_a_pairs_rotation_continues_without_a_third_authority(tmp_path, monkeypa
     CliRunner().invoke(copy(rotate), ["authority", "--yes"], obj=clusters[0], catch_exceptions=False)
 
     assert runs == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "group", "runs"), [("app1", "app", 0), ("mon1", "mon", 4), ("read1", "db", 4)]
+)
+def test_a_pairs_rotation_begins_only_if_the_partners_needed_hosts_run(
+    tmp_path, monkeypatch, name, group, runs
+):
+    played, hosts = [], [Host(name, group, "i-1", "", "stopped", (), 1)]
+    partner = SimpleNamespace(name="b", inventory="b", secrets_dir=tmp_path, hosts=hosts, reload=list)
+    monkeypatch.setattr("primacy.cli.pair.partner_of", lambda *_: partner)
+    monkeypatch.setattr("primacy.cli.rotate.play", lambda *words, **_: played.append(words))
+    cluster = SimpleNamespace(name="a", inventory="a", secrets_dir=tmp_path)
+
+    CliRunner().invoke(copy(rotate), ["authority", "--yes"], obj=cluster, catch_exceptions=False)
+
+    assert len(played) == runs
