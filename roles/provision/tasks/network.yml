@@ -52,5 +52,6 @@
 - name: Record the subnet IDs
   ansible.builtin.set_fact:
     provision_subnet_ids: >-
-      {{ dict(provision_subnet_jobs.results | map(attribute='item.name') | zip(provision_finished | map(attribute='subnet.id')))
+      {{ dict(provision_subnet_jobs.results | map(attribute='item.name')
+      | zip(provision_finished | map(attribute='subnet.id', default=provision_planned_subnet_id)))
       | combine(provision_settled_subnets, provision_named_subnets | items2dict(key_name='name', value_name='id')) }}

@@ -12,7 +12,8 @@
     # By ID, because a lookup by tags would create a second table whenever primacy_tags changes.
     lookup: "{{ 'id' if provision_table_id else 'tag' }}"
     route_table_id: "{{ provision_table_id or omit }}"
-    subnets: "{{ item.subnets | map('extract', provision_subnet_ids) | difference(provision_subnets_with_table) }}"
+    subnets: >-
+      {{ item.subnets | map('extract', provision_subnet_ids) | difference(provision_subnets_with_table + [provision_planned_subnet_id]) }}
     purge_subnets: false
     routes: >-
       {{ [{'dest': '0.0.0.0/0'} | combine(item.target)]
@@ -46,9 +47,10 @@
   loop_control: {label: "{{ item.key }}"}
   when: provision_named_subnets | length > 0
 
+# A table that check mode has not created has no tags.
 - name: Record the private route tables
   ansible.builtin.set_fact:
     provision_route_table_ids: >-
       {{ ((provision_finished | map(attribute='route_table') | list + provision_settled_tables.values() | list)
-      | selectattr('tags.primacy:table', 'equalto', 'private')
+      | selectattr('tags', 'defined') | selectattr('tags.primacy:table', 'equalto', 'private')
       | map(attribute='id') | list + provision_named_table_ids | default([])) | unique | sort }}

@@ -14,6 +14,8 @@ provision_subnets: >-
 # Existing subnets are used as they are.
 provision_named_subnets: "{{ provision_subnets | selectattr('id') }}"
 provision_own_subnets: "{{ provision_subnets | rejectattr('id') }}"
+# Stands for the ID of a subnet that check mode has not created.
+provision_planned_subnet_id: subnet-00000000
 # Subnets for the Instance Connect Endpoint, those without nodes first: a subnet with another network interface is never isolated.
 provision_connect_subnets: >-
   {%- set private = provision_subnets | rejectattr('public') | reverse | list -%}
