@@ -57,7 +57,7 @@ def test_a_removed_server_keeps_archiving_unless_the_cluster_continues_or_the_op
     done = subprocess.run(
         (playbook, "-i", "localhost,", "-c", "local", "-e", python, str(tmp_path / "play.yml")),
         cwd=tmp_path,
-        env=dict(os.environ),
+        env={**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(ROLES.parent / "playbooks/collections")},
         capture_output=True,
         text=True,
     )
