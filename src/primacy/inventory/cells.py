@@ -245,7 +245,8 @@ _FEATURES = (
         "partner", "pacemaker", "PartnerRefused", Basis.UNSUPPORTED,
         "Pacemaker knows nothing of a partner",
         ("if the pair exists already, revert ha_stack and stop here", "remove `primacy_partner`",
-         *_LEAVE_PACEMAKER, "add the partner again"),
+         "set `ha_stack: agents`", "on a running cluster, run `playbooks/change_stack.yml`",
+         "add the partner again"),
     ),
     Cell(
         "partner", "postgresql-13", "PartnerRefused", Basis.POSTGRESQL,

@@ -146,7 +146,7 @@ def _require_answer(name: str, partner: Partner) -> None:
 def _require_no_database(name: str, partner: Partner, *, is_recorded: bool) -> None:
     if is_recorded or partner.nodes["members"]:
         raise Refused(
-            f"{name} has a database, and this cluster would adopt or restore another",
+            f"{name} is already built, and this cluster would adopt or restore another database",
             "to copy the partner, run site.yml without postgresql_adopt_host and restore_cluster. Otherwise"
             " name no partner or a new one, and use a primacy_secrets_dir without a pair.json",
         )
