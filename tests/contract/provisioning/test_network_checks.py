@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from primacy.common.ownership import tag_list
+from primacy.common.ownership import Owner, tag_list
+from primacy.controller.network import endpoints
 from primacy.controller.network.vpc import ACL, GROUP, INSTANCE, SUBNET, VPC, Vpc
 from primacy.controller.preflight.findings import Finding, Problem
 from primacy.controller.preflight.shared_network import SharedNetwork
@@ -215,3 +216,22 @@ def test_a_foreign_zone_for_an_issuer_is_used_and_kept(lab: Lab, ec2: Any) -> No
     shop.tear_down()
 
     assert route53.list_hosted_zones()["HostedZones"] == was
+
+
+@pytest.mark.parametrize(
+    ("cluster", "zone", "grows"), [("shop", "b", True), ("shop", "a", False), ("blog", "b", False)]
+)
+def test_only_the_clusters_own_interface_endpoint_grows_into_a_new_zone(
+    lab: Lab, ec2: Any, cluster, zone, grows
+):
+    shop = Cluster(lab, ec2, "shop", "endpoints", **their_vpc(ec2)).build()
+    made = ec2.create_subnet(VpcId=shop.vpc, CidrBlock="10.7.77.0/24", AvailabilityZone=HOME + zone)
+    subnet = made["Subnet"]["SubnetId"]
+
+    for _, change in endpoints.interface_changes(
+        Vpc(ec2, shop.vpc), Owner(cluster, HOME), ["ec2"], [subnet], ""
+    ):
+        change()
+
+    (endpoint,) = endpoints.usable(Vpc(ec2, shop.vpc), "Interface", "ec2")
+    assert (subnet in endpoint["SubnetIds"]) == grows

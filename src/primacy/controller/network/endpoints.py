@@ -8,7 +8,7 @@ from typing import Any
 
 from primacy.common.ownership import Owner
 from primacy.controller.aws import once_visible
-from primacy.controller.network.vpc import Part, Vpc, tagged
+from primacy.controller.network.vpc import SUBNET, Part, Vpc, tagged
 
 GATEWAY_SERVICES = ("dynamodb", "s3")
 USABLE = ("pending", "available")
@@ -36,11 +36,21 @@ def gateway_changes(vpc: Vpc, owner: Owner, tables: Sequence[str]) -> Iterator[C
 def interface_changes(
     vpc: Vpc, owner: Owner, services: Sequence[str], subnets: Sequence[str], group: str
 ) -> Iterator[Change]:
-    """Private DNS serves the whole VPC, so one endpoint per service is enough."""
+    """Private DNS serves the whole VPC, so one endpoint per service is enough. Ours grows into new zones."""
     placed = {"SubnetIds": subnets, "SecurityGroupIds": [group], "PrivateDnsEnabled": True}
     for service in services:
-        if not usable(vpc, "Interface", service):
+        if not (found := usable(vpc, "Interface", service)):
             yield service, _creation(vpc, owner, service, VpcEndpointType="Interface", **placed)
+        for ours in (one for one in found if one.is_from(owner) and one.state == "available"):
+            if missing := _in_other_zones(vpc, subnets, ours["SubnetIds"]):
+                add = vpc.ec2.modify_vpc_endpoint
+                yield service, partial(once_visible, add, VpcEndpointId=ours.id, AddSubnetIds=missing)
+
+
+def _in_other_zones(vpc: Vpc, wanted: Sequence[str], present: Sequence[str]) -> list[str]:
+    """Return the wanted subnets that an endpoint can add: EC2 allows it one per Availability Zone."""
+    zones = {one.id: one["AvailabilityZone"] for one in vpc.all(SUBNET)}
+    return [one for one in wanted if zones.get(one) not in map(zones.get, present)]
 
 
 def _creation(vpc: Vpc, owner: Owner, service: str, **parameters: Any) -> Callable[[], object]:
