@@ -73,4 +73,5 @@ def test_a_removed_server_keeps_archiving_unless_the_cluster_continues_or_the_op
         "no archive": "",
     }
     backed_up = {name: one["backup"] for name, one in told.items() if one["backup"]}
+    assert "statement_timeout=0" in backed_up["the whole cluster"].pop("options")
     assert backed_up == {"the whole cluster": {"stanza": "blue", "port": 5432, "window": "02:00-04:00"}}
