@@ -13,7 +13,7 @@ import os
 import shlex
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
@@ -55,6 +55,11 @@ class Side:
     cluster: Cluster
     power: Power
     record: Stop
+
+    @property
+    def nodes(self) -> list[str]:
+        """The instance IDs of the database nodes, without the read replicas."""
+        return [one for one in self.record.ids("db") if not self.record.instances[one][0].startswith("read")]
 
     def save(self, **changes: Any) -> None:
         self.record = replace(self.record, **changes)
@@ -160,9 +165,9 @@ def _quiesce(sides: Sequence[Side]) -> None:
     """Stop the monitors, which also start and stop replicas, and pause failover."""
     progress("Stopping the monitors, and pausing failover")
     for side in sides:
-        _run(side.cluster, _running_nodes(side.power), "sh", "-c", MUTE)
+        _run(side, _running_nodes, "sh", "-c", MUTE)
     for side in sides:
-        _run(side.cluster, [side.record.primary], "failoverctl", "pause")
+        _run(side, _primary, "failoverctl", "pause")
         primary = _await_healthy(side.cluster, ORDER_S, AGAIN)["holder"]
         side.save(primary=primary, instances=side.record.instances | side.power.running(), is_quiet=True)
 
@@ -179,29 +184,28 @@ def _power_off(side: Side) -> None:
 
 def _power_on(side: Side) -> None:
     """Start all but Prometheus. Only a node that fails ends this; `_finish_start` tries the others again."""
-    replicas = [one for one in side.record.ids("db") if side.record.instances[one][0].startswith("read")]
     try:
-        side.switch([*side.record.ids(but=("db", "mon")), *replicas], on=True)
+        side.switch([one for one in side.record.ids(but=("mon",)) if one not in side.nodes], on=True)
     except errors.Failure as failure:
         note(failure.message)
-    side.switch([one for one in side.record.ids("db") if one not in replicas], on=True)
+    side.switch(side.nodes, on=True)
 
 
 def _resume_failover(side: Side) -> None:
     progress(f"Waiting until {side.cluster.name} is healthy")
     side.save(is_quiet=False, primary=_await_healthy(side.cluster, HEALTHY_S, AGAIN)["holder"])
     if not side.record.was_paused:
-        _run(side.cluster, [side.record.primary], "failoverctl", "resume")
+        _run(side, _primary, "failoverctl", "resume")
 
 
 def _start_monitors(side: Side) -> None:
-    _run(side.cluster, _running_nodes(side.power), "sh", "-c", UNMUTE, f"{side.record.at:.0f}")
+    _run(side, _running_nodes, "sh", "-c", UNMUTE, f"{side.record.at:.0f}")
 
 
 def _finish_start(side: Side) -> None:
-    running = side.power.running()
+    settled = {*side.power.running(), *side.nodes}  # a node that is off again may have been fenced
     try:
-        side.switch([one for one in side.record.instances if one not in running], on=True)
+        side.switch([one for one in side.record.instances if one not in settled], on=True)
     finally:
         for alarm in side.power.unmute(side.record.alarms):
             note(f"the alarm {alarm} has not returned to OK")
@@ -223,16 +227,21 @@ def _await_healthy(cluster: Cluster, timeout_s: float, hint: str) -> Any:
     raise Failure("ClusterNotWhole", f"{cluster.name} is not healthy: {', '.join(problems)}", hint)
 
 
-def _running_nodes(power: Power) -> list[str]:
-    return [name for name, role in power.running().values() if role == "db"]
+def _running_nodes(side: Side) -> list[str]:
+    side.cluster.reload()  # the autoscaler may have started a replica
+    return [name for name, role in side.power.running().values() if role == "db"]
 
 
-def _run(cluster: Cluster, hosts: Sequence[str], *argv: str) -> None:
+def _primary(side: Side) -> list[str]:
+    return [side.record.primary]
+
+
+def _run(side: Side, hosts: Callable[[Side], list[str]], *argv: str) -> None:
     """Run a command that does no harm twice. It is repeated while a host boots or an agent is busy."""
 
     def attempt() -> None:
-        for host in hosts:
-            if not (done := cluster.run(host, argv, COMMAND_S)).ok:
+        for host in hosts(side):
+            if not (done := side.cluster.run(host, argv, COMMAND_S)).ok:
                 raise Failure("RemoteCommandFailed", f"{host}: {done.stderr.strip()}", AGAIN)
 
     call_with_retry(attempt, lambda error: isinstance(error, Failure), ORDER_S, 2)
