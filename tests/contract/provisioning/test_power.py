@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -49,7 +50,13 @@ class Shop:
         self.switched: list[str] = []
         self.killed_at = ""
 
-    def reload(self) -> None: ...
+    def reload(self) -> None:
+        self.__dict__.pop("listed", None)
+
+    @cached_property
+    def listed(self) -> set[str]:
+        """The hosts that ran when the inventory was read."""
+        return self.running()
 
     def running(self) -> set[str]:
         return {name for name, one in self.ids.items() if self.account.lab.state(one) == "running"}
@@ -65,7 +72,7 @@ class Shop:
         return Result("db1", 0, json.dumps(status).encode(), "")
 
     def run(self, host: str, argv: tuple[str, ...], _timeout_s: float = 0) -> Result:
-        assert host in self.running()
+        assert host in self.running() & self.listed
         if argv[0] == "failoverctl":
             self.is_paused = argv[1] == "pause"
         elif argv[0] == "sh":
@@ -185,6 +192,23 @@ def test_a_host_that_cannot_start_keeps_neither_the_nodes_nor_the_alarms_off(sho
         4,
     )
     assert (shop.primacy("start"), is_as_before(shop)) == ("", True)
+
+
+def test_a_replica_that_starts_after_the_checks_is_stopped_too(shop: Shop, monkeypatch) -> None:
+    replica = shop.ids["read1"]
+
+    def scale_out(text: str) -> None:
+        if text.startswith("Stopping mon1"):
+            shop.account.ec2.start_instances(InstanceIds=[replica])
+            shop.account.lab.until_state(replica, "running")
+
+    monkeypatch.setattr(commands, "progress", scale_out)
+
+    assert (shop.primacy("stop", "--yes"), shop.running()) == ("", set())
+
+    shop.primacy("start")
+    shop.account.ec2.stop_instances(InstanceIds=[replica])
+    shop.account.lab.until_state(replica, "stopped")
 
 
 def test_a_refusal_changes_nothing(shop: Shop) -> None:
