@@ -49,7 +49,7 @@ def the_end(team: Team) -> None:
     team.once("find every order in the copy", check)
     if not team.notes.pair:
         _remove_primacy(team, copy)
-    last = {"teardown_confirm": COPY, "teardown_final_snapshot": False}
+    last = {"teardown_confirm": COPY, "teardown_final_snapshot": team.notes.pair}  # it needs an agent
     team.play(copy, "teardown.yml", "teardown.yml of the copy", **last)
     assert [host for cluster in team.clusters for host in cluster.lab.running("")] == []
 
