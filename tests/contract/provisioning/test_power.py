@@ -36,7 +36,7 @@ class Killed(BaseException):
 class Shop:
     """A `Cluster` whose agents are healthy while both nodes run. db2 is the primary."""
 
-    name, region, store_table, replicas = "shop", REGION, "primacy", ()
+    name, region, store_table = "shop", REGION, "primacy"
 
     def __init__(self, account: Account, secrets_dir: Path) -> None:
         self.account, self.secrets_dir = account, secrets_dir

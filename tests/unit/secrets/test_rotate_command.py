@@ -27,7 +27,7 @@ def test_the_playbook_decides_the_exit_status(tmp_path: Path, monkeypatch, words
     program.write_text(f'#!/bin/sh\nshift; echo "$@" > {called}; exit {status}\n')
     program.chmod(0o755)
     monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
-    cluster = SimpleNamespace(name="c", inventory=("mine",), secrets_dir=tmp_path, replicas=[])
+    cluster = SimpleNamespace(name="c", inventory=("mine",), secrets_dir=tmp_path)
 
     # A copy, because Click caches the help option, which lacks -h outside the group.
     done = CliRunner().invoke(copy(rotate), words, obj=cluster)

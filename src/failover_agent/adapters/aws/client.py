@@ -87,14 +87,12 @@ class CredentialsAhead(botocore.credentials.Credentials):
 
     def refresh(self) -> None:
         try:
-            found = self._source().get_credentials()
+            # A new session each time: one that found no credentials would not search again.
+            found = new_session().get_credentials()
             if found is not None:
                 self._frozen = found.get_frozen_credentials()
         except (BotoCoreError, RuntimeError):  # the latter: expired, by a clock that may be wrong
             return  # keep the old ones; a call reports it when they no longer work
-
-    def _source(self) -> botocore.session.Session:
-        return new_session()  # each time: one that found no credentials would not search again
 
     def _keep_fresh(self) -> None:
         while True:
