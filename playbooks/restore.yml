@@ -20,6 +20,13 @@
         tasks_from: plan
         apply: {tags: plan}
 
+    - name: Refuse a partner that is already built
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: check
+        apply: {tags: plan}
+      when: primacy_partner is truthy and 'plan' in ansible_run_tags # otherwise provision.yml does
+
 - name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
   vars: {playbook_is_imported: true}
