@@ -171,9 +171,18 @@
   gather_facts: false
   tasks:
     - name: Record that the authority has been replaced
-      ansible.builtin.include_role: *step
-      vars: {cluster_secrets__authority_step: finish}
       when: hostvars['localhost'].rotate__takes.drop
+      block:
+        - name: Delete next-ca.key
+          ansible.builtin.include_role: *step
+          vars: {cluster_secrets__authority_step: finish}
+      # A failure would have the user run this again. The next playbook stores the directory.
+      rescue:
+        - name: Check that only the copy in Secrets Manager is behind
+          ansible.builtin.assert:
+            that: cluster_secrets__authority is succeeded
+            fail_msg: "{{ ansible_failed_result.msg | default('') }}"
+            success_msg: The authority has been replaced, but Secrets Manager has not recorded the end. Run site.yml on this controller.
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml
