@@ -72,7 +72,7 @@
       ansible.builtin.include_role:
         name: partner
         tasks_from: require_detached
-      when: primacy_is_paired
+      when: primacy_is_paired and not (ansible_check_mode and teardown_ends_pair | default(false) | bool)
 
     - name: Take the final backup on the primary
       ansible.builtin.include_role:

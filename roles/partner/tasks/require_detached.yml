@@ -8,19 +8,18 @@
   check_mode: false
   ignore_unreachable: true
   any_errors_fatal: false # it would override ignore_unreachable
+  # The agents notice within seconds that the partner has detached.
+  until: partner__read.attempts | default(0) >= 5 or partner__read.rc | default(1) != 0 or partner__has_ended
+  retries: 5
+  delay: 3
 
 - name: Check that the pair is not attached
   ansible.builtin.assert:
-    # A cluster that its partner has left need not be detached: that would make it a second writer (X6), and is impossible without data.
-    that: >-
-      partner__pair.state | default('detached') in ['unattached', 'detached']
-      or partner__pair.ended | default(false)
+    that: partner__has_ended
     quiet: true
     fail_msg: >-
       StillAttached: {{ primacy_cluster }} is attached to {{ partner__status.partner.cluster | default('') }}, as
-      {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: if this is the writer and its partner is to remain,
-      run `failoverctl region switchover` first. Then run `failoverctl region detach` in the cluster that remains, and this playbook with
-      -e teardown_final_snapshot=false.
-  vars:
-    partner__pair: "{{ partner__status.partner | default({}, true) }}"
+      {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: run `primacy -i INVENTORY teardown --partner
+      PARTNERS_INVENTORY`, which leaves the database to the partner. If that is lost, run `failoverctl region detach
+      --partner-is-gone` here.
   when: partner__read.rc | default(1) == 0

@@ -43,3 +43,6 @@ partner__request:
   # Why the partner's region did not answer earlier in this run, which then does not ask again.
   silence: "{{ hostvars['localhost'].partner_found.silence | default('') }}"
 partner__status: "{{ partner__read.stdout | from_json }}"
+# A cluster that its partner has left need not be detached: that would make it a second writer (X6), and is impossible without data.
+partner__has_ended: >-
+  {{ partner__status.partner.state | default('detached') in ['unattached', 'detached'] or partner__status.partner.ended | default(false) }}

@@ -18,6 +18,8 @@ teardown_confirm: ""
 teardown_data_volumes: []
 # Terminate the NAT instances even if others' egress goes through them.
 teardown_cut_egress: false
+# Set by `primacy teardown --partner`, which ends the pair between a dry run and the real one.
+teardown_ends_pair: false
 # Also delete the cluster's log groups in CloudWatch.
 teardown_logs: false
 # Also delete the cluster's secrets in Secrets Manager.

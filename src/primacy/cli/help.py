@@ -10,7 +10,7 @@ SECTIONS = {
     "Create": ("init", "plan", "iam-policy", "clone"),
     "Inspect": ("list", "status", "page", "logs", "history", "prometheus"),
     "Connect": ("ssh", "psql", "ctl", "token"),
-    "Change": ("maintain", "rotate", "upgrade", "migrate", "drill", "stop", "start"),
+    "Change": ("maintain", "rotate", "upgrade", "migrate", "drill", "stop", "start", "teardown"),
     "Get help": ("explain", "bundle", "completion"),
 }
 

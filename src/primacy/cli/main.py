@@ -37,6 +37,7 @@ COMMANDS = {
     "start": "power:start",
     "status": "status:status",
     "stop": "power:stop",
+    "teardown": "teardown:teardown",
     "token": "token:token",
     "upgrade": "upgrade:upgrade",
 }

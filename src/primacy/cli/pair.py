@@ -8,11 +8,14 @@ from typing import Any
 
 import click
 
-from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S
+from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S, require_primary
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
+from primacy.common.wait import poll
 
 Status = Mapping[str, Any]  # empty if no agent answers
+ORDER_S = 120.0
+SEE_STATUS = "See `primacy ctl status`, then run this again."
 
 partner_option = click.option(
     "--partner",
@@ -75,3 +78,13 @@ def writer_first(one: Cluster, other: Cluster) -> tuple[Cluster, Cluster]:
     found = " and ".join(f"{c.name} is {state or 'without an agent'}" for c, state in states.items())
     hint = "See `primacy ctl status` in both. If both are detached, remove primacy_partner and run site.yml."
     raise Failure("PartnerRefused", f"{found}, so they are no writer and its standby cluster", hint)
+
+
+def order(writer: Cluster, *words: str, retry_s: float = ORDER_S) -> str:
+    """Run `failoverctl region`. It is refused until agents that have just started answer each other."""
+    for _ in poll(retry_s, 2):
+        primary = require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S)
+        if (done := writer.run(primary, ["failoverctl", "region", *words], ORDER_S)).ok:
+            return done.stdout.strip()
+    message = f"`failoverctl region {words[0]}` failed on {done.host}: {done.stderr.strip()}"
+    raise Failure("RemoteCommandFailed", message, SEE_STATUS)

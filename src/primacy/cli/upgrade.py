@@ -18,18 +18,16 @@ from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S, require_primary
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import AS_POSTGRES
 from primacy.cli.errors import Failure
+from primacy.cli.pair import SEE_STATUS
 from primacy.cli.run_ansible import play, playbook_argv
 from primacy.cli.text import printable
 from primacy.common import session_options
-from primacy.common.wait import poll
 
 PLAYBOOK = "upgrade_postgresql"
 CHECK_ONLY = ("-e", "upgrade_check_only=true")
 SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
 PLAYBOOKS_S = 600.0
 BYTES_PER_S = 50 << 20  # assumed for the backup and the copy; the default of upgrade_verify_max_rate
-ORDER_S = 120.0
-SEE_STATUS = "See `primacy ctl status`, then run this again."
 
 
 @click.command()
@@ -88,11 +86,11 @@ def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check
         identifier, is_detached = _identifier(status), status["partner"]["state"] == "detached"
         if not is_detached and _identifier(pair.status_of(standby)) not in ("", identifier):
             # It may have gone back without a primary.
-            _order(writer, "detach", "--as-writer", "--yes", "--reason=primacy upgrade")
+            pair.order(writer, "detach", "--as-writer", "--yes", "--reason=primacy upgrade")
             is_detached = True
         if is_detached:
             run(standby, upgrade_pair_copies=identifier)
-            _order(writer, "attach", "--again")
+            pair.order(writer, "attach", "--again")
     except Failure as failure:
         raise _with_warning(failure, writer) from None
     except KeyboardInterrupt:
@@ -123,13 +121,3 @@ def _status_of_primary(writer: Cluster) -> pair.Status:
 def _identifier(status: pair.Status) -> str:
     """Return the lease's system identifier, or a server's if the agent is too old to say; empty: unknown."""
     return str((status.get("lease") or {}).get("system_identifier") or status.get("system_identifier", ""))
-
-
-def _order(writer: Cluster, *words: str) -> None:
-    """Run `failoverctl region`. It is refused until agents that have just started answer each other."""
-    for _ in poll(ORDER_S, 2):
-        primary = require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S)
-        if (done := writer.run(primary, ["failoverctl", "region", *words], ORDER_S)).ok:
-            return
-    message = f"`failoverctl region {words[0]}` failed on {done.host}: {done.stderr.strip()}"
-    raise Failure("RemoteCommandFailed", message, SEE_STATUS)

@@ -57,7 +57,7 @@ OPERATIONS = {
     "rotate-authority": Operation("replacing the certificate authority", "primacy rotate authority"),
     "remove-standby": Operation("removing Primacy from a standby", "playbooks/remove.yml -e remove_hosts=…"),
     "remove": Operation("removing Primacy", "playbooks/remove.yml"),
-    "teardown": Operation("a teardown", "playbooks/teardown.yml"),
+    "teardown": Operation("a teardown", "primacy teardown"),
     "clone": Operation("a copy for staging", "primacy clone"),
     "stop": Operation("stopping the cluster", "primacy stop"),
 }
@@ -149,16 +149,8 @@ _OPERATIONS = (
         _DETACH,
     ),
     Cell(
-        "teardown", "partner", "StillAttached", Basis.PRECONDITION,
-        "the partner would go on waiting for this cluster",
-        ("if this is the writer and its partner is to remain, run `failoverctl region switchover` first",
-         "run `failoverctl region detach` in the cluster that remains",
-         "add `-e teardown_final_snapshot=false`, because a standby cluster takes no backups"),
-        ("roles/partner/tasks/require_detached.yml", "StillAttached"),
-    ),
-    Cell(
-        "clone", "no-backups", "RestoreRefused", Basis.PRECONDITION,
-        "a copy is restored from the backups",
+        "clone", "no-backups", "RestoreRefused", Basis.POSTGRESQL,
+        "a copy is made by point-in-time recovery, which needs a base backup and a WAL archive",
         (_BACKUPS, "run `playbooks/backup.yml`"),
     ),
     Cell(

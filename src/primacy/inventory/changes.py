@@ -78,7 +78,7 @@ _ARGUMENTS = """
     upgrade_check_only upgrade_without_backup upgrade_allow_reindex upgrade_hold_back upgrade_join
     upgrade_go_back upgrade_remove_old upgrade_verify_max_rate
     upgrade_discard_standby upgrade_pair_part upgrade_pair_copies
-    teardown_cut_egress
+    teardown_cut_egress teardown_ends_pair
     teardown_confirm teardown_data_volumes teardown_final_snapshot teardown_snapshot_within_s teardown_logs
     update_packages update_exclude update_reboot update_skip_hosts update_pooler_wait_s update_without_standby
     teardown_secrets

@@ -8,14 +8,13 @@ import time
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from rehearsal import replicas
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
-from rehearsal.pair import name_of, region
+from rehearsal.pair import name_of
 from rehearsal.waiting import wait_for
 
 from . import application, judge
@@ -35,10 +34,9 @@ def the_end(team: Team) -> None:
 
     promised = team.once("stop the application", stop)
     if team.notes.pair:
-        team.once("detach", partial(region, writer, "detach", "--yes"))
-    for cluster in team.clusters:
-        no_backup: dict[str, Any] = {} if cluster == writer else {"teardown_final_snapshot": False}
-        team.play(cluster, "teardown.yml", teardown_confirm=name_of(cluster), **no_backup)
+        standby = team.clusters[0]
+        team.primacy(standby, "teardown", "--partner", writer.inventory, "--confirm", name_of(standby))
+    team.play(writer, "teardown.yml", teardown_confirm=name_of(writer))
     copy = Cluster(writer.lab, inventory=team.once("copy the inventory", partial(_inventory_of_copy, team)))
     team.play(copy, "restore.yml", restore_cluster=name_of(writer))
 

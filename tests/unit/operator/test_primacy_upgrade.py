@@ -54,6 +54,7 @@ def test_the_standby_cluster_copies_the_primarys_data(monkeypatch, state, fastes
     monkeypatch.setattr("primacy.cli.pair.partner_of", lambda *_: Nodes("b", standby, standby, steps))
     monkeypatch.setattr("primacy.cli.upgrade._announcement", lambda *_: "")
     monkeypatch.setattr("primacy.cli.upgrade.require_primary", lambda *_: "db1")
+    monkeypatch.setattr("primacy.cli.pair.require_primary", lambda *_: "db1")
     monkeypatch.setattr(
         "primacy.cli.upgrade.play",
         lambda *words, **_: steps.append(json.loads(words[-1]).get("upgrade_pair_copies", "")),

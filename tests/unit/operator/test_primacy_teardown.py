@@ -1,0 +1,67 @@
+"""`primacy teardown --partner` deletes cluster a only once cluster b has the database."""
+
+from __future__ import annotations
+
+import json
+from copy import copy
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+
+from primacy.cli.errors import Failure
+from primacy.cli.teardown import teardown
+
+ALL = ["check", "switchover in a", "detach in b", "delete"]
+
+
+@pytest.fixture
+def steps_of(monkeypatch):
+    def run(ours, theirs, failing="", options=("--confirm", "a")):
+        a, b = (SimpleNamespace(name=n, inventory=[n], state=s) for n, s in (("a", ours), ("b", theirs)))
+        steps = []
+
+        def take(step):
+            steps.append(step)
+            if step == failing:
+                raise Failure("RemoteCommandFailed", step, "")
+            return ""
+
+        def play(_name, sources, _e, variables, *check, **_):
+            assert sources == ["a"]
+            backs_up = json.loads(variables).get("teardown_final_snapshot", True)
+            take("check" if check else "back up and delete" if backs_up else "delete")
+
+        monkeypatch.setattr("primacy.cli.pair.partner_of", lambda *_: b)
+        monkeypatch.setattr("primacy.cli.pair.state_of", lambda one: one.state)
+        monkeypatch.setattr("primacy.cli.pair.order", lambda on, verb, *_, **__: take(f"{verb} in {on.name}"))
+        monkeypatch.setattr("primacy.cli.teardown.play", play)
+        return steps, CliRunner().invoke(copy(teardown), ["--partner", ".", *options], obj=a).exit_code == 0
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("ours", "theirs", "expected"),
+    [
+        ("writer", "standby", ALL),
+        ("standby", "writer", ["check", "detach in b", "delete"]),
+        ("standby", "detached", ["delete"]),
+        ("detached", "detached", ["back up and delete"]),
+        ("", "detached", ["back up and delete"]),
+        ("detached", "standby", []),
+        ("writer", "", []),
+        ("taking over", "writer", []),
+    ],
+)
+def test_the_steps_follow_from_the_state_of_both(steps_of, ours, theirs, expected):
+    assert steps_of(ours, theirs) == (expected, bool(expected))
+
+
+@pytest.mark.parametrize("failing", ALL[:-1])
+def test_nothing_follows_a_step_that_fails(steps_of, failing):
+    assert steps_of("writer", "standby", failing) == (ALL[: ALL.index(failing) + 1], False)
+
+
+def test_nothing_happens_without_the_confirmation(steps_of):
+    assert steps_of("writer", "standby", options=()) == ([], True)
