@@ -9,7 +9,6 @@ all its WAL.
 from __future__ import annotations
 
 import contextlib
-import os
 import shlex
 import threading
 import time
@@ -21,7 +20,7 @@ import click
 
 from primacy.cli import operations, pair
 from primacy.cli.connection import Cluster
-from primacy.cli.errors import Failure, reported
+from primacy.cli.errors import Failure
 from primacy.cli.text import note, printable, progress
 from primacy.common import errors
 from primacy.common.ownership import Owner
@@ -256,22 +255,14 @@ def _locked(command: str, *clusters: Cluster | None) -> Iterator[dict[Cluster, P
 @contextlib.contextmanager
 def _power(cluster: Cluster, command: str) -> Iterator[Power]:
     """Hold the playbook lock, and yield the cluster's AWS side."""
-    from primacy.controller import aws, lock_keeper, processes  # slow to import
+    from primacy.controller import aws  # slow to import
     from primacy.controller.power import Power
 
     cluster.reload()
-    name, region, table = cluster.name, cluster.region, cluster.store_table
-    process = processes.name(os.getpid())
-    request = lock_keeper.Request(region, table, name, command, process, deletes_lock=True)
-    with reported(), aws.failing_as("AwsCallFailed", AGAIN):
-        state, message = lock_keeper.take(lock := lock_keeper.lock_for(request))
-        if state != "held":
-            why = message.partition(": ")[2].partition(" HINT: ")[0] or f"there is no table {table}"
-            raise Failure("ClusterLocked" if state == "taken" else "LockUnavailable", why, AGAIN)
-        threading.Thread(target=lock_keeper.keep, args=(lock, request), daemon=True).start()
+    owner, table = Owner(cluster.name, cluster.region), cluster.store_table
+    with operations.locked(cluster, command, AGAIN) as keep_lock:
+        threading.Thread(target=keep_lock, daemon=True).start()
         try:
-            yield Power(aws.clients(aws.session(region)), Owner(name, region), table)
+            yield Power(aws.clients(aws.session(cluster.region)), owner, table)
         finally:
             cluster.reload()
-            with contextlib.suppress(*aws.ERRORS):  # then the lock expires
-                lock.release()

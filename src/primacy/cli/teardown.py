@@ -8,7 +8,8 @@ from collections.abc import Sequence
 
 import click
 
-from primacy.cli import pair
+from primacy.cli import operations, pair
+from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary, status_on
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.run_ansible import play, playbook_argv
@@ -16,6 +17,7 @@ from primacy.cli.text import printable, progress
 
 PLAYBOOK = "teardown"
 ORDERED = ("--yes", "--reason=primacy teardown")
+AGAIN = "Nothing was deleted. Remove the cause, and run this again."
 
 
 @click.command(short_help="Delete the cluster's instances and network.")
@@ -26,46 +28,68 @@ ORDERED = ("--yes", "--reason=primacy teardown")
 def teardown(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], confirm: str | None) -> None:
     """Delete this cluster with teardown.yml, which keeps its data volumes, backups and secrets.
 
-    The partner is not deleted. It becomes the writer, without losing a commit, and detaches.
+    The partner is not deleted. It becomes the writer by a switchover, if necessary, and detaches.
     """
     other = pair.partner_of(cluster, partner) if partner else None  # the playbook refuses an attached one
     ours, theirs = _states(cluster, other) if other else ("", "")
     variables: dict[str, object] = {"teardown_confirm": confirm} if confirm else {}
-    if ours in ("writer", "standby") or theirs == "writer":
+    if other and (ours in ("writer", "standby") or theirs == "writer"):
         variables |= {"teardown_ends_pair": True, "teardown_final_snapshot": False}
+        click.echo(printable(_announcement(cluster.name, other.name, is_writer=ours == "writer")))
     options = (*extra, "-e", json.dumps(variables)) if variables else extra
     command = shlex.join(playbook_argv(PLAYBOOK, cluster.inventory, *options))
-    if other and theirs != "detached":
-        click.echo(printable(_announcement(cluster.name, other.name, is_writer=ours == "writer")))
     if not confirm:
         click.echo(printable(f"Would run: {command}"))
         click.echo("Nothing was changed. To delete the cluster, add --confirm with its name.")
         return
-    if other and theirs != "detached":
+    if other and theirs == "detached":
+        _require_serving(other)
+    elif other:
         play(PLAYBOOK, cluster.inventory, *options, "--check")  # what it refuses must not end the pair
-        if ours == "writer":
-            progress(pair.order(cluster, "switchover", f"--to={other.name}", *ORDERED, retry_s=0))
-        pair.order(other, "detach", "--as-writer", *ORDERED)
-        progress(f"The pair has ended. If the playbook is interrupted, continue with: {command}")
-    play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
+        _end_pair(cluster, other, is_writer=ours == "writer")
+    hint = f"Continue with: {command}"  # --partner needs nodes, which may be gone by then
+    try:
+        play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
+    except Failure as failure:
+        raise failure.with_hint(hint) from None
+    except KeyboardInterrupt:
+        raise Failure("Canceled", "interrupted", hint) from None
     if other:
         click.echo(printable(f"Remove primacy_partner from the inventory of {other.name}, and run site.yml."))
 
 
+def _end_pair(cluster: Cluster, other: Cluster, *, is_writer: bool) -> None:
+    with operations.locked(cluster, PLAYBOOK, AGAIN), operations.locked(other, PLAYBOOK, AGAIN):
+        if is_writer:
+            progress(pair.order(cluster, "switchover", f"--to={other.name}", *ORDERED, retry_s=0))
+        _require_serving(other)  # after the detach, this cluster cannot take over
+        pair.order(other, "detach", "--as-writer", *ORDERED)
+    progress("The pair has ended.")
+
+
+def _require_serving(other: Cluster) -> None:
+    primary = require_primary(other, AGAIN, STATUS_TIMEOUT_S)
+    states = {member["name"]: member["state"] for member in status_on(other, primary)["members"]}
+    if states.get(primary.name) != "running":
+        raise Failure("PrimaryMissing", f"{primary.name} of {other.name} does not serve clients", AGAIN)
+
+
 def _states(cluster: Cluster, other: Cluster) -> tuple[str, str]:
     """Return both clusters' parts in the pair. Refuses unless the partner writes, or can be made to."""
-    match states := (pair.state_of(cluster), pair.state_of(other)):
+    match states := ("" if cluster.is_stopped else pair.state_of(cluster), pair.state_of(other)):
         case ("writer", "standby") | ("standby" | "", "writer") | ("standby" | "detached" | "", "detached"):
             return states
     ours, theirs = (state or "without an agent" for state in states)
     raise Failure(
         "PartnerRefused",
-        f"{cluster.name} is {ours} and {other.name} is {theirs}, so that might not keep the database",
+        f"{cluster.name} is {ours} and {other.name} is {theirs}, so the database might be lost",
         "Nothing was changed. See `primacy ctl status` in both. To delete a cluster that is not attached,"
         " omit --partner.",
     )
 
 
 def _announcement(name: str, partner: str, *, is_writer: bool) -> str:
-    first = f"{partner} becomes the writer, and clients must connect to its region. " if is_writer else ""
-    return f"{first}{partner} detaches, and keeps the database. {name} is deleted without a final backup."
+    text = f"{partner} keeps the database, and {name} is deleted without a final backup."
+    if is_writer:
+        return f"{text} {partner} becomes the writer first, so clients must connect to its region."
+    return f"{text} Commits that a takeover left behind remain only on the data volumes of {name}."

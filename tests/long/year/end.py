@@ -35,7 +35,8 @@ def the_end(team: Team) -> None:
     promised = team.once("stop the application", stop)
     if team.notes.pair:
         standby = team.clusters[0]
-        team.primacy(standby, "teardown", "--partner", writer.inventory, "--confirm", name_of(standby))
+        partner = ("--partner", writer.inventory) if standby.lab.running("db") else ()  # none: resumed
+        team.primacy(standby, "teardown", f"--confirm={name_of(standby)}", *partner)
     team.play(writer, "teardown.yml", teardown_confirm=name_of(writer))
     copy = Cluster(writer.lab, inventory=team.once("copy the inventory", partial(_inventory_of_copy, team)))
     team.play(copy, "restore.yml", restore_cluster=name_of(writer))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import nullcontext
 from copy import copy
 from types import SimpleNamespace
 
@@ -17,8 +18,9 @@ ALL = ["check", "switchover in a", "detach in b", "delete"]
 
 @pytest.fixture
 def steps_of(monkeypatch):
-    def run(ours, theirs, failing="", options=("--confirm", "a")):
-        a, b = (SimpleNamespace(name=n, inventory=[n], state=s) for n, s in (("a", ours), ("b", theirs)))
+    def run(ours, theirs, failing="", options=("--confirm", "a"), primary="running"):
+        a = SimpleNamespace(name="a", inventory=["a"], state=ours, is_stopped=False)
+        b = SimpleNamespace(name="b", state=theirs)
         steps = []
 
         def take(step):
@@ -35,7 +37,11 @@ def steps_of(monkeypatch):
         monkeypatch.setattr("primacy.cli.pair.partner_of", lambda *_: b)
         monkeypatch.setattr("primacy.cli.pair.state_of", lambda one: one.state)
         monkeypatch.setattr("primacy.cli.pair.order", lambda on, verb, *_, **__: take(f"{verb} in {on.name}"))
+        monkeypatch.setattr("primacy.cli.operations.locked", lambda *_: nullcontext())
         monkeypatch.setattr("primacy.cli.teardown.play", play)
+        monkeypatch.setattr("primacy.cli.teardown.require_primary", lambda *_: SimpleNamespace(name="db1"))
+        status = {"members": [{"name": "db1", "state": primary}]}
+        monkeypatch.setattr("primacy.cli.teardown.status_on", lambda *_: status)
         return steps, CliRunner().invoke(copy(teardown), ["--partner", ".", *options], obj=a).exit_code == 0
 
     return run
@@ -65,3 +71,8 @@ def test_nothing_follows_a_step_that_fails(steps_of, failing):
 
 def test_nothing_happens_without_the_confirmation(steps_of):
     assert steps_of("writer", "standby", options=()) == ([], True)
+
+
+@pytest.mark.parametrize(("theirs", "expected"), [("writer", ["check"]), ("detached", [])])
+def test_the_cluster_stays_while_its_partner_does_not_serve(steps_of, theirs, expected):
+    assert steps_of("standby", theirs, primary="not serving") == (expected, False)
