@@ -18,6 +18,7 @@ from primacy.cli.text import printable, progress
 PLAYBOOK = "teardown"
 ORDERED = ("--yes", "--reason=primacy teardown")
 AGAIN = "Nothing was deleted. Remove the cause, and run this again."
+LAST_STEP = "Finally, remove primacy_partner from the inventory of {}, and run its site.yml."
 
 
 @click.command(short_help="Delete the cluster's instances and network.")
@@ -30,7 +31,7 @@ def teardown(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], con
 
     The partner is not deleted. It becomes the writer by a switchover, if necessary, and detaches.
     """
-    other = pair.partner_of(cluster, partner) if partner else None  # the playbook refuses an attached one
+    other = _partner_of(cluster, partner) if partner else None  # the playbook refuses an attached one
     ours, theirs = _states(cluster, other) if other else ("", "")
     variables: dict[str, object] = {"teardown_confirm": confirm} if confirm else {}
     if other and (ours in ("writer", "standby") or theirs == "writer"):
@@ -42,20 +43,34 @@ def teardown(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], con
         click.echo(printable(f"Would run: {command}"))
         click.echo("Nothing was changed. To delete the cluster, add --confirm with its name.")
         return
-    if other and theirs == "detached":
+    if not other:
+        play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
+        return
+    if theirs == "detached":
         _require_serving(other)
-    elif other:
+    else:
         play(PLAYBOOK, cluster.inventory, *options, "--check")  # what it refuses must not end the pair
         _end_pair(cluster, other, is_writer=ours == "writer")
-    hint = f"Continue with: {command}"  # --partner needs nodes, which may be gone by then
+    last_step = LAST_STEP.format(other.name)
+    hint = f"Continue with: {command}\n{last_step}"  # --partner needs nodes, which may be gone by then
     try:
         play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
     except Failure as failure:
         raise failure.with_hint(hint) from None
     except KeyboardInterrupt:
         raise Failure("Canceled", "interrupted", hint) from None
-    if other:
-        click.echo(printable(f"Remove primacy_partner from the inventory of {other.name}, and run site.yml."))
+    click.echo(printable(last_step))
+
+
+def _partner_of(cluster: Cluster, inventory: Sequence[str]) -> Cluster | None:
+    try:
+        _ = cluster.name  # reads only this inventory: a partner without nodes must not get the hint below
+    except Failure as failure:
+        if failure.name != "NoDatabaseNodes":
+            raise
+        hint = "If an earlier teardown has terminated them, omit --partner to delete the rest."
+        raise failure.with_hint(f"{hint} {LAST_STEP.format('the partner')}") from None
+    return pair.partner_of(cluster, inventory)
 
 
 def _end_pair(cluster: Cluster, other: Cluster, *, is_writer: bool) -> None:
@@ -91,5 +106,8 @@ def _states(cluster: Cluster, other: Cluster) -> tuple[str, str]:
 def _announcement(name: str, partner: str, *, is_writer: bool) -> str:
     text = f"{partner} keeps the database, and {name} is deleted without a final backup."
     if is_writer:
-        return f"{text} {partner} becomes the writer first, so clients must connect to its region."
-    return f"{text} Commits that a takeover left behind remain only on the data volumes of {name}."
+        return (
+            f"{text} {partner} becomes the writer first, so clients must connect to its region."
+            " New commits cannot be restored until it has taken a full backup."
+        )
+    return f"{text} If a takeover left commits behind, they remain only on the data volumes of {name}."

@@ -10,6 +10,8 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
+from primacy.cli import inventory
+from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.teardown import teardown
 
@@ -76,3 +78,10 @@ def test_nothing_happens_without_the_confirmation(steps_of):
 @pytest.mark.parametrize(("theirs", "expected"), [("writer", ["check"]), ("detached", [])])
 def test_the_cluster_stays_while_its_partner_does_not_serve(steps_of, theirs, expected):
     assert steps_of("standby", theirs, primary="not serving") == (expected, False)
+
+
+def test_a_repeat_after_the_nodes_are_gone_does_not_advise_building_them(monkeypatch):
+    monkeypatch.setattr(inventory, "read", lambda _: inventory.parse({}))
+    result = CliRunner().invoke(copy(teardown), ["--partner", "."], obj=Cluster(["a"]))
+    assert result.exit_code == 1
+    assert "omit --partner" in result.output
