@@ -22,3 +22,10 @@
   delegate_to: localhost
   become: false
   when: remove_hosts | length > 0
+
+- name: Report the next step
+  ansible.builtin.debug:
+    msg: >-
+      Now lower {{ 'primacy_replicas.max' if inventory_hostname in primacy_replica_hosts else 'primacy_node_count' }}, and run
+      site.yml. The cluster then refuses new replication connections from {{ inventory_hostname }}, so do not rely on it for current data.
+  when: remove_hosts | length > 0
