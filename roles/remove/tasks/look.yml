@@ -31,4 +31,4 @@
   changed_when: false
   vars:
     remove__applies: >-
-      {{ inventory_hostname in remove_hosts if remove_hosts else (remove__inspection.stdout | from_json).agent }}
+      {{ inventory_hostname in remove__hosts if remove_hosts else (remove__inspection.stdout | from_json).agent }}

@@ -9,10 +9,10 @@
 
 - name: Check that remove_hosts lists running nodes of this cluster
   ansible.builtin.assert:
-    that: remove_hosts | difference(ansible_play_hosts_all) | length == 0
+    that: remove__hosts | difference(ansible_play_hosts_all) | length == 0
     quiet: true
     fail_msg: >-
-      NoSuchHost: remove_hosts contains {{ remove_hosts | difference(ansible_play_hosts_all) | join(', ') }}, but the running database
+      NoSuchHost: remove_hosts contains {{ remove__hosts | difference(ansible_play_hosts_all) | join(', ') }}, but the running database
       nodes are {{ ansible_play_hosts_all | join(', ') }}. Nothing was changed. HINT: start the stopped node, or correct the name.
 
 - name: Check that only the lease holder accepts writes
@@ -27,11 +27,11 @@
   ansible.builtin.assert:
     that:
       - remove__primary in ansible_play_hosts_all
-      - remove__primary not in remove_hosts
+      - remove__primary not in remove__hosts
     quiet: true
     fail_msg: >-
       PrimaryStays: the primary is '{{ remove__primary }}', and the request is to remove
-      {{ remove_hosts | join(', ') | default('all', true) }} of {{ ansible_play_hosts_all | join(', ') }}. A remaining node would be
+      {{ remove__hosts | join(', ') | default('all', true) }} of {{ ansible_play_hosts_all | join(', ') }}. A remaining node would be
       promoted while the primary still accepts writes. Nothing was changed. HINT: switch over first (failoverctl switchover), or remove
       Primacy from the whole cluster (omit remove_hosts).
   when: remove__with_agent | length > 0 or remove__removed != ''
@@ -48,7 +48,7 @@
     remove__managed: "{{ remove__seen | dict2items | selectattr('value.agent_runs') | rejectattr('key', 'eq', remove__primary) }}"
     remove__joined: "{{ remove__managed | selectattr('value.follows') | selectattr('value.server', 'eq', 'standby') }}"
     remove__joining: >-
-      {{ remove__managed | reject('in', remove__joined) | map(attribute='key') | intersect(remove_hosts or ansible_play_hosts_all) }}
+      {{ remove__managed | reject('in', remove__joined) | map(attribute='key') | intersect(remove__hosts or ansible_play_hosts_all) }}
 
 # By what is installed, because the inventory may have changed since site.yml. Once the removal is recorded, site.yml can change nothing.
 - name: Check that nothing depends on the agents

@@ -29,7 +29,7 @@
   amazon.aws.ec2_vol:
     id: "{{ item }}"
     state: absent
-  loop: "{{ teardown_data_volumes }}"
+  loop: "{{ teardown__volumes }}"
   register: teardown_deleted
   retries: 10
   delay: 3

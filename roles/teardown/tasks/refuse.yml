@@ -50,9 +50,9 @@
 
 - name: Look up the named volumes
   amazon.aws.ec2_vol_info:
-    filters: {volume-id: "{{ teardown_data_volumes }}"}
+    filters: {volume-id: "{{ teardown__volumes }}"}
   register: teardown_named
-  when: teardown_data_volumes | length > 0
+  when: teardown__volumes | length > 0
 
 # A volume that no longer exists is not an error: this may be a second run.
 - name: Check that the named volumes are data volumes of this cluster
