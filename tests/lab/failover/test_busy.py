@@ -11,7 +11,7 @@ from rehearsal.scenarios.faults import POSTGRES_UNIT
 from rehearsal.scenarios.steps import TestRun, power_loss, switchover
 from tests.lab.conftest import SPEC
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 FILL = "drop table if exists busy; create table busy as select md5(n::text) from generate_series(1, 100000) n"
 MUCH_WAL = "select pg_logical_emit_message(true, 'test', repeat('x', 1 << 20)) from generate_series(1, 130)"
@@ -55,7 +55,6 @@ def test_primaries_that_fail_before_their_first_checkpoint_are_rewound(run: Test
     assert not any("name=clone" in cluster.journal(node, began) for node in cluster.nodes())
 
 
-@pytest.mark.changes_cluster
 def test_a_standby_caches_what_the_primary_reads_while_prewarming_is_on(cluster, tmp_path) -> None:
     lab, primary, standby = cluster.lab, cluster.wait_until_healthy(3)["holder"], cluster.successor()
     cluster.change(FILL)

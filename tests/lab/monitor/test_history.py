@@ -15,7 +15,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.operator.command import primacy
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 PATIENCE_S = 90.0
 MONITOR = "/run/failover-monitor/monitor.sock"
@@ -115,7 +115,6 @@ def test_the_controller_reads_the_same_history_with_and_without_the_inventory(cl
     assert (refused.returncode, "HINT" in refused.stderr) == (1, True)
 
 
-@pytest.mark.changes_cluster
 def test_the_loss_of_an_async_failover_is_unknown_until_the_old_primary_is_rewound(cluster: Cluster) -> None:
     cluster.wait_until_healthy(SPEC.nodes)
     cluster.switch_mode("async")
