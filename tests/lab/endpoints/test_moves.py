@@ -12,6 +12,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.endpoints.sessions import SessionEnded, session
 from tests.lab.endpoints.test_readers import BEYOND_THE_LIMIT, replay_stopped
+from tests.lab.growth.settings import setting
 from tests.lab.judgement import own_standby, reads_from
 
 pytestmark = pytest.mark.lab
@@ -34,17 +35,10 @@ def addresses(cluster: Cluster) -> dict[str, str]:
 @contextmanager
 def replay_waits_for_queries(cluster: Cluster, nodes: set[str]) -> Iterator[None]:
     """Otherwise PostgreSQL itself ends the reports after 30 s, which a busy machine may need."""
-
-    def alter(words: str) -> None:
+    with ExitStack() as stack:
         for node in nodes:
-            cluster.ask(node, f"alter system {words}")
-            cluster.ask(node, "select pg_reload_conf()")
-
-    alter("set max_standby_streaming_delay = -1")
-    try:
+            stack.enter_context(setting(cluster, node, "max_standby_streaming_delay", "-1"))
         yield
-    finally:
-        alter("reset max_standby_streaming_delay")
 
 
 def test_a_report_and_a_pooled_migration_outlive_the_moves_that_they_cause(cluster: Cluster) -> None:
