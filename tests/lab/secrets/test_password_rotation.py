@@ -24,6 +24,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 LOGINS = ("app_a", "app_b")
 ROTATED = {
+    **SPEC.variables,  # `primacy rotate` reads only the inventory, and would reconfigure pgpool without them
     "primacy_secrets": "secrets-manager",
     "primacy_replication_auth": "certificate",
     "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
@@ -53,7 +54,7 @@ def rotated(cluster: Cluster, clients: LoginClients, times: int) -> list[dict[st
     """The clients keep each login during the next rotation."""
     published = []
     for _ in range(times):
-        assert re.search('at="primary,(reader,)?pool"', rotate(cluster, "--yes"))
+        assert re.search(" at=primary,(reader,)?pool$", rotate(cluster, "--yes"), re.M)
         published.append(secret(cluster))
         clients.use(published[-1])
     return published
