@@ -10,6 +10,8 @@ import pytest
 from rehearsal.cluster import ROOT, Cluster
 from tests.lab import clusters, labs
 
+pytestmark = pytest.mark.lab
+
 SPEC = clusters.POSTGRES_15
 NODE = "db3"
 SUITE = "/srv/mirror/pgdg/dists/trixie-pgdg"
