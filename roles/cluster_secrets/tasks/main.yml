@@ -21,6 +21,7 @@
   when:
     - cluster_secrets__file is not file or lookup('ansible.builtin.file', cluster_secrets__file) != cluster_secrets__record | to_json
     - not (ansible_check_mode and cluster_secrets_folders is changed)
+  changed_when: not cluster_secrets__are_stored  # each controller has a file of its own
   vars:
     cluster_secrets__file: "{{ cluster_secrets_dir | expanduser | realpath }}/cluster.json"
     cluster_secrets__record:
