@@ -16,7 +16,7 @@ from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.machine import OtherWork
 from rehearsal.benchmarks.measure import Request, measure_profile, show
 from rehearsal.cluster import Cluster
-from rehearsal.demos.demo import refuse_if_running
+from rehearsal.demos.demo import KEPT, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
 from rehearsal.lab import Lab
 from rehearsal.peers import faults, patroni
@@ -31,7 +31,6 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
     refuse_if_running(lab)
     release.Release(release.LAST).install()
     try:
-        lab.up(sys.stderr)
         measured += _of_primacy(Cluster(lab), runs, short)
         ok = all(one.good for one in measured)
         measured += _of_patroni(Cluster(lab), runs)
@@ -39,6 +38,8 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
         lab.down()
         for one in measured:  # hours of work, even if the rest failed
             show(Console(), one)
+        KEPT.mkdir(parents=True, exist_ok=True)
+        (KEPT / f"{lab_name}-runs.json").write_text(json.dumps([asdict(one) for one in measured]))
     command = (
         f"./run measure --peer patroni --runs {runs}{' --short' * short} --page docs/reference/benchmarks.md"
     )
@@ -51,22 +52,22 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
 
 
 def _of_primacy(cluster: Cluster, runs: int, short: bool) -> Iterator[Measured]:
-    """One cluster goes through most parts, and grows on the way."""
+    """Like Patroni, start each column on a new cluster: every promotion leaves a segment for pg_rewind."""
     three = Request(runs, 3, (PROFILE,), cluster.lab.name, "quorum", faults.STEPS, stack="agents")
     if not short:
-        yield measure_profile(cluster, replace(three, only=(), busy=True), PROFILE)
-        cluster.lab.down()  # its settings and its WAL would slow everything after it
-        cluster.lab.up(sys.stderr)
-        for asked in (
-            replace(three, nodes=2, mode="async", only=("power_loss",)),
-            replace(three, nodes=2, only=("power_loss", "standby_lost")),
-        ):
-            yield measure_profile(cluster, asked, PROFILE)
-    yield measure_profile(cluster, three, PROFILE)
-    yield measure_profile(cluster, three, PROFILE, release.LAST)
-    yield measure_profile(cluster, three, "fast")
-    if not short:
-        yield measure_profile(cluster, replace(three, only=(), cost=True, resets=True), PROFILE)
+        two = replace(three, nodes=2)
+        yield measure_profile(_emptied(cluster), replace(three, only=(), busy=True), PROFILE)
+        yield measure_profile(_emptied(cluster), replace(two, mode="async", only=("power_loss",)), PROFILE)
+        yield measure_profile(cluster, replace(two, only=("power_loss", "standby_lost")), PROFILE)
+        yield measure_profile(_emptied(cluster), replace(three, only=(), cost=True, resets=True), PROFILE)
+    for profile, commit in ((PROFILE, ""), (PROFILE, release.LAST), ("fast", "")):
+        yield measure_profile(_emptied(cluster), three, profile, commit)
+
+
+def _emptied(cluster: Cluster) -> Cluster:
+    cluster.lab.down()
+    cluster.lab.up(sys.stderr)
+    return cluster
 
 
 def _of_patroni(cluster: Cluster, runs: int) -> Iterator[Measured]:

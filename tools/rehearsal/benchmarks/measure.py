@@ -185,7 +185,7 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
 def measure_profile(cluster: Cluster, asked: Request, profile: str, release: str = "") -> Measured:
     """Build or change the cluster in a running lab, and run everything requested on it.
 
-    With `release`, the running cluster only goes back to the agents of that commit.
+    With `release`, the cluster then goes back to the agents of that commit.
     """
     story = ProgressReport(Console(stderr=True))
     is_loaded = set(asked.only) & set(DISTURBANCES)
@@ -210,10 +210,9 @@ def measure_profile(cluster: Cluster, asked: Request, profile: str, release: str
         upgradable_to=major_upgrade.TO_VERSION if asked.two_versions else 0,
         s3_bucket=aws_s3.BUCKET if asked.s3 else "",
     )
+    build(cluster, spec, story)  # on a running cluster, this changes only what differs
     if release:
         Release(release).play(cluster.lab, "upgrade_agent.yml", spec)
-    else:
-        build(cluster, spec, story)  # on a running cluster, this changes only what differs
     other_work = OtherWork.now(asked.lab)
     spent = cost.measure(cluster, spec.nodes) if asked.cost else None
     done = list(repeat(cluster, spec, asked, story)) if asked.only or not asked.series else []
