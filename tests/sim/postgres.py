@@ -322,7 +322,7 @@ class SimPostgres(Cutting):
         self.state = ServerState.STOPPED
         self._gone(clean=True)
 
-    def kill(self, timeout_s: float = 10.0) -> None:
+    def kill(self, timeout_s: float = 10.0, *, may_linger: bool = False) -> None:
         self.host.busy(0.005, 0.05)
         until = self.host.scheduler.now + timeout_s
         while self.host.disk_hangs and self.state in RUNNING:

@@ -221,7 +221,7 @@ class MemoryPostgres(MemorySlots):
             self.starts.append("pause poolers")
         return self.poolers
 
-    def kill(self, timeout_s: float = 10.0) -> None:
+    def kill(self, timeout_s: float = 10.0, *, may_linger: bool = False) -> None:
         self._note_open_gate()
         if self.world.nodes[self.name].probes.hung:
             self.world.clock.wait(threading.Event(), timeout_s)

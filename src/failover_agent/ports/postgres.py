@@ -146,11 +146,14 @@ class Postgres(Protocol):
 
     def await_exit(self) -> None: ...
 
-    def kill(self, timeout_s: float = 10.0) -> None:
+    def kill(self, timeout_s: float = 10.0, *, may_linger: bool = False) -> None:
         """Kill every process in the unit's cgroup (backends outlive a postmaster, N3) and wait for them.
 
         Raises PostgresFailed if some remain after `timeout_s`. They are blocked in the kernel, and will die
         before they execute another instruction.
+
+        With `may_linger`, processes whose memory the kernel is freeing may remain, and a start that is under
+        way is not cancelled. Call it again without, before the next start.
         """
 
     def checkpoint(self) -> None: ...

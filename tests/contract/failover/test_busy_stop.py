@@ -11,6 +11,7 @@ from contextlib import closing, suppress
 import psycopg
 import pytest
 
+from failover_agent.adapters.postgres.server import process
 from failover_agent.core.model import ServerState
 from tests.contract.failover.test_stopping import (  # noqa: F401  # fixtures
     STOP_S,
@@ -135,3 +136,17 @@ def test_a_large_checkpoint_is_forced_only_for_a_pg_rewind_that_needs_it(pair, r
     db1.postgres.checkpoint_for_rewind()
 
     assert (db1.sql(REDO) == before) is (is_large and db1.plan.version >= 16)
+
+
+def test_a_kill_that_lets_processes_linger_leaves_none_that_can_write(pair) -> None:  # noqa: F811
+    db1, _ = pair
+    with writing(db1), stopped(children(db1, "walwriter")):
+        assert not any(map(process.is_exiting, children(db1, "walwriter")))
+        db1.postgres.kill(may_linger=True)
+        alive = {pid for pid in db1.unit.processes() if not process.is_exiting(pid)}
+        assert alive.isdisjoint(db1.unit.processes())
+        end = db1.postgres.wal_end()
+
+    until(lambda: db1.unit.processes() == [])
+    assert isinstance(end, int)
+    assert db1.postgres.wal_end() == end

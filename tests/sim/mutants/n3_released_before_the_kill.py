@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="N3",
     wrong="the lease is released while a dead postmaster's backends still run",
     function=handover.recover_primary,
-    text="context.ports.postgres.kill()",
+    text="context.ports.postgres.kill(may_linger=was_serving)",
     instead="pass",
 )

@@ -108,8 +108,8 @@ class LocalPostgres:
     def await_exit(self) -> None:
         self._control.shutdown.await_exit()
 
-    def kill(self, timeout_s: float = KILL_TIMEOUT_S) -> None:
-        self._control.shutdown.kill(timeout_s)
+    def kill(self, timeout_s: float = KILL_TIMEOUT_S, *, may_linger: bool = False) -> None:
+        self._control.shutdown.kill(timeout_s, may_linger)
 
     def checkpoint(self) -> None:
         self._sql.do("CHECKPOINT", CHECKPOINT_TIMEOUT_S)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import threading
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -38,6 +39,7 @@ from failover_agent.runtime.observe import Observer
 FENCE_STOP_S = 5.0  # the gate is already closed; a clean shutdown makes the rewind cheap
 CLONE_AFTER_REFUSALS = 3  # consecutive refused rewinds, after which the WAL they need is considered gone
 PROMOTE_S = 30.0  # blocks the loop, but the rule `await-replay` leaves little to replay
+CLIENTS_FIRST_S = 0.05  # for waiting clients to log in, before standbys and the checkpoint compete with them
 
 
 class Executor:
@@ -148,6 +150,7 @@ class Executor:
         if opens := self._may_open(action.epoch, server):
             self._open(action.epoch)
             crash_point("opened-before-record")
+            context.ports.clock.wait(threading.Event(), CLIENTS_FIRST_S)
         if not opens or mine.item.mode == "quorum":
             for member in context.settings.others:  # so that standbys follow and acknowledge commits sooner
                 context.ports.peers.wake(member.name)

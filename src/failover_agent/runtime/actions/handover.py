@@ -191,18 +191,20 @@ def recover_primary(
 ) -> None:
     """After a crash, hand over to a standby with every commit; if none, or with `in_place`, restart."""
     mine = context.keeper.mine()
-    if mine is not None and context.keeper.serving_epoch():
+    was_serving = context.keeper.serving_epoch() != 0  # so no start is under way
+    if mine is not None and was_serving:
         context.journal.phase("detected", mine.epoch)
     context.keeper.dismiss()
     context.unbind_vips()
-    context.ports.postgres.kill()  # backends and walsenders outlive a postmaster
+    context.ports.postgres.kill(may_linger=was_serving)  # backends and walsenders outlive a postmaster
     successor = _successor(context) if context.jobs.failed_starts == 0 and not in_place else ""
     if successor and not context.keeper.bars(successor) and context.keeper.release(successor):
         context.ports.peers.wake(successor)
         context.journal.event(
             "handed-over", to=successor, because="PostgreSQL died; successor has all commits"
         )
-        return
+    if was_serving:
+        context.ports.postgres.kill()  # only now wait for its memory to be freed
     if context.keeper.mine() is not None:
         why = "failover is paused" if in_place else "no standby is known to have every commit"
         context.journal.event("restart-in-place", because=why)
@@ -223,8 +225,9 @@ def _successor(context: AgentContext) -> str:
     names = [r.name for r in reports if _may_inherit(r, context.me) and not r.differs]
     mine = context.keeper.mine()
     if mine is None or not mine.item.sync.k:
-        return best_of(context, wait_for(context, names, end, LAST_BYTES_S))
-    return best_of(context, wait_for(context, names, end, LAST_ACKNOWLEDGED_S)) or _has_the_commits(context)
+        return best_of(context, wait_for(context, names, end, LAST_BYTES_S, while_streaming=True))
+    complete = wait_for(context, names, end, LAST_ACKNOWLEDGED_S, while_streaming=True)
+    return best_of(context, complete) or _has_the_commits(context)
 
 
 def _has_the_commits(context: AgentContext) -> str:
@@ -259,14 +262,20 @@ def _may_inherit(report: NodeReport, me: str) -> bool:
     return isinstance(server, Server) and server.state is ServerState.STANDBY and server.upstream == me
 
 
-def wait_for(context: AgentContext, names: list[str], end: int, limit_s: float) -> list[NodeReport]:
-    """Wait until any of `names` has received WAL up to `end` and return those; [] after `limit_s`."""
+def wait_for(
+    context: AgentContext, names: list[str], end: int, limit_s: float, while_streaming: bool = False
+) -> list[NodeReport]:
+    """Wait until any of `names` has received WAL up to `end` and return those; [] after `limit_s`.
+
+    With `while_streaming`, give up once all their WAL receivers have stopped, because no more can arrive.
+    """
     clock = context.ports.clock
     until = clock.now() + limit_s
     while names:
         heard = [h for h in (context.ask(name) for name in names) if h is not None]
         complete = [h.report for h in heard if _has(h.report, end)]
-        if complete or clock.now() >= until:
+        stopped = [h for h in heard if isinstance(h.report.server, Server) and not h.report.server.streaming]
+        if complete or clock.now() >= until or (while_streaming and len(stopped) == len(names)):
             return complete
         clock.wait(threading.Event(), ASK_S)
     return []

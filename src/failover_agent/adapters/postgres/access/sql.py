@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import select
+import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -24,6 +25,7 @@ Ask = Callable[[str], "tuple[Any, ...] | None"]
 CONNECT_TIMEOUT_S = 2
 # A status query must not wait for a lock or a standby's acknowledgement, and must not return stale data.
 _LOOK_TIMEOUT_MS = 700
+_TURN_S = 0.02  # to wait for the persistent connection; about what a new one costs
 
 LOOK = """
 SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
@@ -85,15 +87,20 @@ class LocalSql:
         self._look_at = LOOK.format(held=held_column(plan.version))
         self._bounded = TimeoutPool("postgres", most=4)
         self._kept: Polling | None = None  # for LOOK
+        self._turn = threading.Lock()
         self._asked_again: Polling | None = None
 
     def look(self, timeout_s: float) -> Any:  # a row of LOOK, or NotYet
         """Return one row of LOOK. Raises CallTimedOut if the server hangs, psycopg.Error on an error."""
+        has_turn = self._turn.acquire(timeout=_TURN_S)
         try:
             return self._bounded.call(self._look, timeout_s)
         except CallTimedOut:
             self._kept = None  # the hung worker closes it when it returns
             raise
+        finally:
+            if has_turn:
+                self._turn.release()
 
     def _look(self) -> Any:
         kept, self._kept = self._kept, None

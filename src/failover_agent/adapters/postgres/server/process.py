@@ -18,6 +18,7 @@ from primacy.common.wait import poll
 _LOOK_EVERY_S = 0.2
 _FOR_EVER_S = 10 * 365 * 86400.0
 _PF_FORKNOEXEC = 0x40  # in linux/sched.h: the process was forked, and has not executed a program since
+_PF_EXITING = 0x4
 
 
 def postmaster(unit: Unit, postgres: str) -> int | None:
@@ -100,6 +101,16 @@ def signals(pid: int, number: int) -> bool:
     except ProcessLookupError:
         return False
     return True
+
+
+def is_exiting(pid: int) -> bool:
+    """True if the process has left its last system call, so that it can neither write nor send."""
+    try:
+        fields = _stat(pid)
+        flags, threads = int(fields[6]), int(fields[17])
+    except (OSError, IndexError):
+        return False
+    return bool(flags & _PF_EXITING) and threads <= 1
 
 
 def _program(pid: int) -> str:

@@ -54,9 +54,18 @@ class Shutdown:
         if pid is not None and self._unit.processes():
             self.kill()
 
-    def kill(self, timeout_s: float = KILL_TIMEOUT_S) -> None:
-        self._unit.kill(timeout_s)
+    def kill(self, timeout_s: float = KILL_TIMEOUT_S, may_linger: bool = False) -> None:
+        if not (may_linger and any(self._kill_running() for _ in poll(IMMEDIATE_S, POLL_S))):
+            self._unit.kill(timeout_s)
         self._sql.forget()
+
+    def _kill_running(self) -> bool:
+        """Kill the processes that have not begun to exit. True if there was none."""
+        exiting = set(filter(process.is_exiting, self._unit.processes()))
+        running = set(self._unit.processes()) - exiting  # listed again, because one may have forked first
+        for pid in running:
+            process.signals(pid, signal.SIGKILL)
+        return not running
 
     def _shuts_down(self, pid: int, timeout_s: float, archives: bool, successor: str) -> bool:
         is_busy = successor and busy.may_skip_shutdown_checkpoint(self._plan, self._sql, archives)
