@@ -8,6 +8,7 @@ walsenders are in `commits`, the synchronous part of the port in `synchronous`, 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from failover_agent.core.failover.promotion import TimelineStart
@@ -109,7 +110,7 @@ class SimPostgres(Cutting):
         if self.hangs and self.state in RUNNING and task is not None:
             self.host.scheduler.sleep(LOOK_S)
             if self._seen and now - self._seen[0] < STALE_AFTER_S:
-                return self._seen[1]
+                return replace(self._seen[1], stale=True)
             return Unknown("PostgreSQL runs and does not answer")
         server = self._look()
         if self.state in RUNNING:

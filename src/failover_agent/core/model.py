@@ -237,6 +237,7 @@ class Server:
     held: str = ""  # standby: the settings, lower than the primary's, that pause replay
     replay_waits: bool = False  # standby: replay is paused or delayed; promotion ends both
     whole_from: int = 0  # stopped or starting: the LSN at which it becomes consistent
+    stale: bool = False  # an earlier answer, repeated because PostgreSQL gave none; it may have more WAL
 
 
 @dataclass(frozen=True, slots=True)

@@ -264,3 +264,12 @@ def test_who_hears_no_signal_holds_the_stop_no_longer_than_was_said(
     assert took < 1.0 + IMMEDIATE_S + LITTLE_S
     assert db1.unit.processes() == []
     assert look(db1).state is ServerState.STOPPED
+
+
+def test_an_answer_that_is_repeated_because_the_session_was_ended_is_marked_stale(pair, monkeypatch) -> None:
+    _, db2 = pair
+    monkeypatch.setattr("failover_agent.adapters.postgres.server.observe.STALE_AFTER_S", SOON_S)
+    assert not look(db2).stale
+    db2.sql("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE application_name ~ 'agent'")
+
+    assert [look(db2).stale, look(db2).stale] == [True, False]

@@ -207,7 +207,7 @@ def have_every_commit(item: LeaseItem, syncs: Iterable[SyncSet], streaming: Iter
         )
         for sync in syncs
         for r in streaming
-        if isinstance(r.server, Server)
+        if isinstance(r.server, Server) and not r.server.stale
     ]
     found = [
         {a.name for a in eligible_by_seals(item.but(sync=sync), answers)} if sync.k else set()

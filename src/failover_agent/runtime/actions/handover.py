@@ -197,19 +197,27 @@ def recover_primary(
     context.keeper.dismiss()
     context.unbind_vips()
     context.ports.postgres.kill(may_linger=was_serving)  # backends and walsenders outlive a postmaster
-    successor = _successor(context) if context.jobs.failed_starts == 0 and not in_place else ""
-    if successor and not context.keeper.bars(successor) and context.keeper.release(successor):
-        context.ports.peers.wake(successor)
-        context.journal.event(
-            "handed-over", to=successor, because="PostgreSQL died; successor has all commits"
-        )
+    may_move = context.jobs.failed_starts == 0 and not in_place
+    if may_move:
+        _offer_lease(context)
     if was_serving:
         context.ports.postgres.kill()  # only now wait for its memory to be freed
+        if may_move and context.keeper.mine() is not None:
+            _offer_lease(context)  # a slow standby may have flushed the rest meanwhile
     if context.keeper.mine() is not None:
         why = "failover is paused" if in_place else "no standby is known to have every commit"
         context.journal.event("restart-in-place", because=why)
         expect_primary()
         context.jobs.start("start", lambda _: start_primary(context))
+
+
+def _offer_lease(context: AgentContext) -> None:
+    successor = _successor(context)
+    if successor and not context.keeper.bars(successor) and context.keeper.release(successor):
+        context.ports.peers.wake(successor)
+        context.journal.event(
+            "handed-over", to=successor, because="PostgreSQL died; successor has all commits"
+        )
 
 
 def _successor(context: AgentContext) -> str:
@@ -226,7 +234,9 @@ def _successor(context: AgentContext) -> str:
     mine = context.keeper.mine()
     if mine is None or not mine.item.sync.k:
         return best_of(context, wait_for(context, names, end, LAST_BYTES_S, while_streaming=True))
-    complete = wait_for(context, names, end, LAST_ACKNOWLEDGED_S, while_streaming=True)
+    # In strict, commits would wait for the rewind of a standby that gets more WAL than the successor.
+    limit_s = LAST_BYTES_S if mine.item.mode == "strict" else LAST_ACKNOWLEDGED_S
+    complete = wait_for(context, names, end, limit_s, while_streaming=True)
     return best_of(context, complete) or _has_the_commits(context)
 
 

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
+from tests.support.memory_postgres import MemoryPostgres
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
+
+from failover_agent.runtime.actions.handover import wait_for
 
 
 def test_an_old_primary_with_wal_of_its_own_is_rewound_and_follows(world: World) -> None:
@@ -122,6 +127,40 @@ def test_it_restarts_in_place_while_a_standby_is_silent_that_may_have_the_last_c
 
     assert three.lease().epoch == 1
     assert_safe(three)
+
+
+def test_a_standbys_stale_position_does_not_hide_the_last_commit(three, monkeypatch) -> None:
+    earlier, observe = replace(three.postgres("db3").observe(), stale=True), MemoryPostgres.observe
+    monkeypatch.setattr(MemoryPostgres, "observe", lambda pg: earlier if pg.name == "db3" else observe(pg))
+    three.postgres("db2").disk.end += 5
+    acknowledged = _dies_with_a_tail(three, more="db3")
+
+    three.run_until(lambda: bool(serving(three)))
+
+    assert three.postgres(serving(three)[0]).disk.end >= acknowledged
+
+
+def test_a_standby_that_flushes_while_the_memory_is_freed_still_takes_over(world, monkeypatch) -> None:
+    def kill(_, may_linger=False):
+        if not may_linger:
+            world.postgres("db2").disk.end = world.postgres("db1").disk.end
+
+    world.run(5)
+    monkeypatch.setattr(MemoryPostgres, "kill", kill)
+    _dies_with_a_tail(world, more="db2")
+
+    world.run_until(lambda: bool(serving(world)))
+
+    assert serving(world) == ["db2"]
+
+
+@pytest.mark.parametrize("is_streaming", [True, False])
+def test_wal_in_flight_is_awaited_only_while_a_standby_streams(world, is_streaming) -> None:
+    world.run(5)
+    world.postgres("db2").streaming, began = is_streaming, world.clock.now()
+
+    assert wait_for(world.nodes["db1"].agent.context, ["db2"], 1 << 60, 0.3, while_streaming=True) == []
+    assert (world.clock.now() - began > 0.2) is is_streaming
 
 
 @pytest.fixture

@@ -6,6 +6,7 @@ Invariant: a server that is running but not responding is `Unknown`, never "stop
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import Any
 
 import psycopg
@@ -82,7 +83,7 @@ class ServerObserver:
 
     def _silent(self, why: str) -> Server | Unknown:
         if self._last is not None and self._clock.now() - self._last_at < STALE_AFTER_S:
-            return self._last
+            return replace(self._last, stale=True)
         if self._last is None:
             return Unknown(f"PostgreSQL runs and {why}")
         return Unknown(

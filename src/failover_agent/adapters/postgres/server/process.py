@@ -104,7 +104,7 @@ def signals(pid: int, number: int) -> bool:
 
 
 def is_exiting(pid: int) -> bool:
-    """True if the process has left its last system call, so that it can neither write nor send."""
+    """True if the process has left its last system call, so that it can write nothing more."""
     try:
         fields = _stat(pid)
         flags, threads = int(fields[6]), int(fields[17])
