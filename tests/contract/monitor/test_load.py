@@ -40,9 +40,9 @@ class Recording:
     recorder: Recorder
     stack: contextlib.ExitStack
 
-    def run(self, statement: str | bytes, database: str = "postgres") -> int:
+    def run(self, statement: str | bytes, database: str = "postgres", user: str = "shop") -> int:
         """Send a statement in a new session, without waiting for its end. Return the session's pid."""
-        client = self.stack.enter_context(contextlib.closing(connect(self.node, "shop", database)))
+        client = self.stack.enter_context(contextlib.closing(connect(self.node, user, database)))
         client.pgconn.send_query(statement.encode() if isinstance(statement, str) else statement)
         pid = client.info.backend_pid
         waits = (
@@ -68,7 +68,7 @@ def node(one_node: Node) -> Node:
         config.write(re.findall(r"^log_line_prefix.*\n", template, re.MULTILINE)[0])
         config.write("max_prepared_transactions=1\nlc_messages=C\n")
     with (one_node.plan.config_file.parent / "pg_hba.conf").open("a") as hba:
-        hba.write("local all shop,primacy_monitor trust\nlocal all all scram-sha-256\n")
+        hba.write("local all shop,primacy_monitor,rewinder trust\nlocal all all scram-sha-256\n")
     one_node.postgres.kill(30)
     one_node.postgres.start_primary()
     one_node.sql("CREATE ROLE primacy_monitor LOGIN IN ROLE pg_monitor; CREATE ROLE shop LOGIN")
@@ -122,6 +122,7 @@ def test_waits_and_chains_are_recorded_and_no_stored_byte_is_a_secret(
 
 
 def test_the_agents_own_statements_are_not_load(recording: Recording) -> None:
+    recording.run("SELECT pg_sleep(600)", user="rewinder")
     for name in ("failover-agent", "failover-probe", "primacy-probe", "checkout"):
         pid = recording.run(f"SET application_name = '{name}'; SELECT pg_sleep(600)")
         asleep = f"SELECT 1 FROM pg_stat_activity WHERE pid = {pid} AND wait_event = 'PgSleep'"
