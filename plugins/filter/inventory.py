@@ -121,6 +121,11 @@ def generation_problems(request: Variables) -> list[str]:
     return list(generations.problems(_evaluated(request)))
 
 
+def listed_names(given: str | list[str] | None) -> list[str]:
+    """Return the names in a list, or in the string that `-e NAME=a,b` passes."""
+    return re.findall("[^, ]+", " ".join(map(str, given)) if isinstance(given, list) else str(given or ""))
+
+
 def _of_another_cluster(by_host: Mapping[str, Variables]) -> list[str]:
     controller = _values(by_host["localhost"], ("primacy__inventory_error", "check_may_differ"))
     if error := controller.get("primacy__inventory_error"):  # from plugins/inventory/cluster.py
@@ -150,8 +155,7 @@ def _refusals(found: Iterable[Any], may_differ: str | list[str], unknown: set[st
             f"{name} was not compared with the cluster, because it depends on a fact or a role's default."
             " HINT: write its value in the inventory, so that a change is refused."
         )
-    allowed = may_differ.split(",") if isinstance(may_differ, str) else may_differ
-    return list(changes.refusals(found, {*allowed, *unknown}))
+    return list(changes.refusals(found, {*listed_names(may_differ), *unknown}))
 
 
 def _wanted(variables: Variables, role: str) -> tuple[dict[str, Any], set[str]]:
@@ -284,5 +288,6 @@ class FilterModule:
             "node_changes": node_changes,
             "upgrade_plan": upgrade_plan,
             "generation_problems": generation_problems,
+            "names": listed_names,
             "replica_policy": replicas.policy,
         }

@@ -1,8 +1,7 @@
 ---
 remove__partition: "{{ remove_cluster }}{{ '' if primacy_generation | default(1) == 1 else '#' ~ primacy_generation }}"
 remove__stanza: "{{ remove__partition | replace('#', '-g') }}"
-# `-e remove_hosts=db2,db3` passes a string.
-remove__hosts: "{{ [remove_hosts or []] | flatten | join(' ') | regex_findall('[^, ]+') }}"
+remove__hosts: "{{ remove_hosts | primacy.primacy.names }}"
 remove__removed: "{{ remove__store.result.removed }}"
 remove__holder: "{{ remove__store.result.holder }}"
 # {host: {agent, agent_runs, plain, iam, follows, server}}

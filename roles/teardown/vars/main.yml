@@ -16,5 +16,4 @@ teardown_clients_script: "{{ lookup('ansible.builtin.file', 'clients.sh') }}"
 # From the role ownership.
 teardown_found: "{{ ownership_found.result.resources }}"
 teardown_ours: "{{ teardown_found | selectattr('standing', 'equalto', 'ours') }}"
-# `-e teardown_data_volumes=vol-1,vol-2` passes a string.
-teardown__volumes: "{{ [teardown_data_volumes or []] | flatten | join(' ') | regex_findall('[^, ]+') }}"
+teardown__volumes: "{{ teardown_data_volumes | primacy.primacy.names }}"

@@ -1,6 +1,6 @@
 ---
-update__excluded: "{{ [update_exclude or []] | flatten | join(' ') | regex_findall('[^, ]+') }}"
-update__skipped: "{{ [update_skip_hosts or []] | flatten | join(' ') | regex_findall('[^, ]+') }}"
+update__excluded: "{{ update_exclude | primacy.primacy.names }}"
+update__skipped: "{{ update_skip_hosts | primacy.primacy.names }}"
 update__is_node: "{{ inventory_hostname in groups['db'] }}"
 update__request:
   check: "{{ ansible_check_mode }}"
