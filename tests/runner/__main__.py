@@ -69,9 +69,14 @@ def resumable(part: str, words: list[str]) -> int:
     parser.add_argument(
         "--minutes", type=minutes, default=math.inf, help="stop after this time, such as 90 or 0.5"
     )
-    parser.add_argument(
+    counts = parser.add_mutually_exclusive_group()
+    counts.add_argument(
         "--again", action="store_true", help="also run the files that have passed on this tree"
     )
+    if part == "full":
+        counts.add_argument(
+            "--since", default="", metavar="COMMIT", help="also skip what has passed on any tree since then"
+        )
     parser.add_argument("--dry-run", action="store_true", help="only list the files that are left")
     given, words = parser.parse_known_args(words)
     options = Options(**vars(given))
@@ -88,7 +93,9 @@ def resumable(part: str, words: list[str]) -> int:
         plan = functools.partial(plans.of_files, needs_success=part == "changed")
         return resume(files, plan, options, Results())
     except checkout.GitFailed as error:
-        refuse(str(error), f"`./run test {part}` needs a Git clone")
+        refuse(
+            str(error), f"`./run test {part}` needs a Git clone{' with that commit' * bool(options.since)}"
+        )
 
 
 def changed_files(commit: str) -> list[str]:

@@ -55,6 +55,10 @@ def last_pushed(root: Path = ROOT) -> str:
     return "HEAD"
 
 
+def committed_at(commit: str, root: Path = ROOT) -> int:
+    return int(_git(root, "log", "-1", "--format=%ct", f"{commit}^{{commit}}", "--"))
+
+
 def changed_since(commit: str, root: Path = ROOT) -> list[str]:
     """Return the files that were added, changed or deleted since `commit`, a renamed one by both names."""
     differing = _names(

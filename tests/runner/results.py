@@ -31,6 +31,12 @@ class Results:
         """Return the outcome of each file that has run on this tree."""
         return dict(self._database.execute("SELECT file, outcome FROM outcomes WHERE tree = ?", (tree,)))
 
+    def passed_since(self, at: int) -> dict[str, str]:
+        """Return the files whose last run, on any tree, passed and ended after this Unix time."""
+        query = "SELECT file, outcome FROM outcomes WHERE at >= ? ORDER BY at, rowid"
+        last = dict(self._database.execute(query, (at,)))
+        return {file: outcome for file, outcome in last.items() if outcome in PASSED}
+
     def last_passed(self) -> dict[str, int]:
         """Return the Unix time at which each file last passed, on any tree."""
         query = "SELECT file, max(at) FROM outcomes WHERE outcome IN (?, ?) GROUP BY file"

@@ -22,6 +22,7 @@ class Options:
     minutes: float = math.inf
     again: bool = False
     dry_run: bool = False
+    since: str = ""  # a commit; passes on other trees count from its time on
 
 
 class Keeper:
@@ -62,7 +63,9 @@ def resume(
     keep = Keeper(results, root)
     if options.again and not options.dry_run:
         results.forget(keep.tree, files)
-    outcomes = {} if options.again else results.outcomes(keep.tree)
+    earlier = results.passed_since(checkout.committed_at(options.since, root)) if options.since else {}
+    where = f"since {options.since}" if options.since else f"on tree {keep.tree}"
+    outcomes = {} if options.again else earlier | results.outcomes(keep.tree)
     last_passed = results.last_passed()
     # After a repair, the files that have never passed are the most likely to fail.
     left = sorted(
@@ -73,16 +76,17 @@ def resume(
         print(f"{len(left)} of {len(files)} files are left to run on tree {keep.tree}")
         run = Run(plan(left), results, keep, root=root)
         run.to_the_end(options.minutes * 60)
-        outcomes, has_failed = results.outcomes(keep.tree), run.has_failed
+        outcomes, has_failed = earlier | results.outcomes(keep.tree), run.has_failed
     left = [file for file in files if outcomes.get(file) not in PASSED]
     if not left and not has_failed:
-        print(f"All {len(files)} files have passed on tree {keep.tree}. --again runs them again.")
+        then = f"`changed {options.since}` tests the repairs" if options.since else "--again runs them again"
+        print(f"All {len(files)} files have passed {where}. {then}.")
         print(*report.not_passed(files, outcomes), sep="\n")  # those with skipped tests
         return 0
     estimate = progress.Estimate(results.durations(), whole=True)
     needs = report.roughly(estimate.of_jobs(((job, 0) for job in plan(left)), {}))
     print("", *report.not_passed(files, outcomes), sep="\n")
-    print(f"Not passed on tree {keep.tree}: {len(left)} of {len(files)} files, which take {needs}.")
+    print(f"Not passed {where}: {len(left)} of {len(files)} files, which take {needs}.")
     if any(outcomes.get(file) == "unsafe" for file in left):
         print("HINT: `unsafe` means two writers or a lost commit. Such a file is not run again on this tree.")
     elif not options.dry_run:

@@ -102,6 +102,19 @@ def test_everything_runs_again_on_request_or_on_another_tree_and_what_never_pass
     assert project.full(options) == (0, "c1 c2 a1 a2 b1 b2")
 
 
+@pytest.mark.parametrize(("year", "ran"), [(2020, "c1 c2 b1 b2"), (2090, "c1 c2 a1 a2 b1 b2")])
+def test_after_a_repair_a_file_is_skipped_if_its_last_run_since_the_commit_passed(
+    project, monkeypatch, year, ran
+):
+    monkeypatch.setenv("GIT_COMMITTER_DATE", f"{year}-01-01T00:00:00Z")
+    commit = "git -c user.name=a -c user.email=a@example.com commit --quiet --allow-empty --message=first"
+    subprocess.run(commit.split(), cwd=project.root, check=True)
+    project.results.record("first", {"test_a.py": "passed", "test_b.py": "passed"})
+    project.results.record("second", {"test_b.py": "unsafe"})
+
+    assert project.full(Options(since="HEAD")) == (0, ran)
+
+
 @pytest.mark.parametrize(
     "edit", ["Path('new').touch()", "(p := Path('pytest.ini')).write_text(p.read_text())"]
 )
