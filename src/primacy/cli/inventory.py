@@ -184,7 +184,7 @@ def _fetch_secrets(inventory: Inventory) -> None:
         if not (inventory.secrets_dir / "ssh").is_dir():
             hint = "Check your AWS credentials: they need secretsmanager:GetSecretValue and kms:Decrypt."
             raise Failure("AwsCallFailed", f"could not fetch the cluster's secrets: {error}", hint) from None
-        note("could not fetch the secrets; using those last fetched")
+        note(f"could not fetch the secrets; using those last fetched: {error}")
 
 
 def _host(name: str, values: Mapping[str, Any]) -> Host:
