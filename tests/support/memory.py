@@ -39,9 +39,11 @@ class MemoryLeaseStore:
         """End `silence`."""
         self._silent = None
 
-    def delete(self) -> None:
+    def delete(self, with_notes: bool = False) -> None:
         """What an operator's mistake does (L6)."""
         with self._lock:
+            if with_notes:
+                self._notes.clear()
             self._item = None
 
     def read(self) -> LeaseItem | Unknown | None:

@@ -332,6 +332,7 @@ class NodeReport:
     no_room: str = ""  # why its clone waits for space
     needs_bytes: int = 0  # of free space on its data volume, for that clone
     differs: str | None = None  # how its data differs (S12); empty: not known to; None: older agent
+    promotion: tuple[int, int, int, str] | None = None  # of a former primary: epoch, timeline, fork, digest
 
     @property
     def accepts_writes(self) -> bool:

@@ -288,6 +288,7 @@ class Agent:
             needs_bytes=no_room.needs_bytes if no_room else 0,
             hears_partner=self.context.regions is not None and self.context.regions.hears_partner,
             differs=self.context.verification.differs,
+            promotion=self.context.promotions.reported,
             leads=self.keeper.leading_epoch() != 0,
             partner=self.context.ports.partner.cluster if self.context.ports.partner else "",
         )

@@ -172,6 +172,7 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
             "received_lsn": server.received_lsn,
             "nofailover": report.nofailover,
             "sealed_epoch": report.sealed[0],
+            "promotion": report.promotion,
         },
     }
 

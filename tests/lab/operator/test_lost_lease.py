@@ -24,6 +24,7 @@ SOON_S = 300
 @pytest.mark.parametrize("lost", ["item", "table"])
 def test_a_recreated_lease_loses_no_commit_and_the_cluster_fails_over_again(run, lost, tmp_path):
     cluster, dynamodb = run.cluster, client(run.cluster.lab, "dynamodb")
+    cluster.switch_over(cluster.successor())  # the table also holds the history of promotions
     before, node = cluster.wait_until_healthy(SPEC.nodes), cluster.successor()
     if lost == "item":
         dynamodb.delete_item(TableName=TABLE, Key=json.loads(KEY.replace("NAME", before["cluster"])))

@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 from tests.support.one_agent import OneAgent
-from tests.support.requests import give
+from tests.support.requests import give, place
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 
 from failover_agent.core.model import Absent, LeaseItem, Mode
 from primacy.common.errors import Failure
 from primacy.node.ctl import recreate_lease
-from primacy.node.ctl.recreate_lease import finish, paired, unclaimable
+from primacy.node.ctl.recreate_lease import finish, paired, restore_promotions, unclaimable
 
 
 def without_lease(mode: Mode = "quorum") -> World:
@@ -42,6 +42,7 @@ def seconds(world: World) -> Iterator[None]:
 
 def recreate(world: World, *without: str) -> None:
     first = unclaimable(status(world), "c", world.timings.ttl_s, without)
+    restore_promotions(world.store, status(world), without)
     world.store.write(first, only_if=Absent())
     finish(world.store, first, lambda: status(world), without, seconds(world))
 
@@ -60,6 +61,46 @@ def test_the_new_primary_has_every_commit(mode: Mode, reboot: bool) -> None:
     assert world.postgres(world.bring_up()).disk.history[-1].lsn >= acknowledged
     assert world.lease().mode == mode
     assert_safe(world)
+
+
+@pytest.mark.parametrize("reboot", [False, True])
+def test_after_the_table_is_lost_no_former_primary_counts_as_abandoned(reboot: bool) -> None:
+    world = World("db1", "db2", "db3", mode="quorum")
+    for name in ("db3", "db2"):
+        agent = world.nodes[world.bring_up()].agent
+        world.run(3)
+        place(agent, "switchover", to=name)
+        world.run_until(lambda name=name: world.acknowledges(name))
+    world.run(5)
+    starts = {name: len(world.postgres(name).starts) for name in world.nodes}
+    world.store.delete(with_notes=True)
+    world.run_until(lambda: "lease-missing" in world.rules_of("db2"))
+    for name in world.nodes if reboot else ():
+        world.power_off(name)
+        world.power_on(name)
+    world.run(2)
+    acknowledged = world.acknowledged["db2"]
+
+    recreate(world)
+
+    assert world.postgres(world.bring_up()).disk.history[-1].lsn >= acknowledged
+    assert not [
+        one for name, n in starts.items() for one in world.postgres(name).starts[n:] if "clone" in one
+    ]
+    assert_safe(world)
+
+
+@pytest.mark.parametrize(("timeline", "recorded"), [(2, {"history#3"}), (3, {"history#2", "history#3"})])
+def test_an_earlier_promotion_is_restored_only_if_its_node_has_followed_a_later_one(timeline, recorded):
+    world = without_lease()
+    world.store.delete(with_notes=True)
+    earlier, latest, _ = (seen := status(world))["members"]
+    earlier["timeline"], earlier["data"]["promotion"] = timeline, [2, 2, 100, "a"]
+    latest["timeline"], latest["data"]["promotion"] = 3, [3, 3, 200, "b"]
+
+    restore_promotions(world.store, seen, ())
+
+    assert set(world.store.notes("history#")) == recorded
 
 
 def test_without_the_last_primary_no_node_serves_until_the_loss_is_accepted() -> None:

@@ -13,6 +13,8 @@ from enum import Enum
 
 from failover_agent.core.model import Unknown
 
+HISTORY = "history#"  # key prefix in the lease store, followed by the epoch
+
 
 @dataclass(frozen=True, slots=True)
 class TimelineStart:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from failover_agent.core.failover.promotion import (
+    HISTORY,
     OwnPromotion,
     Promotion,
     PromotionStatus,
@@ -18,7 +19,6 @@ from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Postgres, StateFiles
 
 NOTE = "promotion"  # in state_dir: it must survive a reboot
-HISTORY = "history#"
 RETRY_S = 1.0  # between two attempts to record a promotion
 READ_AGAIN_S = 0.5  # while the history lacks the epoch: its holder serves clients first
 
@@ -43,6 +43,7 @@ class Promotions:
         self._next_try = 0.0
         self._history: tuple[int, dict[int, Promotion]] = (0, {})  # epoch of the last read, and its result
         self._incomplete_until = 0.0  # until then, a cached history that lacks its epoch is still used
+        self.reported: tuple[int, int, int, str] | None = None  # see NodeReport.promotion
 
     # On the node being promoted
 
@@ -83,6 +84,8 @@ class Promotions:
 
     def judge(self, server: Server | Unknown, lease: LeaseSeen | Unknown | None) -> PromotionStatus:
         own = self._own()
+        began = own.began if own else None
+        self.reported = (own.epoch, began.timeline, began.fork, began.digest) if own and began else None
         if own is None:
             return PromotionStatus.IN_LINE
         if not isinstance(lease, LeaseSeen) or not isinstance(server, Server):

@@ -15,6 +15,7 @@ from typing import Any
 import click
 
 from failover_agent import config as configuration
+from failover_agent.core.failover.promotion import HISTORY, Promotion, TimelineStart, to_note
 from failover_agent.core.lease.lease_writes import may_claim_after, schema_version, with_stack
 from failover_agent.core.model import Absent, LeaseItem, Pairing, Unknown, Version, WriteAccepted
 from failover_agent.core.regions.terms import following, parity_of
@@ -60,6 +61,7 @@ def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: 
             item = with_stack(item, "pacemaker")
         if not yes:
             confirm(f"Write a new lease for {config.cluster}, in mode {item.mode}?", "recreating the lease")
+        restore_promotions(store, status, without)
         _write(store, item, Absent())
     item = finish(store, item, control.cluster, without, poll(START_S, every_s=1.0))
     result = {"epoch": item.epoch, "timeline": item.timeline, "mode": item.mode, "node": item.released_by}
@@ -104,6 +106,24 @@ def unclaimable(status: Json, partition: str, ttl_s: float, without: Collection[
     )
 
 
+def restore_promotions(store: LeaseStore, status: Json, without: Collection[str]) -> None:
+    """Record the promotions that were lost with the table, or their nodes count as abandoned (N2).
+
+    Only the latest is known to be the cluster's, and those of nodes that have since followed a later
+    timeline. Raises Failure.
+    """
+    nodes = [node for node in _with_data(status, without) if node["data"].get("promotion")]
+    if isinstance(recorded := store.notes(HISTORY), Unknown):
+        raise _refused(recorded.why, AGAIN)
+    latest = max((node["data"]["promotion"][0] for node in nodes), default=0)
+    for node in nodes:
+        epoch, timeline, fork, digest = node["data"]["promotion"]
+        if f"{HISTORY}{epoch}" not in recorded and (epoch == latest or node["timeline"] > timeline):
+            note = to_note(Promotion(epoch, node["name"], TimelineStart(timeline, fork, digest)))
+            if isinstance(answer := store.note(f"{HISTORY}{epoch}", note), Unknown):
+                raise _refused(answer.why, AGAIN)
+
+
 def finish(
     store: LeaseStore,
     first: LeaseItem,
@@ -118,7 +138,8 @@ def finish(
         if not (waits := [node["name"] for node in nodes if not _is_measured(node)]):
             break
     else:
-        raise _refused(f"the lease is written, but {', '.join(waits)} did not start as a standby", AGAIN)
+        hint = f"{AGAIN} If such a node's journal says `abandoned`, name it with --without."
+        raise _refused(f"the lease is written, but {', '.join(waits)} did not start as a standby", hint)
     having = _with_data(status, without)
     best = max(having, key=lambda n: (n["timeline"], n["data"]["received_lsn"], not n["data"]["nofailover"]))
     item = first.but(token=uuid.uuid4().hex, timeline=best["timeline"], lsn=best["data"]["received_lsn"])
