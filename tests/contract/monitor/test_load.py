@@ -68,7 +68,7 @@ def node(one_node: Node) -> Node:
         config.write(re.findall(r"^log_line_prefix.*\n", template, re.MULTILINE)[0])
         config.write("max_prepared_transactions=1\nlc_messages=C\n")
     with (one_node.plan.config_file.parent / "pg_hba.conf").open("a") as hba:
-        hba.write("local all shop,primacy_monitor,rewinder trust\nlocal all all scram-sha-256\n")
+        hba.write("local all shop,primacy_monitor,replicator,rewinder trust\nlocal all all scram-sha-256\n")
     one_node.postgres.kill(30)
     one_node.postgres.start_primary()
     one_node.sql("CREATE ROLE primacy_monitor LOGIN IN ROLE pg_monitor; CREATE ROLE shop LOGIN")
@@ -122,7 +122,8 @@ def test_waits_and_chains_are_recorded_and_no_stored_byte_is_a_secret(
 
 
 def test_the_agents_own_statements_are_not_load(recording: Recording) -> None:
-    recording.run("SELECT pg_sleep(600)", user="rewinder")
+    for user in ("replicator", "rewinder"):
+        recording.run("SELECT pg_sleep(600)", user=user)
     for name in ("failover-agent", "failover-probe", "primacy-probe", "checkout"):
         pid = recording.run(f"SET application_name = '{name}'; SELECT pg_sleep(600)")
         asleep = f"SELECT 1 FROM pg_stat_activity WHERE pid = {pid} AND wait_event = 'PgSleep'"

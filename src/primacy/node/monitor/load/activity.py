@@ -33,7 +33,7 @@ SELECT pg_is_in_recovery(), active.* FROM (SELECT) one LEFT JOIN (
      WHERE state IN ('active', 'fastpath function call') AND backend_type <> 'walsender'
        AND wait_event_type IS DISTINCT FROM 'Activity' AND usename IS DISTINCT FROM current_user
        AND (client_addr IS NOT NULL OR application_name NOT IN {_AGENT})
-       AND usename IS DISTINCT FROM 'rewinder'
+       AND coalesce(usename, '') NOT IN ('replicator', 'rewinder')
      GROUP BY 1, 2, 3, 4, 5, 6) active ON true"""  # noqa: S608
 # Before PostgreSQL 14 a wait's start is unknown, and the statement's start takes its place.
 _WAITERS_13 = """SELECT pid, extract(epoch FROM now() - query_start)::float8 FROM pg_stat_activity
