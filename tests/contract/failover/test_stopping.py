@@ -272,4 +272,4 @@ def test_an_answer_that_is_repeated_because_the_session_was_ended_is_marked_stal
     assert not look(db2).stale
     db2.sql("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE application_name ~ 'agent'")
 
-    assert [look(db2).stale, look(db2).stale] == [True, False]
+    assert [db2.postgres.observe().stale for _ in range(2)] == [True, False]
