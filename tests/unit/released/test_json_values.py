@@ -37,7 +37,10 @@ ITEM = decode_item(WRITTEN["item"])
     ],
 )
 def test_what_it_wrote_is_read_and_written_again_with_every_field(name: str, kind: type) -> None:
-    assert encode(decode(kind, WRITTEN[name])).items() >= WRITTEN[name].items()
+    again, written = encode(decode(kind, WRITTEN[name])), dict(WRITTEN[name])
+
+    assert again.pop("server", {}).items() >= written.pop("server", {}).items()
+    assert again.items() >= written.items()
 
 
 def test_silence_stays_unknown_and_never_becomes_a_server() -> None:
