@@ -121,9 +121,11 @@ def generation_problems(request: Variables) -> list[str]:
     return list(generations.problems(_evaluated(request)))
 
 
-def listed_names(given: str | list[str] | None) -> list[str]:
-    """Return the names in a list, or in the string that `-e NAME=a,b` passes."""
-    return re.findall("[^, ]+", " ".join(map(str, given)) if isinstance(given, list) else str(given or ""))
+def listed_names(given: object) -> list[str]:
+    """Return the names in a list, which may be nested, or in the string that `-e NAME=a,b` passes."""
+    if isinstance(given, list | tuple):
+        return [name for one in given for name in listed_names(one)]
+    return re.findall("[^, ]+", str(given or ""))
 
 
 def _of_another_cluster(by_host: Mapping[str, Variables]) -> list[str]:
