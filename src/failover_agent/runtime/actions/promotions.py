@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from failover_agent.core.failover.promotion import (
     HISTORY,
@@ -67,6 +68,8 @@ class Promotions:
             return
         own = self._own()
         if own is not None and own.epoch == epoch:
+            if own.began and replace(own.began, digest="") == began:
+                began = own.began  # the agent has restarted, and that WAL was recycled
             self._save(OwnPromotion(epoch, own.from_timeline, began))
         answer = self._store.note(f"{HISTORY}{epoch}", to_note(Promotion(epoch, self._me, began)))
         if isinstance(answer, Unknown):
@@ -131,10 +134,10 @@ class Promotions:
         if note is None:
             return None
         whole = {key: int(str(note[key])) for key in ("epoch", "from_timeline", "timeline", "fork")}
-        began = (
-            TimelineStart(whole["timeline"], whole["fork"], str(note["digest"])) if note["digest"] else None
-        )
-        return OwnPromotion(whole["epoch"], whole["from_timeline"], began)
+        began = TimelineStart(whole["timeline"], whole["fork"], str(note["digest"]))
+        # Releases up to 345bc99b erase the digest, here and in the history, once its WAL is recycled.
+        is_complete = began.digest or began.timeline > 1
+        return OwnPromotion(whole["epoch"], whole["from_timeline"], began if is_complete else None)
 
     def _save(self, own: OwnPromotion) -> None:
         began = own.began or TimelineStart(0, 0, "")
