@@ -219,7 +219,7 @@ class Observer:
             return answer
         self._store_read_at = received
         if answer is None:
-            self._lease = None
+            self._lease, self.holder_name = None, ""
             return None
         self._learn(answer)
         before = self._lease

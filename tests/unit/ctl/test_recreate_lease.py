@@ -40,6 +40,21 @@ def seconds(world: World) -> Iterator[None]:
     return (world.run(1) for _ in range(5))
 
 
+def switch_over(world: World, *names: str) -> None:
+    for name in names:
+        agent = world.nodes[world.bring_up()].agent
+        world.run(3)
+        place(agent, "switchover", to=name)
+        world.run_until(lambda name=name: world.acknowledges(name))
+    world.run(5)
+
+
+def reboot_all(world: World) -> None:
+    for name in world.nodes:
+        world.power_off(name)
+        world.power_on(name)
+
+
 def recreate(world: World, *without: str) -> None:
     first = unclaimable(status(world), "c", world.timings.ttl_s, without)
     restore_promotions(world.store, status(world), without)
@@ -50,11 +65,11 @@ def recreate(world: World, *without: str) -> None:
 @pytest.mark.parametrize(("mode", "reboot"), [("async", False), ("quorum", False), ("async", True)])
 def test_the_new_primary_has_every_commit(mode: Mode, reboot: bool) -> None:
     world = without_lease(mode)
-    for name in world.nodes if reboot else ():
-        world.power_off(name)
-        world.power_on(name)
+    if reboot:
+        reboot_all(world)
     world.run(1)
     acknowledged = world.acknowledged["db1"]
+    assert status(world)["holder"] == ""
 
     recreate(world)
 
@@ -66,18 +81,12 @@ def test_the_new_primary_has_every_commit(mode: Mode, reboot: bool) -> None:
 @pytest.mark.parametrize("reboot", [False, True])
 def test_after_the_table_is_lost_no_former_primary_counts_as_abandoned(reboot: bool) -> None:
     world = World("db1", "db2", "db3", mode="quorum")
-    for name in ("db3", "db2"):
-        agent = world.nodes[world.bring_up()].agent
-        world.run(3)
-        place(agent, "switchover", to=name)
-        world.run_until(lambda name=name: world.acknowledges(name))
-    world.run(5)
+    switch_over(world, "db3", "db2")
     starts = {name: len(world.postgres(name).starts) for name in world.nodes}
     world.store.delete(with_notes=True)
     world.run_until(lambda: "lease-missing" in world.rules_of("db2"))
-    for name in world.nodes if reboot else ():
-        world.power_off(name)
-        world.power_on(name)
+    if reboot:
+        reboot_all(world)
     world.run(2)
     acknowledged = world.acknowledged["db2"]
 
@@ -101,6 +110,62 @@ def test_an_earlier_promotion_is_restored_only_if_its_node_has_followed_a_later_
     restore_promotions(world.store, seen, ())
 
     assert set(world.store.notes("history#")) == recorded
+
+
+@pytest.mark.parametrize(
+    ("other_timeline", "survives", "is_restored"), [(2, 1, True), (3, 1, False), (2, 3, False)]
+)
+def test_the_last_reported_promotion_is_restored_unless_the_cluster_went_further(
+    other_timeline, survives, is_restored
+):
+    world = without_lease()
+    world.store.note(f"history#{survives}", {})
+    promoted, other, _ = (seen := status(world))["members"]
+    promoted["timeline"], promoted["data"]["promotion"] = 2, [2, 2, 100, "a"]
+    other["timeline"] = other_timeline
+
+    restore_promotions(world.store, seen, ())
+
+    assert ("history#2" in world.store.notes("history#")) is is_restored
+
+
+def test_the_new_epoch_is_above_every_reported_or_recorded_promotion() -> None:
+    seen = status(without_lease())
+    seen["members"][0]["data"]["promotion"] = [5000, 2, 100, "a"]
+
+    assert unclaimable(seen, "c", 5, ()).epoch > 5000
+    assert unclaimable(seen, "c", 5, (), recorded={9000}).epoch > 9000
+
+
+def test_a_last_primary_that_returns_before_the_loss_is_accepted_keeps_its_commits() -> None:
+    world = World("db1", "db2", "db3", mode="async")
+    switch_over(world, "db2")
+    world.lagging |= {"db1", "db3"}
+    world.run(1)
+    world.power_off("db2")
+    world.store.delete(with_notes=True)
+    world.lagging.clear()
+    world.run(3)
+    acknowledged = world.acknowledged["db2"]
+    recreate(world, "db2")
+    world.power_on("db2")
+
+    finish(world.store, world.lease(), lambda: status(world), (), seconds(world))
+
+    assert world.postgres(world.bring_up()).disk.history[-1].lsn >= acknowledged
+    assert_safe(world)
+
+
+@pytest.mark.parametrize(("timeline", "is_advised"), [(1, True), (2, False), (None, False)])
+def test_leaving_out_a_node_is_advised_only_if_another_has_a_later_timeline(timeline, is_advised) -> None:
+    world = without_lease()
+    stopped, standby, _ = (seen := status(world))["members"]
+    stopped["timeline"], standby["timeline"] = timeline, 2
+
+    with pytest.raises(Failure) as raised:
+        finish(world.store, unclaimable(seen, "c", 5, ()), lambda: seen, (), [None])
+
+    assert ("--without db1" in raised.value.hint) is is_advised
 
 
 def test_without_the_last_primary_no_node_serves_until_the_loss_is_accepted() -> None:

@@ -33,7 +33,9 @@ AGAIN = "Check `failoverctl status`, and run this again."
 
 
 @click.command("recreate-lease")
-@click.option("--without", multiple=True, metavar="NODE", help="NODE is off for good; repeatable.")
+@click.option(
+    "--without", multiple=True, metavar="NODE", help="NODE is off for good, or abandoned; repeatable."
+)
 @click.option(
     "--term", type=click.IntRange(min=1), help="In a pair: the term in the partner's `failoverctl status`."
 )
@@ -53,7 +55,7 @@ def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: 
         raise _refused(why, f"Run this on {' or '.join(m.name for m in config.members if not m.replica)}.")
     if (item := _unfinished(store)) is None:
         status = control.cluster()
-        item = unclaimable(status, config.partition, config.timing().ttl_s, without)
+        item = unclaimable(status, config.partition, config.timing().ttl_s, without, _recorded(store))
         item = item.but(clients=config.other_generation is None)  # T1
         if config.partner:
             item = paired(item, config.cluster, config.partner.cluster, term, status.get("partner"))
@@ -68,8 +70,10 @@ def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: 
     respond(as_json, result, f"the lease is written, in epoch {item.epoch}\n{_next_step(item)}")
 
 
-def unclaimable(status: Json, partition: str, ttl_s: float, without: Collection[str]) -> LeaseItem:
-    """Build the first lease from `failoverctl status`. Raises Failure."""
+def unclaimable(
+    status: Json, partition: str, ttl_s: float, without: Collection[str], recorded: Collection[int] = ()
+) -> LeaseItem:
+    """Build the first lease from `failoverctl status` and the epochs in the history. Raises Failure."""
     nodes = _nodes(status)
     if unknown := set(without) - set(nodes):
         raise _refused(f"{', '.join(sorted(unknown))} is no node of this cluster", "Correct --without.")
@@ -90,11 +94,12 @@ def unclaimable(status: Json, partition: str, ttl_s: float, without: Collection[
         hint = "Stop each node whose data is not this cluster's, and name it with --without."
         raise _refused(f"the system identifiers differ: {systems}", hint)
     mode, paused = status["mode"], time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    sealed = [node["data"]["sealed_epoch"] for node in having]
     return LeaseItem(
         partition,
         systems.popitem()[1],
         holder=None,
-        epoch=max(status["epoch"], *(node["data"]["sealed_epoch"] for node in having)) + EPOCH_MARGIN,
+        epoch=max(status["epoch"], *sealed, *_promoted(status, ()), *recorded) + EPOCH_MARGIN,
         token=uuid.uuid4().hex,
         ttl_s=ttl_s,
         timeline=max(node["timeline"] or 1 for node in having),
@@ -109,16 +114,16 @@ def unclaimable(status: Json, partition: str, ttl_s: float, without: Collection[
 def restore_promotions(store: LeaseStore, status: Json, without: Collection[str]) -> None:
     """Record the promotions that were lost with the table, or their nodes count as abandoned (N2).
 
-    Only the latest is known to be the cluster's, and those of nodes that have since followed a later
-    timeline. Raises Failure.
+    A promotion is known to be the cluster's if its node has since followed a later timeline, or if nothing
+    shows a later promotion. Raises Failure.
     """
-    nodes = [node for node in _with_data(status, without) if node["data"].get("promotion")]
-    if isinstance(recorded := store.notes(HISTORY), Unknown):
-        raise _refused(recorded.why, AGAIN)
-    latest = max((node["data"]["promotion"][0] for node in nodes), default=0)
-    for node in nodes:
-        epoch, timeline, fork, digest = node["data"]["promotion"]
-        if f"{HISTORY}{epoch}" not in recorded and (epoch == latest or node["timeline"] > timeline):
+    promoted, recorded = _promoted(status, without), _recorded(store)
+    last_timeline = max((node["timeline"] or 0 for node in _with_data(status, without)), default=0)
+    for epoch, node in promoted.items():
+        _, timeline, fork, digest = node["data"]["promotion"]
+        is_latest = epoch == max({*promoted, *recorded}) and timeline >= last_timeline
+        has_followed = (node["timeline"] or 0) > timeline
+        if epoch not in recorded and (is_latest or has_followed):
             note = to_note(Promotion(epoch, node["name"], TimelineStart(timeline, fork, digest)))
             if isinstance(answer := store.note(f"{HISTORY}{epoch}", note), Unknown):
                 raise _refused(answer.why, AGAIN)
@@ -137,8 +142,9 @@ def finish(
         nodes = [node for name, node in _nodes(status).items() if name not in without]
         if not (waits := [node["name"] for node in nodes if not _is_measured(node)]):
             break
+        restore_promotions(store, status, without)  # of a node that has returned since the first write
     else:
-        hint = f"{AGAIN} If such a node's journal says `abandoned`, name it with --without."
+        hint = _hint_for_unmeasured(nodes)
         raise _refused(f"the lease is written, but {', '.join(waits)} did not start as a standby", hint)
     having = _with_data(status, without)
     best = max(having, key=lambda n: (n["timeline"], n["data"]["received_lsn"], not n["data"]["nofailover"]))
@@ -175,12 +181,36 @@ def _nodes(status: Json) -> dict[str, Json]:
 
 def _with_data(status: Json, without: Collection[str]) -> list[Json]:
     nodes = (node for name, node in _nodes(status).items() if name not in without)
-    return [node for node in nodes if node["data"]["system_identifier"]]
+    return [node for node in nodes if node.get("data", {}).get("system_identifier")]
+
+
+def _promoted(status: Json, without: Collection[str]) -> dict[int, Json]:
+    """Return the nodes that report a promotion of their own, by its epoch."""
+    return {own[0]: node for node in _with_data(status, without) if (own := node["data"].get("promotion"))}
+
+
+def _recorded(store: LeaseStore) -> set[int]:
+    """Return the epochs in the history of promotions. Raises Failure."""
+    if isinstance(notes := store.notes(HISTORY), Unknown):
+        raise _refused(notes.why, AGAIN)
+    return {int(key.removeprefix(HISTORY)) for key in notes}
 
 
 def _is_measured(node: Json) -> bool:
     """True if the node has no data, or says where its WAL ends. A stopped server does not."""
     return bool(node["role"] == "absent" or (node["role"] == "standby" and node["data"]["received_lsn"]))
+
+
+def _hint_for_unmeasured(nodes: list[Json]) -> str:
+    latest = max((node["timeline"] or 0 for node in nodes if _is_measured(node)), default=0)
+    waiting = {node["name"]: node["timeline"] or latest for node in nodes if not _is_measured(node)}
+    if ahead := [name for name, timeline in waiting.items() if timeline >= latest]:
+        return (
+            f"{', '.join(ahead)} may have the only copy of the last commits. Read the agent's journal there,"
+            " and run this again. Before you leave such a node out, copy its data directory."
+        )
+    options = " ".join(f"--without {name}" for name in waiting)
+    return f"{AGAIN} If the journal there says `abandoned`, add {options}, and accept the loss afterwards."
 
 
 def _unfinished(store: LeaseStore) -> LeaseItem | None:
