@@ -51,6 +51,15 @@ def test_an_edit_and_a_deletion_reach_the_other_controller(first: Controller, se
     assert second.files() == {"ca.key": "key", "passwords/app": "two\n", "ssh/id_ed25519": "ssh"}
 
 
+def test_a_secret_that_does_not_read_back_fails_the_run_that_stored_it(first: Controller) -> None:
+    first.write({"passwords/app": "two\n"})
+    first.manager.meta.events.register(
+        "provide-client-params.*.PutSecretValue", lambda params, **_: params.update(SecretBinary=b"garbled")
+    )
+
+    assert (first.refusal("store"), first.files()["passwords/app"]) == ("SecretUnreadable", "two\n")
+
+
 def test_a_damaged_copy_is_repaired_and_deletes_nothing(first: Controller) -> None:
     shutil.rmtree(first.root / "passwords")
     (first.root / "ca.key").unlink()

@@ -21,6 +21,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from primacy.common.files import write_durably
+from primacy.controller.aws import unless
 from primacy.controller.secret_store import Refused, directory
 from primacy.controller.secret_store.account import CURRENT, Account, Version
 from primacy.controller.secret_store.directory import STATE, Entry, Files
@@ -98,6 +99,7 @@ class WorkingCopy:
         replaces = self.state.version if self.state else self._reclaim()
         version = f"{_serial(replaces or '') + 1:010d}-{uuid.uuid4().hex}"
         self._record(self.secret.write(packed, replaces, version), files)
+        self._read_back(Version(version, packed))
         return True
 
     def check_current(self) -> None:
@@ -120,6 +122,17 @@ class WorkingCopy:
             raise self.secret.changed_meanwhile()
         self.secret.restore()
         return described.labels[CURRENT]
+
+    def _read_back(self, stored: Version) -> None:
+        """Raise Refused if the version has other content. It may take long to appear, which is no error."""
+        for pause_s in (0, *STALE_READ_PAUSES_S):
+            time.sleep(pause_s)
+            found = unless(self.secret.read, "ResourceNotFoundException")
+            if found and found.id == stored.id and found != stored:
+                hint = f"keep {self.root}, which is the only good copy, and check the AWS endpoint."
+                raise Refused("SecretUnreadable", f"{self.secret.name} is not what was just stored.", hint)
+            if found and _serial(found.id) >= _serial(stored.id):
+                return
 
     def _current(self) -> Version | None:
         """Read the secret. Reads are eventually consistent, and an older version would undo stored files."""
