@@ -81,7 +81,7 @@ def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[st
     hosts = [_values(hostvars[host], names) for host in hostvars]
     hosts = [host for host in hosts if "primacy:cluster" in host.get("ec2_tags", {})]
     wanted, unknown = _wanted(hostvars["localhost"], "provision")
-    return _refusals(differences.in_aws(wanted, found, hosts), may_differ, unknown)
+    return _refusals(differences.in_aws(wanted, found, hosts), listed_names(may_differ), unknown)
 
 
 def node_changes(
@@ -102,6 +102,7 @@ def node_changes(
     different = differences.on_node(wanted, {**found, "agent": agent}, node)
     if hostvars["localhost"].get("check_version_may_differ"):  # `upgrade_plan` compares these
         different = (one for one in different if one.setting not in upgrade.SETTINGS)
+    may_differ = listed_names(may_differ)
     refusals = _refusals(different, may_differ, unknown)
     if "primacy_secrets_dir" not in may_differ:
         refusals += map(str, outdated_secrets.problems(Path(secrets_dir).expanduser(), node, found))
@@ -133,7 +134,7 @@ def _of_another_cluster(by_host: Mapping[str, Variables]) -> list[str]:
     if error := controller.get("primacy__inventory_error"):  # from plugins/inventory/cluster.py
         return [error]
     hosts = {host: _values(variables, identity.VARIABLES) for host, variables in by_host.items()}
-    return [str(one) for one in identity.refusals(hosts, str(controller.get("check_may_differ", "")))]
+    return [str(one) for one in identity.refusals(hosts, listed_names(controller.get("check_may_differ")))]
 
 
 def _unread(scopes: list[Variables]) -> list[str]:
@@ -150,14 +151,14 @@ def _unread(scopes: list[Variables]) -> list[str]:
     return list(dict.fromkeys([*found, *unread.misplaced(files, entities, settable)]))
 
 
-def _refusals(found: Iterable[Any], may_differ: str | list[str], unknown: set[str]) -> list[str]:
+def _refusals(found: Iterable[Any], may_differ: list[str], unknown: set[str]) -> list[str]:
     found = list(found)
     for name in sorted(unknown & {one.setting for one in found}):
         Display().warning(
             f"{name} was not compared with the cluster, because it depends on a fact or a role's default."
             " HINT: write its value in the inventory, so that a change is refused."
         )
-    return list(changes.refusals(found, {*listed_names(may_differ), *unknown}))
+    return list(changes.refusals(found, {*may_differ, *unknown}))
 
 
 def _wanted(variables: Variables, role: str) -> tuple[dict[str, Any], set[str]]:

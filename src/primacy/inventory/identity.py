@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +20,7 @@ _KEYS = ("ca.key", "ca.crt", "ssh/id_ed25519")
 Values = Mapping[str, Any]
 
 
-def refusals(hosts: Mapping[str, Values], may_differ: str = "") -> list[Refused]:
+def refusals(hosts: Mapping[str, Values], may_differ: Collection[str] = ()) -> list[Refused]:
     """Return the first mismatch of each kind. `hosts` has each host's VARIABLES.
 
     `may_differ` names the settings in which the secrets directory may differ. The instances never may.
@@ -81,7 +81,7 @@ def _instance(wanted: tuple[str, str], host: str, values: Values) -> Iterator[Re
         )
 
 
-def _secrets(wanted: tuple[str, str], directory: Path, may_differ: str) -> Iterator[Refused]:
+def _secrets(wanted: tuple[str, str], directory: Path, may_differ: Collection[str]) -> Iterator[Refused]:
     found = recorded(directory)
     differing = _differing(wanted, found)
     if not all(setting in may_differ for setting in differing):

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.primacy.primacy.plugins.filter import inventory as filters
 
 from primacy.cli import inventory
 from primacy.cli.errors import Failure
@@ -46,7 +47,7 @@ def node(cluster: str, region: str, place: Path | str = "", **more: Any) -> dict
     return {"group_names": ["db"], **named, **more}
 
 
-def refused(hosts: dict[str, Any], may_differ: str = "") -> list[str]:
+def refused(hosts: dict[str, Any], *may_differ: str) -> list[str]:
     return [str(one).split()[1] for one in identity.refusals(hosts, may_differ)]
 
 
@@ -132,3 +133,8 @@ def test_verify_account_says_how_to_install_pyjwt() -> None:
 
     assert done.stderr.startswith("PackageMissing")
     assert "pip install pyjwt" in done.stderr
+
+
+@pytest.mark.parametrize("typed", ["a,b", "a, b", " a b,", ["a", "b"], [["a"], "b", None], ["a,b"]])
+def test_names_may_be_typed_as_text_or_as_a_list(typed) -> None:
+    assert filters.listed_names(typed) == ["a", "b"]
