@@ -107,8 +107,8 @@ class SimPostgres(Cutting):
         if task is not None and task.name != REQUEST:  # who asks from afar waits for the network anyway
             self.host.busy(0.002, 0.02)
         now = self.host.scheduler.now
-        if self.hangs and self.state in RUNNING and task is not None:
-            self.host.scheduler.sleep(LOOK_S)
+        if (self.hangs or self.refuses_status) and self.state in RUNNING and task is not None:
+            self.host.scheduler.sleep(LOOK_S if self.hangs else 0.0)
             if self._seen and now - self._seen[0] < STALE_AFTER_S:
                 return replace(self._seen[1], stale=True)
             return Unknown("PostgreSQL runs and does not answer")

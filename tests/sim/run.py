@@ -14,7 +14,7 @@ from types import ModuleType
 
 import failover_agent.runtime
 from failover_agent.core.timings import BLIP_S, RESTART_TTL_S
-from tests.sim import differing, drains, near_misses, reinits
+from tests.sim import differing, drains, near_misses, reinits, tails
 from tests.sim.checkers import Anomaly, judge
 from tests.sim.faults import Faults
 from tests.sim.health import at_end, is_healthy, until_healthy
@@ -133,6 +133,11 @@ def _differ(world: World, dice: random.Random, faults: Faults) -> None:
     faults.heal()
 
 
+def _stale_reports(world: World, dice: random.Random, faults: Faults) -> None:
+    _phase(world, "safety", lambda: tails.stale_reports(world, dice, faults))
+    faults.heal()
+
+
 # Each with the name of its dice, and its share of the runs.
 _STORIES = (
     ("near misses", near_misses.SHARE, _near_miss),
@@ -140,6 +145,7 @@ _STORIES = (
     ("drains", drains.SHARE, _drain),
     ("last near miss", near_misses.LAST_SHARE, partial(_near_miss, is_last=True)),
     ("differing data", differing.SHARE, _differ),
+    ("stale reports", tails.STALE_SHARE, _stale_reports),
 )
 
 

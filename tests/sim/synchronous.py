@@ -31,6 +31,7 @@ class Synchronous(Commits):
     def __init__(self, host: Host, world: World) -> None:
         super().__init__(host, world)
         self.hangs = False  # a fault: it runs and does not answer
+        self.refuses_status = False  # a fault: the status query fails at once
         self.stopping = False
         self._proved = 0  # the process that was seen to let commits wait
 

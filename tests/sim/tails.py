@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from tests.sim.world import World
 
 SHARE = 0.1  # of the runs
+STALE_SHARE = 0.1
 SILENCES = ("agent-stopped", "agent-killed", "pause", "isolated")
 
 
@@ -41,3 +42,20 @@ class Tails:
             silence, length = dice.choice(SILENCES), dice.uniform(1, 10)
             after(dies_s - dice.uniform(0.0, 0.1), lambda h=host, s=silence, d=length: strike(s, h, d))  # type: ignore[misc]
         after(dies_s, lambda: strike("postmaster-dies", primary, 0.0))
+
+
+def stale_reports(world: World, dice: random.Random, faults: Faults) -> None:
+    """The standbys with the last commits repeat a position that another one has passed. Begins healthy."""
+    primary, standbys = roles(world)
+    if primary is None or len(standbys) < 2:
+        return
+    behind, *ahead = dice.sample(standbys, len(standbys))
+    for host in ahead:
+        host.postgres.refuses_status = True
+    world.run(dice.uniform(0.0, 0.3))
+    faults.strike_by_name("lags", behind, dice.uniform(2, 10))
+    world.run(dice.uniform(0.05, 0.4))
+    faults.strike_by_name("postmaster-dies", primary, 0.0)
+    world.run(dice.uniform(0.1, 2.0))
+    for host in ahead:
+        host.postgres.refuses_status = False
