@@ -1,11 +1,13 @@
 """A released cluster is taken over by either playbook and may go back, and all its units keep running.
 
 upgrade_agent.yml leaves the released units of rotation and storage autoscaling, which then start this
-release's programs. Going back after site.yml does the opposite.
+release's programs. Going back after site.yml does the opposite. The release's backup is restored
+through WAL that both have archived.
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 
 import pytest
@@ -17,6 +19,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import LAB, fresh_lab, removed_afterwards, written_to
 from tests.lab.secrets.test_password_rotation import rotate, secret
+from tests.long.restore.test_any_second import differs, restored, write_until
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(7200)]
 
@@ -26,8 +29,8 @@ FEATURES = {
     "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
 }
 SPECS = {
-    "345bc99b": ClusterSpec(nodes=2, stack="agents", variables=FEATURES),
-    "24e36fc": ClusterSpec(nodes=2, stack="agents"),
+    "345bc99b": ClusterSpec(nodes=2, stack="agents", backup=True, variables=FEATURES),
+    "24e36fc": ClusterSpec(nodes=2, stack="agents", backup=True),
 }
 OF_FEATURES = {"failover-rotation.service", "failover-storage.service"}
 NOT_UP = ("--state=failed,auto-restart", "failover-*", "primacy-*")
@@ -72,6 +75,11 @@ def run_timers(cluster: Cluster, node: str) -> set[str]:
     return ran
 
 
+def archive(cluster: Cluster) -> None:
+    """Switch to a new WAL segment, and fail unless the last one reaches the bucket."""
+    cluster.as_superuser(cluster.primary(), "pgbackrest", "--stanza=primacy", "check", timeout_s=600)
+
+
 @pytest.mark.parametrize("playbook", ["upgrade_agent.yml", "site.yml"])
 @pytest.mark.parametrize("commit", SPECS)
 def test_every_unit_runs_after_the_upgrade_and_after_going_back(cluster, commit, playbook, tmp_path):
@@ -84,12 +92,16 @@ def test_every_unit_runs_after_the_upgrade_and_after_going_back(cluster, commit,
             assert run_timers(cluster, node) >= (OF_FEATURES if spec.variables else set())
         status = cluster.wait_until_healthy(spec.nodes)
         assert status["holder"] == before["holder"]
+        archive(cluster)
         return {member["version"] for member in status["members"]}
 
     released = check()
     with written_to(cluster, spec) as run:
         cluster.play(playbook, spec, print, tmp_path / "upgrade.log")
+        write_until(run, (upgraded_at := time.time()) + 1)
         assert len(check() - released) == 1
+        rows = restored(cluster, cluster.successor(), upgraded_at)
+        assert differs(run.recorder.acks(), rows, upgraded_at) == ""
         if spec.variables:
             login = secret(cluster)
             rotate(cluster, "--yes")
