@@ -131,8 +131,7 @@ def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str
     if plan.version < 16 or plan.partners:
         _await_checkpoint(plan, upstream, progress)
     progress("rewind: looking for the fork")
-    if upstream in plan.partners:
-        _refuse_without_wal(plan, upstream)
+    _refuse_without_wal(plan, upstream)
     try:
         return _dry_run(plan, upstream)
     except PostgresFailed as error:
@@ -168,7 +167,7 @@ def _await_checkpoint(plan: PostgresPlan, upstream: str, progress: Progress) -> 
 def _refuse_without_wal(plan: PostgresPlan, upstream: str) -> None:
     """Refuse if the source's WAL from the fork on is gone: the rewound node could never become consistent."""
     control, (timeline, text) = on_disk.read_control(plan), history_of(plan, upstream)
-    if not (fork := _fork(plan, upstream, control.timeline)):
+    if not (fork := _fork(plan, control.timeline, timeline, text)):
         return
     ends = (*on_disk.parse_history(text), Fork(timeline, 1 << 64))
     last = fork - fork % control.segment_bytes + control.segment_bytes - 1  # a later timeline has all of it
@@ -209,7 +208,8 @@ def _dry_run(plan: PostgresPlan, upstream: str, *options: str) -> tuple[str, ...
 
 def _wal_fits(plan: PostgresPlan, upstream: str) -> bool:
     """True if pg_wal has room for all WAL since the fork, which pg_rewind fetches and never removes."""
-    fork, end = _fork(plan, upstream, on_disk.read_control(plan).timeline), on_disk.wal_end(plan)
+    fork = _fork(plan, on_disk.read_control(plan).timeline, *history_of(plan, upstream))
+    end = on_disk.wal_end(plan)
     return isinstance(end, int) and fork > 0 and end - fork < shutil.disk_usage(plan.wal_dir).free // 2
 
 
@@ -286,7 +286,7 @@ def _pg_rewind(plan: PostgresPlan, upstream: str, copied: Callable[[int], None],
 def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[Path, dict[str, object]]:
     """Copy the WAL since the fork to diverged/<time>/ on the data volume, with a description."""
     control = on_disk.read_control(plan)
-    fork = _fork(plan, upstream, control.timeline)
+    fork = _fork(plan, control.timeline, *history_of(plan, upstream))
     # Before the catalog query, which writes a checkpoint.
     end = on_disk.wal_end(plan, on_disk.Flushed(control.timeline, fork))
     place = plan.data_dir.parent / "diverged" / utc_name()
@@ -320,9 +320,8 @@ def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tup
     return place, note
 
 
-def _fork(plan: PostgresPlan, upstream: str, timeline: int) -> int:
-    """Return where the histories of `upstream` and `timeline` part; 0 (keep everything) if they do not."""
-    theirs, text = history_of(plan, upstream)
+def _fork(plan: PostgresPlan, timeline: int, theirs: int, text: str) -> int:
+    """Return where `timeline` parts from `theirs`, whose history is `text`; 0 (keep everything) if never."""
     mine = Server(
         ServerState.STOPPED, timeline=timeline, history=on_disk.read_history(plan.wal_dir, timeline)
     )

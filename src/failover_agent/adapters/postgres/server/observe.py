@@ -103,6 +103,7 @@ class ServerObserver:
         return Server(ServerState.ABSENT)
 
     def _on_disk(self, state: ServerState) -> Server | Unknown:
+        self._histories = {}  # a clone may bring another timeline of the same number
         try:
             control = on_disk.read_control(self._plan)
             signal = self._plan.standby_signal.exists()
@@ -121,7 +122,7 @@ class ServerObserver:
             timeline=control.timeline,
             upstream=upstream,
             clean=state is ServerState.STOPPED and control.clean,
-            history=self._history(control.timeline),
+            history=on_disk.read_history(self._plan.wal_dir, control.timeline),
             standby_signal=signal,
             whole_from=control.recovery_end,
         )
@@ -190,7 +191,7 @@ class ServerObserver:
         return self._plan.member_at(found.group(1)) if found else ""
 
     def _history(self, timeline: int) -> tuple[Fork, ...]:
-        """Return a timeline's history, cached once found because it never changes. Timeline 1 has none."""
+        """Return a timeline's history, cached once found while the server runs. Timeline 1 has none."""
         cached = self._histories.get(timeline)
         if cached or timeline <= 1:
             return cached or ()
