@@ -119,7 +119,7 @@ def test_the_last_reported_promotion_is_restored_unless_the_cluster_went_further
     other_timeline, survives, is_restored
 ):
     world = without_lease()
-    world.store.note(f"history#{survives}", {})
+    world.store.note(f"history#{survives}", {"timeline": "1"})
     promoted, other, _ = (seen := status(world))["members"]
     promoted["timeline"], promoted["data"]["promotion"] = 2, [2, 2, 100, "a"]
     other["timeline"] = other_timeline
@@ -129,12 +129,14 @@ def test_the_last_reported_promotion_is_restored_unless_the_cluster_went_further
     assert ("history#2" in world.store.notes("history#")) is is_restored
 
 
-def test_the_new_epoch_is_above_every_reported_or_recorded_promotion() -> None:
+def test_no_epoch_or_timeline_of_a_reported_or_recorded_promotion_is_used_again() -> None:
     seen = status(without_lease())
     seen["members"][0]["data"]["promotion"] = [5000, 2, 100, "a"]
 
-    assert unclaimable(seen, "c", 5, ()).epoch > 5000
-    assert unclaimable(seen, "c", 5, (), recorded={9000}).epoch > 9000
+    reported, recorded = unclaimable(seen, "c", 5, ["db1"]), unclaimable(seen, "c", 5, (), {9000: 7})
+
+    assert (reported.epoch > 5000, reported.highest_timeline) == (True, 2)
+    assert (recorded.epoch > 9000, recorded.highest_timeline) == (True, 7)
 
 
 def test_a_last_primary_that_returns_before_the_loss_is_accepted_keeps_its_commits() -> None:

@@ -98,13 +98,14 @@ class Promotions:
         epoch, last = lease.item.epoch, lease.item.last_holder
         if own.epoch >= epoch or 0 < server.timeline <= own.from_timeline:
             return standing(own, self._me, server.timeline, epoch, last, {})
-        history = self._read(epoch, follows := lease.item.follows)
+        follows = lease.item.follows  # a standby cluster's epoch gets no entry
+        history = self._read(epoch, awaited=own.epoch if follows else epoch)
         return standing(own, self._me, server.timeline, epoch, last, history, follows=follows)
 
-    def _read(self, epoch: int, follows: bool) -> Mapping[int, Promotion] | Unknown:
-        """Read the history. It is cached for the epoch once it contains that epoch's entry."""
+    def _read(self, epoch: int, awaited: int) -> Mapping[int, Promotion] | Unknown:
+        """Read the history. It is cached for the epoch once it contains the `awaited` epoch's entry."""
         in_epoch, known = self._history
-        if in_epoch == epoch and (follows or epoch in known or self._clock.now() < self._incomplete_until):
+        if in_epoch == epoch and (awaited in known or self._clock.now() < self._incomplete_until):
             return known
         notes = self._store.notes(HISTORY)
         if isinstance(notes, Unknown):

@@ -71,9 +71,9 @@ def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: 
 
 
 def unclaimable(
-    status: Json, partition: str, ttl_s: float, without: Collection[str], recorded: Collection[int] = ()
+    status: Json, partition: str, ttl_s: float, without: Collection[str], recorded: Mapping[int, int] = {}
 ) -> LeaseItem:
-    """Build the first lease from `failoverctl status` and the epochs in the history. Raises Failure."""
+    """Build the first lease from `failoverctl status` and each recorded epoch's timeline. Raises Failure."""
     nodes = _nodes(status)
     if unknown := set(without) - set(nodes):
         raise _refused(f"{', '.join(sorted(unknown))} is no node of this cluster", "Correct --without.")
@@ -95,14 +95,16 @@ def unclaimable(
         raise _refused(f"the system identifiers differ: {systems}", hint)
     mode, paused = status["mode"], time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     sealed = [node["data"]["sealed_epoch"] for node in having]
+    used = {epoch: node["data"]["promotion"][1] for epoch, node in _promoted(status, ()).items()}
     return LeaseItem(
         partition,
         systems.popitem()[1],
         holder=None,
-        epoch=max(status["epoch"], *sealed, *_promoted(status, ()), *recorded) + EPOCH_MARGIN,
+        epoch=max(status["epoch"], *sealed, *used, *recorded) + EPOCH_MARGIN,
         token=uuid.uuid4().hex,
         ttl_s=ttl_s,
         timeline=max(node["timeline"] or 1 for node in having),
+        reserved_timeline=max((*used.values(), *recorded.values()), default=0),
         lsn=0,
         schema_version=schema_version(mode, paused),
         agent=UNFINISHED,
@@ -139,10 +141,10 @@ def finish(
     """Name the node with the most WAL, unless a node's data is missing. Raises Failure."""
     for _ in attempts:
         status = read_status()
+        restore_promotions(store, status, without)  # of a node that has returned since the first write
         nodes = [node for name, node in _nodes(status).items() if name not in without]
         if not (waits := [node["name"] for node in nodes if not _is_measured(node)]):
             break
-        restore_promotions(store, status, without)  # of a node that has returned since the first write
     else:
         hint = _hint_for_unmeasured(nodes)
         raise _refused(f"the lease is written, but {', '.join(waits)} did not start as a standby", hint)
@@ -189,11 +191,11 @@ def _promoted(status: Json, without: Collection[str]) -> dict[int, Json]:
     return {own[0]: node for node in _with_data(status, without) if (own := node["data"].get("promotion"))}
 
 
-def _recorded(store: LeaseStore) -> set[int]:
-    """Return the epochs in the history of promotions. Raises Failure."""
+def _recorded(store: LeaseStore) -> dict[int, int]:
+    """Return the timeline of each epoch in the history of promotions. Raises Failure."""
     if isinstance(notes := store.notes(HISTORY), Unknown):
         raise _refused(notes.why, AGAIN)
-    return {int(key.removeprefix(HISTORY)) for key in notes}
+    return {int(key.removeprefix(HISTORY)): int(note["timeline"]) for key, note in notes.items()}
 
 
 def _is_measured(node: Json) -> bool:
