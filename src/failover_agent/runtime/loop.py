@@ -79,7 +79,7 @@ class Loop:
         self._context.archived.round(seen)
         self._context.slots.round(seen, self._context.replica_reports())
         self._context.role_maintenance.round(seen)
-        self._context.restores.round(self._context.pacemaker)
+        self._context.restores.round(self._context.me, self._context.pacemaker)
         self._context.upgrades.round(seen, serves=self._context.keeper.serving_epoch() != 0)
         is_awaited = self._sync_set_is_forming(seen) or decision.rule in UPGRADING
         self._hurries = is_awaited and not seen.me.replica

@@ -121,8 +121,22 @@ class Restores:
         crash_point("managed-before-resume")
         return self._keeper.write_pause(epoch, "")
 
-    def round(self, pacemaker: PacemakerRequests) -> None:
+    def _close_if_overtaken(self, me: str) -> None:
+        """End this node's request once another has the lease, so that it does not act on a later pause."""
+        order, item = self.order, self._keeper.latest()
+        if order is None or item is None or item.epoch <= order.epoch or item.last_holder == me:
+            return
+        if order.step in ("ordered", "waits"):
+            self.advance(order.but(step="refused", why="another node has taken over", pauses=False))
+        elif order.pauses and order.step in ("done", "refused"):
+            self.advance(order.but(pauses=False))
+
+    def round(self, me: str, pacemaker: PacemakerRequests) -> None:
         """Resume failover once clients are admitted again, if the restore paused it."""
+        try:
+            self._close_if_overtaken(me)
+        except AgentError as error:
+            self._journal.problem(RESUMING, error)
         order, mine = self.order, self._keeper.mine()
         if order is None or not order.pauses or not order.is_over or mine is None:
             return

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from tests.support.in_place_restore import BY_A_BACKUP, WHEN_IT_SERVES
-from tests.support.requests import give
+from tests.support.requests import give, place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
@@ -38,8 +38,6 @@ def order(world: World, node: str = "db1", until: str = EARLIER) -> dict[str, An
 
 
 def pause(world: World, on: bool = True) -> None:
-    from tests.support.requests import place
-
     agent = world.nodes[world.lease().last_holder].agent
     ticket = place(agent, "pause", pause=on)
     agent.wake()
@@ -116,6 +114,24 @@ def test_the_pause_ends_with_the_order_that_began_it(world: World, refused: bool
 
     assert noted(world).step == ("refused" if refused else "done")
     assert world.lease().paused == ""
+
+
+@pytest.mark.parametrize("step", ["ordered", "waits", "done"])
+def test_a_request_from_before_another_primary_does_not_end_a_later_pause(world: World, step) -> None:
+    old = Restoring("c", "/c", "F", EARLIER, 1, epoch=world.lease().epoch, step=step, pauses=True)
+    world.power_off("db1")
+    world.nodes["db1"].state_notes.save("restoring", old.but(by="db3" if step == "waits" else "").plain())
+    world.run_until(lambda: world.acknowledges("db2") or world.acknowledges("db3"))
+    world.power_on("db1")
+    world.run_until(world.is_healthy)
+    assert noted(world).is_over
+
+    pause(world)
+    place(world.nodes[world.primary()].agent, "switchover", to="db1")
+    world.run_until(lambda: world.acknowledges("db1"))
+    world.run(3)
+
+    assert world.lease().paused
 
 
 def test_nobody_takes_over_while_the_node_that_restores_is_gone(world: World) -> None:
