@@ -45,6 +45,7 @@ FINE: dict[str, Any] = {
     "primacy_backup_retention_days": 7,
     "primacy_backup_window": "",
     "primacy_drill_window": "",
+    "primacy_maintenance_window": "",
     "postgresql_archive_command": "",
     "postgresql_replay_delay_min": 0,
     "primacy_region": "eu-central-1",

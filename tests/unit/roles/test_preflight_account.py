@@ -19,7 +19,7 @@ from tests.unit.ec2_lab.test_api_rights import Node, allow, deny, refusal
 
 pytestmark = pytest.mark.playbook
 
-PROGRAM = Path(__file__).parents[3] / "src/primacy/controller/preflight"
+SOURCE = Path(__file__).parents[3] / "src"
 TUNNEL = '-o ProxyCommand="aws ec2-instance-connect open-tunnel --instance-id i-0"'
 QUOTA = "L-1216C47A"
 WISH: dict[str, Any] = {
@@ -202,7 +202,7 @@ def test_a_missing_python_package_is_reported_with_its_install_command() -> None
     """As where ansible-playbook is not the one of the project's environment."""
     done = subprocess.run(
         [sys.executable, "-S", "-m", "primacy.controller.preflight"],
-        cwd=PROGRAM.parents[1],
+        cwd=SOURCE,
         input=json.dumps(WISH),
         capture_output=True,
         text=True,
