@@ -42,6 +42,7 @@ _CODES = {
     "route53": ("InvalidInput", "InvalidInput"),
     "s3": ("InvalidTag", "BadRequest"),
     "sns": ("InvalidParameter", "TagLimitExceeded"),
+    "sts": ("ValidationError", "ValidationError"),
 }
 
 
