@@ -11,6 +11,7 @@ from failover_agent.adapters.postgres.access import session
 from primacy.common import session_options
 from primacy.hosts.update import services as update_services
 from primacy.node.backup import markers, runner
+from primacy.node.backup.settings import Settings
 from tests.contract.upgrade.linked_nodes import create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
@@ -34,10 +35,12 @@ def test_sessions_that_enter_a_users_database_fire_no_login_trigger() -> None:
         for options in (
             session.local(server.plan),
             runner.SESSION,
-            markers.SESSION,
             session_options.options(update_services._SETTINGS),
         ):
             with psycopg.connect(where, options=options) as ours:
                 assert ours.execute("TABLE public.logins").fetchall() == []
+        of_backups = Settings("c", 7, postgres_socket=str(server.plan.socket_dir))
+        done = of_backups.sql("SELECT count(*) FROM public.logins", "shop", **markers.SESSION)
+        assert done.out.strip() == "0", done.err
         psycopg.connect(where, dbname="postgres", user="plain", options=session.unprivileged(17)).close()
         assert server.sql("TABLE logins", "shop") == "postgres"

@@ -52,7 +52,7 @@ pid={place}/volume/data/postmaster.pid
 case "$*" in
 "show -P ActiveState"*) [ -e $pid ] && echo active || echo inactive ;;
 show*) printf 'Id=x\\nLoadState=loaded\\nActiveState=active\\n' ;;
-*is-active*) [ -e $pid ] ;;
+*is-active*) [ -e $pid ] && echo active ;;
 is-enabled*) echo enabled ;;
 reload*) kill -HUP "$(head -n 1 $pid)" ;;
 esac
@@ -170,7 +170,9 @@ def test_after_the_restart_an_update_creates_the_extensions_and_a_job_runs(node:
 
 
 def test_the_next_run_only_adds_pg_stat_statements(node: Node) -> None:
-    assert "changed=1 " in node.play("settings", "extensions", **SIZED)
+    said = node.play("settings", "extensions", **SIZED)
+
+    assert "changed=1 " in said, said
     assert node.ask("select count(*) > 0 from public.pg_stat_statements") == "t"
 
 

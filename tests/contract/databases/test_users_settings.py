@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 
@@ -104,6 +105,8 @@ def test_teardown_locks_clients_out_of_a_standby_and_lets_them_in_again(pair: tu
     clients("let-in")
     until(lambda: not is_locked_out())
     hba.write_text(before)
+    os.kill(int((standby.plan.data_dir / "postmaster.pid").read_text().split()[0]), signal.SIGHUP)
+    until(lambda: isinstance(standby.postgres.sync(), SyncSeen))
 
 
 def test_two_nodes_are_watched_follow_are_waited_for_promoted_and_rewound(pair: tuple[Node, Node]) -> None:

@@ -34,9 +34,14 @@ FIRST = {
     "primacy_node_count": 2,
     "primacy_instance_types": {"db": "t3.small", "app": "t3.small", "nat": "t3.micro"},
 }
+THREE_ZONES = {  # fencing by isolation needs one for each node, and one for app1
+    "primacy_azs": [f"eu-central-1{zone}" for zone in "abc"],
+    "primacy_private_cidrs": [f"10.0.{n}.0/24" for n in (11, 12, 13)],
+    "primacy_public_cidrs": [f"10.0.{n}.0/24" for n in (1, 2, 3)],
+}
 FEATURES: dict[str, dict[str, Any]] = {
     "345bc99b": FIRST | {name: on for name, on in EVERY_FEATURE.items() if name != "primacy_iam_policies"},
-    "24e36fc": FIRST | {"primacy_backup": True, "primacy_fencing": {"method": "isolate"}},
+    "24e36fc": FIRST | THREE_ZONES | {"primacy_backup": True, "primacy_fencing": {"method": "isolate"}},
     "a42a8e5": FIRST,
 }
 # Kind → what today's playbooks change besides tags. The secret now also holds cluster.json, and the
