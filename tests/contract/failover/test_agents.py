@@ -14,6 +14,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, field
@@ -154,6 +155,13 @@ def configuration(node: Node, world_place: Path, interfaces: dict[str, str], tab
 MOTO_PORT = 5000
 
 
+def attached_interface(ec2: Any, subnet: str) -> str:
+    """Return the interface of a new instance, because a route to an unattached one is a blackhole."""
+    image = ec2.register_image(Name=uuid.uuid4().hex)["ImageId"]
+    (instance,) = ec2.run_instances(ImageId=image, SubnetId=subnet, MinCount=1, MaxCount=1)["Instances"]
+    return instance["NetworkInterfaces"][0]["NetworkInterfaceId"]
+
+
 @pytest.fixture
 def world() -> Iterator[World]:
     with ExitStack() as stack:
@@ -169,10 +177,7 @@ def world() -> Iterator[World]:
             vpc = ec2.create_vpc(CidrBlock="10.9.0.0/16")["Vpc"]["VpcId"]
             subnet = ec2.create_subnet(VpcId=vpc, CidrBlock="10.9.0.0/24")["Subnet"]["SubnetId"]
             table_id = ec2.create_route_table(VpcId=vpc)["RouteTable"]["RouteTableId"]
-            interfaces = {
-                name: ec2.create_network_interface(SubnetId=subnet)["NetworkInterface"]["NetworkInterfaceId"]
-                for name in MEMBERS
-            }
+            interfaces = {name: attached_interface(ec2, subnet) for name in MEMBERS}
         certificates(place)
         (place / "replication").write_text("replication-secret\n")
         (place / "rewind").write_text("rewind-secret\n")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import json
 import os
 
 import pytest
@@ -35,7 +34,7 @@ def test_the_slots_are_dropped_and_named_despite_crashes_and_later_ones_stay(
         assert host.node.drop_slots() == ["orders", "parcels"], "another node only names its own"
         assert (held.plan.data_dir / "pg_replslot/orders").exists()
         host.stage(17)
-        fallback = json.dumps({"goes_back": True, "is_fallback": True})
+        fallback = {"goes_back": True, "is_fallback": True}
 
         for survived in itertools.count():
             host.node.plan(fallback)
