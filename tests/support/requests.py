@@ -33,3 +33,13 @@ def let_decide(world: World, stack: str) -> Ticket:
     world.run(1)
     assert (ticket.done.is_set(), ticket.error) == (True, None)
     return ticket
+
+
+def switch_over(world: World, *names: str) -> None:
+    """Make each of these nodes the primary in turn, and let the cluster settle."""
+    for name in names:
+        agent = world.nodes[world.bring_up()].agent
+        world.run(3)
+        place(agent, "switchover", to=name)
+        world.run_until(lambda name=name: world.acknowledges(name))
+    world.run(5)

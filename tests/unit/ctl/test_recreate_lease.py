@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from tests.support.one_agent import OneAgent
-from tests.support.requests import give, place
+from tests.support.requests import give, switch_over
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 
@@ -38,15 +38,6 @@ def status(world: World) -> dict[str, Any]:
 
 def seconds(world: World) -> Iterator[None]:
     return (world.run(1) for _ in range(5))
-
-
-def switch_over(world: World, *names: str) -> None:
-    for name in names:
-        agent = world.nodes[world.bring_up()].agent
-        world.run(3)
-        place(agent, "switchover", to=name)
-        world.run_until(lambda name=name: world.acknowledges(name))
-    world.run(5)
 
 
 def reboot_all(world: World) -> None:

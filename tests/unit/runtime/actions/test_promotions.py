@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from tests.support.requests import place
+from tests.support.requests import switch_over
 from tests.support.safety import serving
 from tests.support.world import World
 
@@ -50,12 +50,7 @@ def test_the_history_is_written_later_where_the_store_did_not_take_it_at_once(wo
 
 @pytest.mark.parametrize("erased_by_a_release", [False, True])
 def test_an_agents_restart_after_the_first_wal_was_recycled_costs_no_clone(world, erased_by_a_release):
-    def switch_over(name):
-        place(world.nodes[world.bring_up()].agent, "switchover", to=name)
-        world.run_until(lambda: world.acknowledges(name))
-        world.run(5)
-
-    switch_over("db2")
+    switch_over(world, "db2")
     notes, starts = world.nodes["db2"].state_notes, len(world.postgres("db2").starts)
     if erased_by_a_release:
         notes.save("promotion", {**notes.load("promotion"), "digest": ""})
@@ -65,7 +60,7 @@ def test_an_agents_restart_after_the_first_wal_was_recycled_costs_no_clone(world
     world.run(3)
     assert notes.load("promotion") == before
 
-    switch_over("db1")
+    switch_over(world, "db1")
 
     assert world.is_healthy()
     assert "clone db1" not in world.postgres("db2").starts[starts:]
