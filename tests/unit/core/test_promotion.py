@@ -7,7 +7,7 @@ from failover_agent.core.failover.promotion import (
     Promotion,
     PromotionStatus,
     TimelineStart,
-    from_note,
+    from_notes,
     standing,
     to_note,
 )
@@ -77,4 +77,8 @@ def test_a_promotion_that_never_came_to_pass_is_none() -> None:
 
 
 def test_a_history_entry_is_read_back_as_written() -> None:
-    assert from_note(7, to_note(RECORDED[7])) == RECORDED[7]
+    assert from_notes({"history#7": to_note(RECORDED[7])}) == {7: RECORDED[7]}
+
+
+def test_one_unreadable_entry_makes_the_history_unknown() -> None:
+    assert isinstance(from_notes({"history#7": to_note(RECORDED[7]), "history#8": {"node": "db1"}}), Unknown)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from tests.support.requests import give, switch_over
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 
+from failover_agent.core.failover.promotion import PromotionStatus
 from failover_agent.core.model import Absent, LeaseItem, Mode
 from primacy.common.errors import Failure
 from primacy.node.ctl import recreate_lease
@@ -110,7 +112,7 @@ def test_the_last_reported_promotion_is_restored_unless_the_cluster_went_further
     other_timeline, survives, is_restored
 ):
     world = without_lease()
-    world.store.note(f"history#{survives}", {"timeline": "1"})
+    world.store.note(f"history#{survives}", {"node": "db3", "timeline": "1", "fork": "0", "digest": ""})
     promoted, other, _ = (seen := status(world))["members"]
     promoted["timeline"], promoted["data"]["promotion"] = 2, [2, 2, 100, "a"]
     other["timeline"] = other_timeline
@@ -147,6 +149,21 @@ def test_a_last_primary_that_returns_before_the_loss_is_accepted_keeps_its_commi
 
     assert world.postgres(world.bring_up()).disk.history[-1].lsn >= acknowledged
     assert_safe(world)
+
+
+def test_a_former_primary_that_returns_as_a_running_standby_has_its_promotion_restored() -> None:
+    world = World("db1", "db2", "db3", mode="quorum")
+    switch_over(world, "db2", "db1")
+    world.end_agent("db2")
+    world.store.delete(with_notes=True)
+    world.run(15)
+    recreate(world, "db2")
+    world.start_agent("db2")
+    world.run(5)
+
+    finish(world.store, world.lease(), lambda: status(world), (), [None])
+
+    assert world.store.notes("history#")["history#2"]["node"] == "db2"
 
 
 @pytest.mark.parametrize(("timeline", "is_advised"), [(1, True), (2, False), (None, False)])
@@ -213,3 +230,19 @@ def test_the_command_asks_continues_after_an_interruption_and_overwrites_nothing
 
     assert json.loads(done.stdout)["node"] == written.released_by == "db1"
     assert (json.loads(again.stdout)["error"], world.lease()) == ("LeaseNotRecreated", written)
+
+
+def test_a_standby_cluster_sees_a_promotion_that_is_restored_after_it_has_read_the_history() -> None:
+    world = World("db1", "db2", "db3", mode="async")
+    switch_over(world, "db2", "db1")
+    agent, entry = world.nodes["db2"].agent, world.store.notes("history#")["history#2"]
+    seen, judge = agent.loop.seen, agent.context.promotions.judge
+    lease = replace(seen.lease, item=paired(world.lease().but(epoch=1003), "east", "west", 4))
+    world.end_agent("db2")
+    world.store.delete(with_notes=True)
+    assert judge(seen.server, lease) is PromotionStatus.ABANDONED
+
+    world.store.note("history#2", entry)
+    world.run(1)
+
+    assert judge(seen.server, lease) is PromotionStatus.IN_LINE

@@ -89,7 +89,16 @@ def to_note(promotion: Promotion) -> dict[str, str]:
     }
 
 
-def from_note(epoch: int, note: Mapping[str, str]) -> Promotion:
-    """Parse the output of `to_note`. Raises KeyError or ValueError on anything else."""
-    began = TimelineStart(int(note["timeline"]), int(note["fork"]), note["digest"])
-    return Promotion(epoch, note["node"], began)
+def from_notes(notes: Mapping[str, Mapping[str, str]] | Unknown) -> dict[int, Promotion] | Unknown:
+    """Parse the history's entries, by epoch. It is unknown if one of them is unreadable."""
+    if isinstance(notes, Unknown):
+        return notes
+    history = {}
+    for key, note in notes.items():
+        try:
+            epoch = int(key.removeprefix(HISTORY))
+            began = TimelineStart(int(note["timeline"]), int(note["fork"]), note["digest"])
+            history[epoch] = Promotion(epoch, note["node"], began)
+        except (KeyError, ValueError) as error:
+            return Unknown(f"{key} of the history cannot be read: {error!r}")
+    return history

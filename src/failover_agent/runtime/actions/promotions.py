@@ -11,7 +11,7 @@ from failover_agent.core.failover.promotion import (
     Promotion,
     PromotionStatus,
     TimelineStart,
-    from_note,
+    from_notes,
     standing,
     to_note,
 )
@@ -107,16 +107,8 @@ class Promotions:
         in_epoch, known = self._history
         if in_epoch == epoch and (awaited in known or self._clock.now() < self._incomplete_until):
             return known
-        notes = self._store.notes(HISTORY)
-        if isinstance(notes, Unknown):
-            return notes
-        found: dict[int, Promotion] = {}
-        for key, note in notes.items():
-            try:
-                number = int(key.removeprefix(HISTORY))
-                found[number] = from_note(number, note)
-            except (KeyError, ValueError) as error:
-                return Unknown(f"{key} of the history cannot be read: {error!r}")
+        if isinstance(found := from_notes(self._store.notes(HISTORY)), Unknown):
+            return found
         self._history, self._incomplete_until = (epoch, found), self._clock.now() + READ_AGAIN_S
         return found
 

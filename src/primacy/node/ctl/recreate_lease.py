@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from failover_agent import config as configuration
-from failover_agent.core.failover.promotion import HISTORY, Promotion, TimelineStart, to_note
+from failover_agent.core.failover.promotion import HISTORY, Promotion, TimelineStart, from_notes, to_note
 from failover_agent.core.lease.lease_writes import may_claim_after, schema_version, with_stack
 from failover_agent.core.model import Absent, LeaseItem, Pairing, Unknown, Version, WriteAccepted
 from failover_agent.core.regions.terms import following, parity_of
@@ -193,9 +193,9 @@ def _promoted(status: Json, without: Collection[str]) -> dict[int, Json]:
 
 def _recorded(store: LeaseStore) -> dict[int, int]:
     """Return the timeline of each epoch in the history of promotions. Raises Failure."""
-    if isinstance(notes := store.notes(HISTORY), Unknown):
-        raise _refused(notes.why, AGAIN)
-    return {int(key.removeprefix(HISTORY)): int(note["timeline"]) for key, note in notes.items()}
+    if isinstance(history := from_notes(store.notes(HISTORY)), Unknown):
+        raise _refused(history.why, AGAIN)
+    return {epoch: promotion.began.timeline for epoch, promotion in history.items()}
 
 
 def _is_measured(node: Json) -> bool:
