@@ -31,8 +31,9 @@ from failover_agent.adapters.postgres.data_dir.interrupted import (
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import diverged, space
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import utc_name
+from failover_agent.adapters.postgres.rebuild.needed_wal import NeededWal
 from failover_agent.adapters.postgres.server import settings
-from failover_agent.core.model import Fork, Server, ServerState
+from failover_agent.core.model import Server, ServerState
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.rejoin import last_shared
 from failover_agent.errors import AgentError, LoginRefused, PostgresFailed, RewindNotBegun, RewindPostponed
@@ -45,7 +46,6 @@ RECOVERY_TIMEOUT_S = 3600.0
 REWIND_TIMEOUT_S = 6 * 3600.0
 SOURCE_TIMEOUT_S = 10
 CHECKPOINT_S = 1800.0
-FETCH_S = 120.0
 # The source's timeline. A standby shows it to this role only in the names of its segments. Those that
 # its own rewind left behind have no history file.
 _TIMELINE = """
@@ -74,11 +74,14 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
     """
     refuse_half_rewound(plan)
     try:
-        options = _prepare(plan, upstream, progress)
+        _prepare(plan, upstream, progress)
+        progress("rewind: looking for the fork")
+        needed = _needed_wal(plan, upstream)
+        options = _working_options(plan, upstream, needed.fork, progress)
         theirs, own = tablespaces.by_oid(plan, upstream), plan.data_dir / "pg_tblspc"
         tablespaces.refuse_missing(plan, (at for oid, at in theirs.items() if not (own / oid).exists()))
         space.require_for_rewind(plan, upstream)
-        kept, note = _keep_diverged(plan, upstream, progress)
+        kept, note = _keep_diverged(plan, upstream, needed.fork, progress)
         note_rewind(plan, upstream, str(kept))
     except AgentError as error:
         settings.put_standby_signal(plan)
@@ -93,6 +96,7 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
     crash_point("marked-before-overwrite")
     with _fetched_removed(plan, options), tablespaces.isolated(plan, theirs, utc_name()):
         _pg_rewind(plan, upstream, lambda percent: progress(f"rewind {percent} %"), *options)
+    needed.require_for_recovery()
     archive_status.leave_to_source(plan)
     crash_point("overwritten-before-unmark")
     settings.put_standby_signal(plan)
@@ -120,8 +124,8 @@ def _source(plan: PostgresPlan, upstream: str) -> str:
     return session.elsewhere(plan, upstream, REWINDER, f"rewind-{plan.node}", "postgres")
 
 
-def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str, ...]:
-    """Verify that a rewind can work, without altering the data. Returns its options. Raises AgentError."""
+def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
+    """Bring both servers into the state that pg_rewind needs, without losing data. Raises AgentError."""
     settings.write_passfile(plan)
     tablespaces.settle(plan)
     # A single-user server refuses to start as a standby; no other can start without the agent's permission.
@@ -130,12 +134,14 @@ def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str
     _recover(plan)
     if plan.version < 16 or plan.partners:
         _await_checkpoint(plan, upstream, progress)
-    progress("rewind: looking for the fork")
-    _refuse_without_wal(plan, upstream)
+
+
+def _working_options(plan: PostgresPlan, upstream: str, fork: int, progress: Progress) -> tuple[str, ...]:
+    """Return the options with which a dry run succeeds. Raises AgentError."""
     try:
         return _dry_run(plan, upstream)
     except PostgresFailed as error:
-        if not (plan.rewind_option and _LACKS_WAL.search(error.args[0]) and _wal_fits(plan, upstream)):
+        if not (plan.rewind_option and _LACKS_WAL.search(error.args[0]) and _wal_fits(plan, fork)):
             raise
         progress("rewind: reading the archive")  # after a restore, the fork may be older than pg_wal
         with contextlib.suppress(PostgresFailed):
@@ -164,40 +170,15 @@ def _await_checkpoint(plan: PostgresPlan, upstream: str, progress: Progress) -> 
             progress("rewind: waiting for the primary's checkpoint")
 
 
-def _refuse_without_wal(plan: PostgresPlan, upstream: str) -> None:
-    """Refuse if the source's WAL from the fork on is gone: the rewound node could never become consistent."""
+def _needed_wal(plan: PostgresPlan, upstream: str) -> NeededWal:
+    """Find the fork. Raises PostgresFailed if the source's WAL from there on is gone."""
     control, (timeline, text) = on_disk.read_control(plan), history_of(plan, upstream)
-    if not (fork := _fork(plan, control.timeline, timeline, text)):
-        return
-    ends = (*on_disk.parse_history(text), Fork(timeline, 1 << 64))
-    last = fork - fork % control.segment_bytes + control.segment_bytes - 1  # a later timeline has all of it
-    name = on_disk.segment_name(
-        next(end.timeline for end in ends if end.lsn > last), fork, control.segment_bytes
-    )
-    if _ask(plan, upstream, "SELECT (pg_stat_file(%s, true)).size", f"pg_wal/{name}") or _is_archived(
-        plan, name
-    ):
-        return
-    raise PostgresFailed(
-        f"{name}, which contains the fork, is neither on {upstream} nor in an archive",
-        hint="Nothing to do: the agent clones instead.",
-    )
-
-
-def _is_archived(plan: PostgresPlan, name: str) -> bool:
-    show = (plan.program("postgres"), "-C", "restore_command", "-D", str(plan.data_dir))
-    command = _run(plan, (*show, "-c", f"config_file={plan.config_file}"), SOURCE_TIMEOUT_S).out.strip()
-    copy = plan.wal_dir / "RECOVERYXLOG"
-    values = {"%f": name, "%p": str(copy), "%r": name, "%%": "%"}
-    argv = ("/bin/sh", "-c", re.sub("%[fpr%]", lambda found: values[found[0]], command))
-    try:
-        return (
-            bool(command) and programs.run(argv, timeout_s=FETCH_S, env={FOR_REWIND: "1"}, user=plan.user).ok
-        )
-    except programs.TookTooLong:
-        return False
-    finally:
-        copy.unlink(missing_ok=True)
+    fork, history = _fork(plan, control.timeline, timeline, text), on_disk.parse_history(text)
+    needed = NeededWal(plan, upstream, fork, timeline, history, control.segment_bytes)
+    name = needed.segment_at(fork)
+    if fork and not _ask(plan, upstream, "SELECT (pg_stat_file(%s, true)).size", f"pg_wal/{name}"):
+        needed.require_archived(name)
+    return needed
 
 
 def _dry_run(plan: PostgresPlan, upstream: str, *options: str) -> tuple[str, ...]:
@@ -206,9 +187,8 @@ def _dry_run(plan: PostgresPlan, upstream: str, *options: str) -> tuple[str, ...
     return options
 
 
-def _wal_fits(plan: PostgresPlan, upstream: str) -> bool:
+def _wal_fits(plan: PostgresPlan, fork: int) -> bool:
     """True if pg_wal has room for all WAL since the fork, which pg_rewind fetches and never removes."""
-    fork = _fork(plan, on_disk.read_control(plan).timeline, *history_of(plan, upstream))
     end = on_disk.wal_end(plan)
     return isinstance(end, int) and fork > 0 and end - fork < shutil.disk_usage(plan.wal_dir).free // 2
 
@@ -283,10 +263,11 @@ def _pg_rewind(plan: PostgresPlan, upstream: str, copied: Callable[[int], None],
         )
 
 
-def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[Path, dict[str, object]]:
+def _keep_diverged(
+    plan: PostgresPlan, upstream: str, fork: int, progress: Progress
+) -> tuple[Path, dict[str, object]]:
     """Copy the WAL since the fork to diverged/<time>/ on the data volume, with a description."""
     control = on_disk.read_control(plan)
-    fork = _fork(plan, control.timeline, *history_of(plan, upstream))
     # Before the catalog query, which writes a checkpoint.
     end = on_disk.wal_end(plan, on_disk.Flushed(control.timeline, fork))
     place = plan.data_dir.parent / "diverged" / utc_name()
@@ -347,6 +328,8 @@ def _ask(plan: PostgresPlan, upstream: str, query: str, *values: str) -> Any:
         with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
             return connection.execute(query, values or None).fetchall()[0][0]
     except psycopg.Error as error:
+        if is_wrong_password(str(error)):
+            raise refused(REWINDER, upstream, plan.rewind_secret, str(error)) from error
         raise PostgresFailed(
             f"the history of {upstream} cannot be read: {str(error).strip()}",
             hint="Nothing to do: the agent retries.",

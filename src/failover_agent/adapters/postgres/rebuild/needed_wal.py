@@ -1,0 +1,80 @@
+"""Checks that the WAL exists which a rewound node replays. Without it, the node would never start."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from dataclasses import dataclass
+
+from failover_agent.adapters.archive import FOR_REWIND
+from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.core.model import Fork
+from failover_agent.core.replication import lsn
+from failover_agent.errors import PostgresFailed
+from primacy.common import programs
+from primacy.common.wait import poll
+
+FETCH_S = 120.0
+RETRY_S = 30.0  # of an archive that fails
+NOT_FOUND = 1  # the exit status of pgBackRest, Barman and cp
+
+
+@dataclass(frozen=True, slots=True)
+class NeededWal:
+    plan: PostgresPlan
+    upstream: str
+    fork: int  # 0: there is none
+    timeline: int  # the source's, like `history`
+    history: tuple[Fork, ...]
+    segment_bytes: int
+
+    def segment_at(self, position: int) -> str:
+        """Return the source's name for the segment. One with a fork is complete on the later timeline."""
+        end = position - position % self.segment_bytes + self.segment_bytes
+        timeline = next((fork.timeline for fork in self.history if fork.lsn >= end), self.timeline)
+        return on_disk.segment_name(timeline, position, self.segment_bytes)
+
+    def require_for_recovery(self) -> None:
+        """Check what pg_rewind has left: it deletes WAL that the source lacks. Raises PostgresFailed.
+
+        Recovery begins at the redo point of the last common checkpoint, which may be long before the fork.
+        """
+        label = self.plan.data_dir / "backup_label"
+        if not (label.exists() and (found := re.match(r"START WAL LOCATION: (\S+)", label.read_text()))):
+            return  # there was nothing to rewind
+        redo = lsn.parse(found[1])
+        for name in sorted({self.segment_at(redo), self.segment_at(self.fork or redo)}):
+            if not (self.plan.wal_dir / name).exists():
+                self.require_archived(name)
+
+    def require_archived(self, name: str) -> None:
+        """Raise PostgresFailed unless restore_command delivers the segment."""
+        try:
+            why = self._why_not_fetched(name)
+        except (programs.TookTooLong, OSError) as error:
+            why = str(error)
+        if why:
+            raise PostgresFailed(
+                f"{self.upstream} no longer has {name}, which recovery after a rewind needs, and {why}",
+                hint="Nothing to do: the agent clones instead.",
+            )
+
+    def _why_not_fetched(self, name: str) -> str:
+        plan, copy = self.plan, self.plan.wal_dir / "RECOVERYXLOG"
+        show = (plan.program("postgres"), "-C", "restore_command", "-D", str(plan.data_dir))
+        if not (command := self._run(*show, "-c", f"config_file={plan.config_file}").out.strip()):
+            return "there is no archive"
+        values = {"%f": name, "%p": str(copy), "%r": name, "%%": "%"}
+        command = re.sub("%[fpr%]", lambda found: values[found[0]], command)
+        for _ in poll(RETRY_S, every_s=1.0):
+            try:
+                done = self._run("/bin/sh", "-c", f"cd {shlex.quote(str(plan.data_dir))} && {command}")
+            finally:
+                copy.unlink(missing_ok=True)
+            if done.ok or done.status == NOT_FOUND:
+                return "" if done.ok else "it is not in the archive"
+        return f"restore_command fails: {done.error_line()}"
+
+    def _run(self, *argv: str) -> programs.Finished:
+        return programs.run(argv, timeout_s=FETCH_S, env={FOR_REWIND: "1"}, user=self.plan.user)
