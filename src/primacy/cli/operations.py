@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Iterator, Mapping
+import threading
+from collections.abc import Iterator, Mapping
 
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, reported
@@ -21,8 +22,8 @@ def require(cluster: Cluster, operation: str, more: Mapping[str, str] | None = N
 
 
 @contextlib.contextmanager
-def locked(cluster: Cluster, command: str, hint: str) -> Iterator[Callable[[], None]]:
-    """Hold the playbook lock. Yields a function that renews it, and ends this process if another takes it."""
+def locked(cluster: Cluster, command: str, hint: str) -> Iterator[None]:
+    """Hold and renew the playbook lock. This process is terminated if another takes it."""
     from primacy.controller import aws, lock_keeper, processes  # slow to import
 
     table, process = cluster.store_table, processes.name(os.getpid())
@@ -32,8 +33,15 @@ def locked(cluster: Cluster, command: str, hint: str) -> Iterator[Callable[[], N
         if state != "held":
             why = message.partition(": ")[2].partition(" HINT: ")[0] or f"there is no table {table}"
             raise Failure("ClusterLocked" if state == "taken" else "LockUnavailable", why, hint)
+        done = threading.Event()
+        keeper = threading.Thread(
+            target=lock_keeper.keep, args=(lock, request, done.is_set), name="lock-keeper", daemon=True
+        )
+        keeper.start()
         try:
-            yield lambda: lock_keeper.keep(lock, request)
+            yield
         finally:
+            done.set()
+            keeper.join()  # or it would take the next holder for a rival
             with contextlib.suppress(*aws.ERRORS):  # then the lock expires
                 lock.release()

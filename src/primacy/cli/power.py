@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import contextlib
 import shlex
-import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -260,8 +259,7 @@ def _power(cluster: Cluster, command: str) -> Iterator[Power]:
 
     cluster.reload()
     owner, table = Owner(cluster.name, cluster.region), cluster.store_table
-    with operations.locked(cluster, command, AGAIN) as keep_lock:
-        threading.Thread(target=keep_lock, daemon=True).start()
+    with operations.locked(cluster, command, AGAIN):
         try:
             yield Power(aws.clients(aws.session(cluster.region)), owner, table)
         finally:

@@ -15,6 +15,7 @@ import signal
 import socket
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from primacy.controller import aws, processes
@@ -65,14 +66,14 @@ def take(lock: Lock) -> tuple[str, str]:
     )
 
 
-def keep(lock: Lock, request: Request) -> None:
-    """Renew the lock while the run lasts, and terminate a run that has lost it.
+def keep(lock: Lock, request: Request, is_done: Callable[[], bool] = lambda: False) -> None:
+    """Renew the lock until the run ends or `is_done`, and terminate a run that has lost it.
 
     A run whose renewals fail continues, because an outage of DynamoDB must not stop a repair.
     """
     renewed = tried = time.time()  # unlike the monotonic clock, this one counts a laptop's sleep
     wait_s, has_warned = request.renew_s, False
-    while processes.is_running(request.process):
+    while processes.is_running(request.process) and not is_done():
         time.sleep(POLL_S)
         if 0 <= time.time() - tried < wait_s:
             continue

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import signal
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
+from primacy.cli import operations
 from primacy.controller import lock_keeper, playbook_lock, processes, retire_lease
 from rehearsal.waiting import wait_for
 from tests.contract.provisioning.locked_region import ELSEWHERE, TABLE, items, lock_of, region_with_table
@@ -61,6 +65,19 @@ def test_another_controller_is_refused_with_the_holder_of_the_lock(region: Regio
     assert state == "taken"
     assert "update.yml (ann@laptop, process 4711, since 20" in message
     assert lock_of(region, ELSEWHERE).read().holder == ELSEWHERE
+
+
+def test_a_command_renews_its_lock_until_it_releases_it(region: Region, monkeypatch) -> None:
+    lock = lock_of(region, ELSEWHERE)
+    monkeypatch.setattr(lock_keeper, "lock_for", lambda _: lock)
+    monkeypatch.setattr(lock_keeper, "Request", functools.partial(lock_keeper.Request, renew_s=0.1))
+
+    with operations.locked(SimpleNamespace(name="shop", region="", store_table=TABLE), "teardown", ""):
+        (keeper,) = (one for one in threading.enumerate() if one.name == "lock-keeper")
+        first = lock.read().expires
+        wait_for("a renewal", lambda: lock.read().expires > first, 30)
+
+    assert (keeper.is_alive(), lock.read().holder) == (False, None)
 
 
 def test_another_cluster_has_its_own_lock(region: Region) -> None:
