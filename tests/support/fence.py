@@ -22,6 +22,7 @@ class Cloud:
     late: set[str] = field(default_factory=set)  # machines whose stop takes effect when `land` says
     refuses: set[str] = field(default_factory=set)  # machines under stop protection
     silent: bool = False
+    forgotten: set[str] = field(default_factory=set)  # terminated over an hour ago
     hides: bool = False  # nobody has the right to look
     throttles_reads: bool = False
     stopped: set[str] = field(default_factory=set)
@@ -45,6 +46,8 @@ class NodeFence:
         if self.world.cloud.hides:
             missing = RightMissing("ec2:DescribeInstances is not allowed", hint="It is a test.")
             return Unknown("not allowed", cause=missing)
+        if instance_id in self.world.cloud.forgotten:
+            return Unknown(f"EC2 does not show {instance_id}")
         return instance_id in self.world.cloud.stopped if self._reaches() else Unknown("no answer")
 
     def before(self, instance_id: str) -> Mapping[str, str] | Unknown:  # noqa: ARG002  # the port's

@@ -120,6 +120,16 @@ def test_an_isolated_subnet_gets_back_the_acl_it_had(ec2: Any, place: Place) -> 
     assert fence.before(place.instance) == before
 
 
+def test_a_subnet_gets_its_acl_back_after_ec2_has_forgotten_the_instance(ec2: Any, place: Place) -> None:
+    fence = isolating(ec2, place)
+    before = fence.before(place.instance)
+    fence.fence(place.instance)
+
+    assert fence.undo("i-0123456789abcdef0", before) is None
+
+    assert fence.before(place.instance) == before
+
+
 def test_a_subnet_that_holds_anybody_else_is_not_isolated(ec2: Any, place: Place) -> None:
     fence = isolating(ec2, place)
     stranger = ec2.create_network_interface(SubnetId=place.subnet)["NetworkInterface"]["NetworkInterfaceId"]

@@ -252,6 +252,8 @@ class IsolateSubnet:
 
     def undo(self, instance_id: str, before: Mapping[str, str]) -> Unknown | None:
         acls = self._acls(instance_id)
+        if isinstance(acls, Unknown) and before:  # a terminated instance leaves its subnets isolated
+            acls = self._acls_of_subnets(sorted(before))
         if isinstance(acls, Unknown):
             return acls
         cut = {subnet for subnet, (_, acl) in acls.items() if acl == self._acl_id}
@@ -288,6 +290,9 @@ class IsolateSubnet:
         subnets = sorted({i["SubnetId"] for i in instance.get("NetworkInterfaces", ())})
         if not subnets:
             return Unknown(f"EC2 shows no interface of {instance_id}")
+        return self._acls_of_subnets(subnets)
+
+    def _acls_of_subnets(self, subnets: list[str]) -> dict[str, tuple[str, str]] | Unknown:
         answer = self._ec2.read(
             f"network ACLs of {', '.join(subnets)}",
             "DescribeNetworkAcls",

@@ -103,6 +103,7 @@ class Unfencer:
         if isinstance(notes, Unknown):
             raise _unsure(member, f"the fence record cannot be read from DynamoDB ({notes.why})")
         note = notes.get(member.name) or FenceRecord(member.name, member.instance_id, LET_BACK)
+        note = replace(note, instance_id=member.instance_id)  # the fenced one may have been replaced
         done = self._fence.undo(note.instance_id, dict(note.before))
         if isinstance(done, Unknown):
             raise _unsure(member, f"EC2 did not answer ({done.why})")

@@ -60,12 +60,12 @@ class FenceForPacemaker:
         return DONE if off else IT_RUNS
 
     def monitor(self) -> Answer:
-        """Check that EC2 responds, so that broken fencing is noticed before it is needed."""
-        for member in self._others.values():
-            seen = self._fence.is_fenced(member.instance_id)
-            if isinstance(seen, Unknown):
-                return Answer(FAILED, seen.why)
-        return DONE
+        """Check that EC2 responds, so that broken fencing is noticed before it is needed.
+
+        It asks about this instance, because EC2 forgets a terminated one, which would fail every device.
+        """
+        seen = self._fence.is_fenced(self._me.instance_id)
+        return Answer(FAILED, seen.why) if isinstance(seen, Unknown) else DONE
 
     def off(self, name: str) -> Answer:
         """Stop the node's instance and wait until EC2 shows it stopped."""

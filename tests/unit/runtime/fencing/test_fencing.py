@@ -307,6 +307,16 @@ def test_a_fenced_machine_that_was_replaced_or_whose_node_has_left_is_no_problem
     assert context.unfencer.fenced == {}
 
 
+def test_unfencing_a_replaced_node_does_not_start_its_former_instance() -> None:
+    world = cluster("db1", "db2")
+    agent, note = world.nodes["db1"].agent, FenceRecord("db2", "i-before", FENCED, "stop-instance", "db1")
+    FenceRecords(agent.context.ports.store, agent.context.journal).write(note)
+    world.cloud.stopped.add("i-before")
+
+    assert give(agent, "unfence", name="db2")["instance"] == "i-db2"
+    assert world.cloud.stopped == {"i-before"}
+
+
 def test_where_the_policy_says_so_a_stopped_node_is_started_once_another_serves() -> None:
     world = cluster("db1", "db2", fencing=Fencing("stop-instance", "wait", undo="automatic"))
     was_up: list[bool] = []

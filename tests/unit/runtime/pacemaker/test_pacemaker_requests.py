@@ -210,6 +210,15 @@ def test_it_has_a_lost_node_fenced_and_the_new_primary_lets_that_back() -> None:
     assert "db9" in ask(world, "db3", "fence-off", "db9")[1]
 
 
+def test_a_fence_device_is_healthy_while_ec2_answers_even_if_it_has_forgotten_a_node() -> None:
+    world = under_pacemaker()
+    world.cloud.forgotten.add("i-db1")
+    assert ask(world, "db3", "fence-monitor") == DONE
+
+    world.cloud.hides = True
+    assert ask(world, "db3", "fence-monitor") != DONE
+
+
 def lost_while_ec2_is_away() -> World:
     """db1 was primary. Pacemaker waits for its fence."""
     world = World(
