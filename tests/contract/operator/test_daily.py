@@ -26,6 +26,7 @@ from primacy.cli import connection
 from primacy.cli.errors import Failure
 from primacy.cli.main import main
 from primacy.cli.maintain import due, run, steps
+from primacy.hosts.pool_watch.waiting import EXPIRY_TEXT
 from primacy.hosts.update import pending
 from primacy.node import maintenance
 from primacy.node.maintenance import Record
@@ -140,6 +141,7 @@ def shop(site: Site, region: Region, monkeypatch: pytest.MonkeyPatch) -> Iterato
     monkeypatch.setattr(pending, "DIRECTORY", site.folder)
     monkeypatch.setattr(due, "UNFINISHED", site.folder / "unfinished")
     monkeypatch.setattr(due, "MIGRATION", site.folder / "migration")
+    monkeypatch.setattr(due, "POOLER_METRICS", str(site.folder / "pool.prom"))
     monkeypatch.setattr(steps, "play", play)
     monkeypatch.setattr(run, "SETTLE_S", 0)
     handler = signal.getsignal(signal.SIGTERM)
@@ -182,6 +184,15 @@ def test_with_nothing_due_the_window_counts_and_no_event_is_sent(shop: Shop) -> 
     primacy("maintain")
 
     assert (shop.played, shop.states(), shop.record().completed_at > 0) == ([], [], True)
+
+
+@pytest.mark.parametrize(("days_left", "played"), [(89, ["rotate_certificates"]), (91, [])])
+def test_a_poolers_certificate_alone_makes_the_rotation_due(shop: Shop, days_left, played) -> None:
+    (shop.site.folder / "pool.prom").write_text(EXPIRY_TEXT.format(at=time.time() + days_left * DAY_S))
+
+    primacy("maintain")
+
+    assert shop.playbooks() == played
 
 
 def test_a_dry_run_changes_nothing_and_then_all_that_is_due_is_done_once(shop: Shop) -> None:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
 
 from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary, status_on
 from primacy.cli.connection import Cluster, Host
@@ -27,6 +27,8 @@ RENEW_DAYS = 90  # the default of cluster_secrets_renew_days
 CHECK_S = 2.0 * pending.APT_S
 SEE_STATUS = "See `primacy status`."
 INTERRUPTED = "an update was interrupted"
+POOLER_METRICS = "/run/primacy-pool-watch/pool.prom"
+_POOLER_EXPIRY = re.compile(r"^primacy_pool_certificate_expiry_timestamp_seconds (\d+)$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +37,7 @@ class Facts:
     backups: Json  # its monitor's answer to /backups
     updates: Mapping[str, str]  # what is pending, by host; empty for a host that is up to date
     renew_days: float = RENEW_DAYS
+    poolers_expire_at: tuple[float, ...] = ()  # their certificates
 
 
 def gather(cluster: Cluster, refresh: bool) -> Facts:
@@ -46,7 +49,16 @@ def gather(cluster: Cluster, refresh: bool) -> Facts:
     updates = {host.name: "no answer" if isinstance(one, Failure) else one for host, one in answers}
     _note_other_window(cluster, primary)
     renew_days = float(cluster.setting("cluster_secrets_renew_days") or RENEW_DAYS)
-    return Facts(status_on(cluster, primary), cluster.monitor(primary, "/backups"), updates, renew_days)
+    poolers = tuple(_pooler_expiries(cluster, hosts))
+    return Facts(
+        status_on(cluster, primary), cluster.monitor(primary, "/backups"), updates, renew_days, poolers
+    )
+
+
+def _pooler_expiries(cluster: Cluster, hosts: list[Host]) -> Iterator[float]:
+    for _, metrics in cluster.on_each(hosts, lambda host: cluster.run(host, ["cat", POOLER_METRICS])):
+        if not isinstance(metrics, Failure):
+            yield from map(float, _POOLER_EXPIRY.findall(metrics.stdout))
 
 
 def _note_other_window(cluster: Cluster, node: Host) -> None:
@@ -83,7 +95,7 @@ def steps(facts: Facts, record: Record, now: float) -> dict[str, str]:
     is_test_due = tested.get("failed") or now - tested.get("ended", 0) > RESTORE_TEST_AFTER_S
     found = {
         UPDATES: "; ".join(_of_hosts(facts)),
-        CERTIFICATES: _expiring(members, now, facts.renew_days),
+        CERTIFICATES: _expiring(facts, now),
         VERIFY: _age(record.verified_at, now)
         if has_standby and now - record.verified_at > VERIFY_AFTER_S
         else "",
@@ -102,11 +114,12 @@ def _of_hosts(facts: Facts) -> Iterator[str]:
             yield f"{member['name']} (restart for {', '.join(settings)})"
 
 
-def _expiring(members: list[Any], now: float, renew_days: float) -> str:
+def _expiring(facts: Facts, now: float) -> str:
     """Replacing the authority needs the clients' cooperation, so it is never due."""
-    ends = (member.get("certificates_expire_at") or {} for member in members)
-    first = min((at for one in ends for kind, at in one.items() if kind != "authority"), default=None)
-    if first is None or first - now >= renew_days * DAY_S:
+    ends = (member.get("certificates_expire_at") or {} for member in facts.status["members"])
+    of_nodes = (at for one in ends for kind, at in one.items() if kind != "authority")
+    first = min((*of_nodes, *facts.poolers_expire_at), default=None)
+    if first is None or first - now >= facts.renew_days * DAY_S:
         return ""
     return f"the first expires in {duration(first - now)}"
 
