@@ -173,7 +173,7 @@ def test_a_nat_that_flaps_is_trusted_later_every_time() -> None:
     assert isinstance(again, ReplaceRoute)
     assert again.repair.times == 4
     assert [well_for_s(times) for times in (1, 2, 3)] == [WELL_S, 2 * WELL_S, 4 * WELL_S]
-    assert well_for_s(50) == WELL_MOST_S
+    assert well_for_s(5000) == WELL_MOST_S
 
 
 def test_a_second_dead_nat_leaves_the_table_its_first_home() -> None:
@@ -194,7 +194,9 @@ def test_a_late_repair_is_undone_as_long_as_it_is_remembered() -> None:
     assert wish.to == "eni-a"
     at_home = replace(LED_TO_B, tables=WELL.tables)
     assert isinstance(decide(at_home), Leave)
-    assert isinstance(decide(replace(at_home, well_since={"eni-a": at_home.now - FORGET_S})), Forget)
+    long_well = replace(at_home, well_since={"eni-a": at_home.now - FORGET_S})
+    assert isinstance(decide(long_well), Leave), "the time before the failback does not count"
+    assert isinstance(decide(replace(long_well, noted_at={"rtb-a": at_home.now - FORGET_S})), Forget)
 
 
 def test_a_nat_is_well_from_the_first_look_that_shows_nothing_wrong() -> None:

@@ -169,6 +169,8 @@ def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
     if home is None:
         return None
     well_s = seen.now - seen.well_since.get(home.interface_id, seen.now)
+    # This node may have missed the failure: another one can repair it between two observations.
+    well_s = min(well_s, seen.now - seen.noted_at.get(table.table_id, seen.now))
     if table.leads_to == home.interface_id:
         return (
             Forget(repair, f"it points to {home.name} again, which is healthy")
@@ -177,8 +179,6 @@ def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
         )
     if table.leads_to not in repair.led_to:
         return Forget(repair, "an operator pointed it elsewhere")
-    # This node may have missed the failure: another one can repair it between two observations.
-    well_s = min(well_s, seen.now - seen.noted_at.get(table.table_id, seen.now))
     if well_s < well_for_s(repair.times):
         return None
     back = replace(repair, home=home.interface_id, to=home.interface_id, by=seen.me)
@@ -245,7 +245,7 @@ def with_the_gone(seen: NatsSeen, known: tuple[Nat, ...]) -> NatsSeen:
 
 def well_for_s(times: int) -> float:
     """Return how long a NAT instance that failed `times` times must be healthy (W4)."""
-    return float(min(WELL_S * 2 ** (times - 1), WELL_MOST_S))
+    return float(min(WELL_S * 2 ** min(times - 1, 30), WELL_MOST_S))
 
 
 def well_since(seen: Seen) -> dict[str, float]:
