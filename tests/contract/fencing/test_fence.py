@@ -106,6 +106,8 @@ def test_a_terminated_machine_is_fenced(ec2: Any, place: Place) -> None:
     ec2.terminate_instances(InstanceIds=[place.instance])
 
     assert fenced_within_a_few_looks(stopping(ec2), place.instance)
+    assert isolating(ec2, place).is_fenced(place.instance) is True
+    assert isolating(ec2, place).undo(place.instance, {}) is None
 
 
 def test_an_isolated_subnet_gets_back_the_acl_it_had(ec2: Any, place: Place) -> None:

@@ -235,7 +235,7 @@ class IsolateSubnet:
     def _acls_of_nobody_else(self, instance_id: str) -> dict[str, tuple[str, str]] | Unknown:
         """Like `_acls`, but raises FenceRefused if other interfaces would be isolated, too."""
         acls = self._acls(instance_id)
-        if isinstance(acls, Unknown):
+        if isinstance(acls, Unknown) or not acls:
             return acls
         strangers = self._strangers(instance_id, sorted(acls))
         if isinstance(strangers, Unknown):
@@ -252,7 +252,7 @@ class IsolateSubnet:
 
     def undo(self, instance_id: str, before: Mapping[str, str]) -> Unknown | None:
         acls = self._acls(instance_id)
-        if isinstance(acls, Unknown) and before:  # a terminated instance leaves its subnets isolated
+        if before and (isinstance(acls, Unknown) or not acls):  # terminated, but its subnets are isolated
             acls = self._acls_of_subnets(sorted(before))
         if isinstance(acls, Unknown):
             return acls
@@ -287,6 +287,8 @@ class IsolateSubnet:
         instance = self._ec2.instance(instance_id)
         if isinstance(instance, Unknown):
             return instance
+        if instance["State"]["Name"] == "terminated":
+            return {}  # it has no subnet left to isolate
         subnets = sorted({i["SubnetId"] for i in instance.get("NetworkInterfaces", ())})
         if not subnets:
             return Unknown(f"EC2 shows no interface of {instance_id}")
