@@ -15,8 +15,8 @@ from failover_agent.errors import PostgresFailed
 from primacy.common import programs
 from primacy.common.wait import poll
 
-FETCH_S = 120.0
-RETRY_S = 30.0  # of an archive that fails
+FETCH_S = 300.0  # in a pair, the command gives each archive two minutes
+RETRY_S = 30.0  # of an archive that fails; like a standby that lacks WAL, the node is then cloned
 NOT_FOUND = 1  # the exit status of pgBackRest, Barman and cp
 
 

@@ -94,9 +94,10 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
             expected=error.expected,
         ) from error
     crash_point("marked-before-overwrite")
-    with _fetched_removed(plan, options), tablespaces.isolated(plan, theirs, utc_name()):
-        _pg_rewind(plan, upstream, lambda percent: progress(f"rewind {percent} %"), *options)
-    needed.require_for_recovery()
+    with _fetched_removed(plan, options):
+        with tablespaces.isolated(plan, theirs, utc_name()):
+            _pg_rewind(plan, upstream, lambda percent: progress(f"rewind {percent} %"), *options)
+        needed.require_for_recovery()
     archive_status.leave_to_source(plan)
     crash_point("overwritten-before-unmark")
     settings.put_standby_signal(plan)
