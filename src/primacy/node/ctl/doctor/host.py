@@ -69,7 +69,7 @@ class Host:
         valid = inspect_host.certificate(tls.ca, tls.cert, tls.key, self._config.node)
         now = time.time()
         days = (valid.not_after - now) / diagnostics.DAY_S
-        errors = diagnostics.certificate(str(tls.cert), now, valid.not_before, valid.not_after)
+        errors = diagnostics.certificate(str(valid.ends_with), now, valid.not_before, valid.not_after)
         return Finding(f"{tls.cert} for {self._config.node}, {days:.0f} days", errors)
 
     def disk(self) -> Finding:

@@ -28,6 +28,7 @@ class Validity:
 
     not_before: float
     not_after: float
+    ends_with: Path  # the certificate or its authority, whichever expires first
 
 
 def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
@@ -53,6 +54,7 @@ def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
     return Validity(
         max(c.not_valid_before_utc.timestamp() for c in (found, authority)),
         min(c.not_valid_after_utc.timestamp() for c in (found, authority)),
+        ca if authority.not_valid_after_utc < found.not_valid_after_utc else cert,
     )
 
 
