@@ -194,7 +194,10 @@ class RouteTables(Protocol):
         """Return the configured tables, without a call."""
 
     def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
-        """Map each VIP and table to its route's interface, in one call; "" for no route or a blackhole."""
+        """Map each VIP and table to its route's interface, in one call; "" for no route or a blackhole.
+
+        A table that was deleted is left out.
+        """
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
         """Replace the route, or create a missing one. Raises RouteDidNotMove if EC2 refuses."""

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Collection, Mapping
 
 from failover_agent.core.model import Endpoint, Unknown
+from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.network.backoff import backoff_s, is_throttled
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
@@ -42,12 +43,13 @@ class Routes:
         self._changing_until = NEVER
         self._repeats, self._repeat_at, self._repeat_until = 0, NEVER, NEVER
         self._to_repeat: set[Target] = set()
+        self._deleted: frozenset[str] = frozenset()  # the tables that the last read lacked
         self._running: set[str] = set()
         self.failure: Unknown | None = NOT_READ  # of the last read
 
     def targets(self, vip: str) -> dict[str, str]:
-        """Map each table to the interface that was last read, set or reported."""
-        tables = self._context.ports.routes.table_ids()
+        """Map each existing table to the interface that was last read, set or reported."""
+        tables = (table for table in self._context.ports.routes.table_ids() if table not in self._deleted)
         return {table: self._known.get((vip, table), NOT_KNOWN) for table in tables}
 
     def assume(self, vip: str, targets: Mapping[str, str]) -> None:
@@ -64,6 +66,7 @@ class Routes:
         with self._lock:
             self._repeats, self._repeat_at, self._repeat_until = 0, now + RECONCILE_S, now + CHANGING_S
             self._to_repeat.clear()
+            self._deleted = frozenset()  # a stale read must not keep a route from moving
 
     def take_repeat(self, vip: str, table: str) -> bool:
         """True, once per pause, if the route should be set again because no read can show a late change."""
@@ -124,10 +127,15 @@ class Routes:
         shown = {(vip, table): to for vip, tables in found.items() for table, to in tables.items()}
         with self._lock:
             self._known |= {target: to for target, to in shown.items() if target not in self._changed}
+            configured = context.ports.routes.table_ids()
+            self._deleted = frozenset(t for t in configured for tables in found.values() if t not in tables)
         if self._failures:  # changes may have failed, too
             self.expect_changes()
         self.failure, self._failures = None, 0
-        context.journal.resolved(where)
+        if missing := sorted(self._deleted):
+            context.journal.problem(where, diagnostics.table_missing(missing[0]))
+        else:
+            context.journal.resolved(where)
 
     def point(
         self, table: str, endpoint: Endpoint, interface: str, epoch: int, is_bound: Callable[[], bool]

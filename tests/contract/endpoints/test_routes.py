@@ -95,12 +95,13 @@ def test_a_refusal_is_an_error_and_names_what_was_to_move(ec2: Any, vpc: tuple[l
     assert "rtb-00000000" in refused.value.args[0]
 
 
-def test_a_table_that_is_gone_makes_the_answer_unknown_not_empty(
+def test_a_deleted_table_is_left_out_and_without_any_the_answer_is_unknown(
     ec2: Any, vpc: tuple[list[str], list[str]]
 ) -> None:
     (one, _), _ = vpc
 
-    assert isinstance(over(ec2, [one, "rtb-00000000"]).read([VIP]), Unknown)
+    assert set(over(ec2, [one, "rtb-00000000"]).read([VIP])[VIP]) == {one}
+    assert isinstance(over(ec2, ["rtb-00000000"]).read([VIP]), Unknown)
 
 
 def test_silence_is_unknown_and_bounded() -> None:

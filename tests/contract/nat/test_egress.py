@@ -101,8 +101,11 @@ def test_a_default_route_is_replaced_and_never_made(vpc: Vpc) -> None:
     assert way_out.leads_to(vpc.table) == vpc.interface
 
 
-def test_a_table_that_is_gone_makes_the_look_unknown(vpc: Vpc) -> None:
-    assert isinstance(vpc.way_out(vpc.table, "rtb-00000000").look(), Unknown)
+def test_a_deleted_table_does_not_hide_the_others(vpc: Vpc) -> None:
+    egress = vpc.way_out(vpc.table, "rtb-00000000")
+
+    assert [table.table_id for table in egress.look().tables] == [vpc.table]
+    assert isinstance(egress.leads_to("rtb-00000000"), Unknown)
 
 
 def test_a_way_is_open_where_a_connection_comes_about_whatever_the_api_says() -> None:

@@ -133,6 +133,33 @@ def test_changes_that_ec2_refuses_back_off_too(monkeypatch: pytest.MonkeyPatch) 
     assert 0 < len(calls) < 30
 
 
+@pytest.mark.parametrize("is_deleted", [True, False])
+def test_a_table_that_reads_lack_is_set_once_and_holds_up_no_takeover(is_deleted, monkeypatch) -> None:
+    world, read, point = with_all_endpoints(), NodeRoutes.read, NodeRoutes.point
+
+    def read_without(self, vips):
+        return {
+            v: {t: to for t, to in found.items() if t != "rtb-a"} for v, found in read(self, vips).items()
+        }
+
+    def refuse(self, table, *route):
+        if is_deleted and table == "rtb-a":
+            raise RouteTableMissing("rtb-a does not exist", hint="Run site.yml.")
+        return point(self, table, *route)
+
+    monkeypatch.setattr(NodeRoutes, "read", read_without)
+    monkeypatch.setattr(NodeRoutes, "point", refuse)
+    world.run(CHANGING_S + 1)
+    world.power_off("db1")
+    world.run(15)
+
+    assert world.nodes["db2"].agent.ask_for_pacemaker("route", "")[0] == 0
+    assert (world.tables["rtb-a"], world.tables["rtb-b"]) == (
+        "eni-db1" if is_deleted else "eni-db2",
+        "eni-db2",
+    )
+
+
 def test_an_idle_cluster_reads_the_tables_rarely_whatever_its_endpoints() -> None:
     world = with_all_endpoints()
     world.run(120)

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
+from failover_agent.adapters.aws.route_tables import existing_tables
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import Unknown
 from failover_agent.core.network.nat import Nat, NatsSeen, Table
@@ -121,11 +122,8 @@ class Ec2Egress:
         return None
 
     def _tables(self, ids: list[str]) -> list[dict[str, Any]] | Unknown:
-        answer = self._ask("DescribeRouteTables", lambda c: c.describe_route_tables(RouteTableIds=ids))
-        if isinstance(answer, Unknown):
-            return answer
-        found: list[dict[str, Any]] = answer["RouteTables"]
-        return found if len(found) == len(ids) else Unknown("a route table is missing from EC2's response")
+        found = self._ask("DescribeRouteTables", lambda client: existing_tables(client, ids))
+        return found or Unknown(f"route table {', '.join(ids)} is missing from EC2's response")
 
     def _hosts(self) -> list[dict[str, Any]] | Unknown:
         filters = [

@@ -56,16 +56,14 @@ class Ec2RouteTables:
         answer = self._describe("describing route tables")
         if isinstance(answer, Unknown):
             return answer
-        tables = {table["RouteTableId"]: table for table in answer["RouteTables"]}
-        if missing := set(self._table_ids) - set(tables):
-            return Unknown(f"route table {', '.join(sorted(missing))} is missing from EC2's response")
+        tables = {table["RouteTableId"]: table for table in answer}
+        if not tables:
+            return Unknown(f"route table {', '.join(self._table_ids)} is missing from EC2's response")
         return {vip: {name: _target(table, _cidr(vip)) for name, table in tables.items()} for vip in vips}
 
-    def _describe(self, about: str) -> Any:
+    def _describe(self, about: str) -> list[dict[str, Any]] | Unknown:
         return self._ask(
-            about,
-            "DescribeRouteTables",
-            lambda: self._client().describe_route_tables(RouteTableIds=list(self._table_ids)),
+            about, "DescribeRouteTables", lambda: existing_tables(self._client(), self._table_ids)
         )
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
@@ -89,7 +87,7 @@ class Ec2RouteTables:
         tables = self._describe("the subnets of the route tables")
         if isinstance(tables, Unknown):
             return tables
-        subnets = {t["RouteTableId"]: _subnets(t) for t in tables["RouteTables"]}
+        subnets = {t["RouteTableId"]: _subnets(t) for t in tables}
         if not (all_subnets := sorted(set().union(*subnets.values()))):
             return dict.fromkeys(subnets, "")
         interfaces = self._ask(
@@ -135,6 +133,12 @@ class Ec2RouteTables:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
         except (BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
+
+
+def existing_tables(ec2: Any, ids: Sequence[str]) -> list[dict[str, Any]]:
+    """Describe the tables by a filter: with RouteTableIds, one that was deleted fails the whole call."""
+    filters = [{"Name": "route-table-id", "Values": list(ids)}]
+    return list(ec2.describe_route_tables(Filters=filters)["RouteTables"]) if ids else []
 
 
 def _refusal(error: ClientError, about: str, action: str) -> AgentError:

@@ -71,7 +71,11 @@ def tables_exist(wanted: Collection[str], seen: Collection[TableSeen]) -> Errors
     missing = sorted(set(wanted) - {table.id for table in seen})
     if not wanted:
         return (_no_table("ec2.route_table_ids", "empty"),)
-    return tuple(_no_table(f"route table {table}", "there is no such table") for table in missing)
+    return tuple(map(table_missing, missing))
+
+
+def table_missing(table_id: str) -> RouteTableMissing:
+    return _no_table(f"route table {table_id}", "there is no such table")
 
 
 def _no_table(about: str, value: str) -> RouteTableMissing:
@@ -225,7 +229,8 @@ def certificate_unfit(path: str, value: str) -> CertificateUnfit:
         f"certificate {path}",
         value=value,
         expected=f"signed by this cluster's CA, matching its key, valid for {CERTIFICATE_DAYS:g} more days",
-        hint="Run playbooks/site.yml to issue new certificates. If the date looks wrong, check the clock.",
+        hint="Run playbooks/site.yml to issue new certificates; if the CA's own expires, run `primacy rotate"
+        " authority`. If the date looks wrong, check the clock.",
     )
 
 
