@@ -172,7 +172,7 @@ class RouteDidNotMove(AgentError):
 class RouteTableMissing(RouteDidNotMove):
     """A configured route table does not exist, or none is configured."""
 
-    remedy = "Run `site.yml`: it discovers the private route tables."
+    remedy = "If it is in `primacy_shared_route_table_ids`, remove or replace it there. Then run `site.yml`."
 
 
 class VipRouteMissing(RouteDidNotMove):

@@ -25,11 +25,12 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.network import endpoints as e
 from failover_agent.core.network import forwarding
+from failover_agent.core.network.endpoints import NOT_KNOWN
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import RETRY_S
-from failover_agent.runtime.routes import NOT_KNOWN, NOT_READ, Routes, Target
+from failover_agent.runtime.routes import NOT_READ, Routes, Target
 
 ROUND_S = 1.0  # how soon a peer's report is noticed; timeouts wake the thread exactly when due
 ZONES_S = 600.0  # between two reads of which zone uses which route table

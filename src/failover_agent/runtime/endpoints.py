@@ -12,9 +12,10 @@ from functools import partial
 from failover_agent.core.model import Endpoint, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.network.backoff import is_throttled
+from failover_agent.core.network.endpoints import NOT_KNOWN
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
-from failover_agent.runtime.routes import IDLE_S, NOT_KNOWN, RECONCILE_S, Routes
+from failover_agent.runtime.routes import IDLE_S, RECONCILE_S, Routes
 
 RETRY_S = 0.5  # while serving, after a change that failed
 CHECK_INTERFACE_S = 180.0  # between two reads of the source/destination check

@@ -13,7 +13,8 @@ from collections.abc import Callable, Collection, Mapping
 from failover_agent.core.model import Endpoint, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.network.backoff import backoff_s, is_throttled
-from failover_agent.errors import AgentError
+from failover_agent.core.network.endpoints import NOT_KNOWN
+from failover_agent.errors import AgentError, RouteTableMissing
 from failover_agent.runtime.context import AgentContext
 
 RECONCILE_S = 3.0  # between two reads after a change
@@ -24,7 +25,6 @@ THROTTLED_READ_S = 30.0  # the longest pause after a throttled read
 THROTTLED_CHANGE_S = 4.0  # the same after a throttled change, for which clients wait
 
 NOT_READ = Unknown("not read yet")
-NOT_KNOWN = "not known"  # in place of an interface
 NEVER = float("-inf")
 
 Target = tuple[str, str]  # an endpoint's address, a route table
@@ -43,7 +43,7 @@ class Routes:
         self._changing_until = NEVER
         self._repeats, self._repeat_at, self._repeat_until = 0, NEVER, NEVER
         self._to_repeat: set[Target] = set()
-        self._deleted: frozenset[str] = frozenset()  # the tables that the last read lacked
+        self._deleted: frozenset[str] = frozenset()  # missing from the last read, or from a change since
         self._running: set[str] = set()
         self.failure: Unknown | None = NOT_READ  # of the last read
 
@@ -124,7 +124,12 @@ class Routes:
             self._retry_at = now + self._backoff_s(self._failures + 3, most_s)  # from 4 s
             context.journal.problem(where, found)
             return
-        shown = {(vip, table): to for vip, tables in found.items() for table, to in tables.items()}
+        shown = {
+            (vip, table): to
+            for vip, tables in found.items()
+            for table, to in tables.items()
+            if to != NOT_KNOWN
+        }
         with self._lock:
             self._known |= {target: to for target, to in shown.items() if target not in self._changed}
             configured = context.ports.routes.table_ids()
@@ -156,6 +161,9 @@ class Routes:
         except AgentError as error:  # such as a deleted table: retries would use up the account's limit
             self._pause(target, failures + 1)
             context.journal.problem(where, error)
+            with self._lock:  # without any table, the routes would count as moved
+                if isinstance(error, RouteTableMissing) and len(self.targets(endpoint.vip)) > 1:
+                    self._deleted |= {table}
             return
         self.expect_changes()
         self._throttled.pop(target, None)

@@ -19,6 +19,7 @@ NOW, MIB = 1_800_000_000.0, 1 << 20
 MEMBER = {"lag_bytes": 0, "alarms": [], "replay_delay_min": 0, "certificates_expire_at": {"agent": NOW * 2}}
 SYNC = {"commits_hang_for": [], "longest_wait_s": 0.0}
 SLOT = {"name": "cdc", "active": False, "retained_bytes": 513 * MIB, "lost": False, "synced": False}
+NO_TABLE = {"error": "RouteTableMissing", "object": "route table rtb-a", "value": "there is no such table"}
 STATUS = {
     "members": [
         MEMBER | {"name": "db1", "state": "running"},
@@ -245,6 +246,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("nat-instance-dead", problem("NatInstanceDead"), problem("StoreUnreachable")),
     ("no-egress", but("agent", primacy_way_out_open=0), HEALTHY),
     ("ec2-unreachable", but("agent", primacy_reaches_ec2=0), HEALTHY),
+    ("ec2-unreachable", *(but("status", holder=node, problems=[NO_TABLE]) for node in ("db2", "db1"))),
     ("failover-paused", but("status", paused=True), HEALTHY),
     ("renewals-late", replace(HEALTHY, near_misses=3), replace(HEALTHY, near_misses=2)),
     ("backup-failed", *around("backups", "failures", 0)),

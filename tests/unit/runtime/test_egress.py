@@ -297,6 +297,19 @@ def test_the_status_says_who_repaired_what_and_the_problem_what_to_do(cluster: C
     assert all(problems(watch.seen, watch.shown) == () for watch in cluster.watches.values())
 
 
+def test_the_repair_of_a_table_that_was_deleted_is_no_problem(cluster: Cluster, monkeypatch) -> None:
+    cluster.region.dies("a")
+    cluster.run(30)
+    cluster.region.returns("a")
+    shown = cluster.region.shown()
+    others = tuple(table for table in shown.tables if table.table_id != "rtb-a")
+    monkeypatch.setattr(NodeEgress, "look", lambda _: replace(shown, tables=others))
+
+    cluster.run(30)
+
+    assert [watch.problems() for watch in cluster.watches.values()] == [()] * 3
+
+
 def test_a_node_that_never_saw_the_failure_counts_the_healthy_time_from_the_repair(cluster: Cluster) -> None:
     cluster.run(2 * WELL_S)
     cluster.region.nats["a"].forwards = False

@@ -150,10 +150,13 @@ def test_a_table_that_reads_lack_is_set_once_and_holds_up_no_takeover(is_deleted
     monkeypatch.setattr(NodeRoutes, "read", read_without)
     monkeypatch.setattr(NodeRoutes, "point", refuse)
     world.run(CHANGING_S + 1)
+    assert RouteTableMissing in map(type, world.nodes["db1"].agent.problems())
+    monkeypatch.setattr(NodeRoutes, "read", read)
+    throttle(world, "look")
     world.power_off("db1")
     world.run(15)
 
-    assert world.nodes["db2"].agent.ask_for_pacemaker("route", "")[0] == 0
+    assert world.nodes["db2"].agent.ask_for_pacemaker("route-monitor", "")[0] == 0
     assert (world.tables["rtb-a"], world.tables["rtb-b"]) == (
         "eni-db1" if is_deleted else "eni-db2",
         "eni-db2",

@@ -162,7 +162,7 @@ def _refusal(error: ClientError, about: str, action: str) -> AgentError:
     )
 
 
-_TABLES = "Run playbooks/site.yml: it finds the private tables and writes them into agent.yml."
+_TABLES = RouteTableMissing.remedy
 _OUTSIDE = "In primacy_endpoints, choose an address that is unused in and around the VPC. Then run site.yml."
 
 

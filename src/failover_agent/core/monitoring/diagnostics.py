@@ -83,7 +83,7 @@ def _no_table(about: str, value: str) -> RouteTableMissing:
         about,
         value=value,
         expected="the private route tables of this VPC",
-        hint="Run playbooks/site.yml: it discovers the private route tables and writes them to agent.yml.",
+        hint=RouteTableMissing.remedy,
     )
 
 

@@ -21,6 +21,7 @@ CALM_S = 10.0  # a recovered node must be fit this long before it gets its zone 
 SETTLING_S = 5.0  # time for running standbys to follow a new primary
 NEVER = float("-inf")
 LAGS, NOT_STREAMING, DIFFERS = "it lags", "it is not streaming", "its data differs"
+NOT_KNOWN = "not known"  # in place of a route's interface
 NO_TARGET = "wanted: no node"  # the reason given for a route that stays because no node is eligible
 
 

@@ -138,6 +138,10 @@ class EgressWatch:
         repairs = self._notes.read()
         found = self._port.look() if before.ways[before.me] is True else Unknown("this node has no egress")
         now = self._clock.now()
+        latest = self.shown if isinstance(found, Unknown) else found
+        if isinstance(latest, NatsSeen) and latest.tables and not isinstance(repairs, Unknown):
+            # The repair of a deleted table would never end.
+            repairs = {t.table_id: repairs[t.table_id] for t in latest.tables if t.table_id in repairs}
         if isinstance(repairs, Unknown) or isinstance(found, Unknown):
             self.seen = replace(before, now=now, tables=NOT_READ, repairs=repairs, well_since={})
             if before.ways[before.me] is True:

@@ -22,6 +22,7 @@ from failover_agent.core.model import (
     WriteOutcome,
 )
 from failover_agent.core.network.backoff import is_throttled
+from failover_agent.core.network.endpoints import NOT_KNOWN
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, PeerRefused, RenewedThroughPeer
 from failover_agent.journal import Journal
@@ -123,12 +124,13 @@ class RelayedRoutes:
         return shown
 
     def _read_through(self, name: str, vips: Collection[str]) -> dict[str, Mapping[str, str]] | None:
-        found = {}
+        found: dict[str, Mapping[str, str]] = {}
         for vip in vips:
             answer = self._peers.relay_targets(name, vip)
             if isinstance(answer, Unknown):
                 return None
-            found[vip] = answer
+            # The peer's configuration may lack a table that exists.
+            found[vip] = {table: answer.get(table, NOT_KNOWN) for table in self.table_ids()}
         return found
 
     def zones(self) -> Mapping[str, str] | Unknown:

@@ -117,6 +117,7 @@ class Named:
                     f"route table {table_id} of primacy_shared_route_table_ids",
                     f"not in {self._request['vpc_id']}",
                     "a route table of this VPC",
+                    "remove it from the list, or replace it with one of: "
                     f"aws ec2 describe-route-tables --filters Name=vpc-id,Values={self._request['vpc_id']}",
                 )
         for table_id in sorted(used.keys() - set(self._request["shared"])):

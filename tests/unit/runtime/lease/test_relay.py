@@ -9,6 +9,7 @@ from tests.support.world import World
 from failover_agent.core.lease.relay import RouteChange, why_not_carry, why_not_point
 from failover_agent.core.model import Holder, LeaseItem, ServerState, Unknown, Version, WriteAccepted
 from failover_agent.errors import PeerRefused, RenewedThroughPeer
+from failover_agent.runtime.lease.relay import Relay
 
 VIP = "172.16.52.1"
 ITEM = LeaseItem("c", "s1", Holder("db1", "i-1", "n"), 4, "t2", 6.0, 1, 0)
@@ -171,6 +172,17 @@ def test_a_new_holder_cut_from_ec2_moves_its_route_through_a_peer() -> None:
     world.run_until(lambda: set(world.tables.values()) == {"eni-db1"}, limit_s=10)
 
     assert {v["peer"] for _, _, event, v in world.events if event == "routed-through"} == {"db3"}
+
+
+def test_a_table_that_the_relaying_peer_does_not_know_is_not_taken_for_deleted(monkeypatch) -> None:
+    world = cluster()
+    world.no_ec2.add("db1")
+    monkeypatch.setattr(Relay, "targets", lambda *_: {"rtb-b": "eni-db1"})
+
+    world.run(30)
+
+    routes = world.nodes["db1"].agent.router.routes
+    assert (routes.failure, routes.targets(VIP)["rtb-a"]) == (None, "eni-db1")
 
 
 def test_a_peer_changes_no_route_for_who_lost_the_lease() -> None:

@@ -133,7 +133,7 @@ def node_down(seen: Seen, cluster: Json, _: float) -> Findings:
 
 def agent_down(seen: Seen, _: float) -> Findings:
     is_down = seen.status is None and seen.me not in seen.leaving
-    return _here(seen, is_down, "the agent does not answer the monitor")
+    return on_this_node(seen, is_down, "the agent does not answer the monitor")
 
 
 @needs("cluster")
@@ -149,7 +149,7 @@ def monitor_down(seen: Seen, cluster: Json, _: float) -> Findings:
 def monitor_cannot_query(seen: Seen, agent: Json, _: float) -> Findings:
     if not agent.get("primacy_postgres_primary") and not agent.get("primacy_postgres_standby"):
         return [] if seen.postgres else None
-    return _here(seen, seen.postgres is None, "PostgreSQL answers the agent, but not the monitor")
+    return on_this_node(seen, seen.postgres is None, "PostgreSQL answers the agent, but not the monitor")
 
 
 @needs("status")
@@ -166,7 +166,7 @@ def standby_not_streaming(seen: Seen, status: Json, _: float) -> Findings:
 def replay_lag(seen: Seen, postgres: Json, limit_s: float) -> Findings:
     lag_s, delay_s = postgres["replay_lag_s"] or 0, postgres["replay_delay_s"]
     delay = f", with a configured delay of {duration(delay_s)}" if delay_s else ""
-    return _here(seen, lag_s - delay_s > limit_s, f"replay is {duration(lag_s)} behind{delay}")
+    return on_this_node(seen, lag_s - delay_s > limit_s, f"replay is {duration(lag_s)} behind{delay}")
 
 
 @needs("status")
@@ -176,12 +176,16 @@ def receive_lag(seen: Seen, status: Json, limit_bytes: float) -> Findings:
         return []
     if mine["lag_bytes"] is None:
         return None
-    return _here(seen, mine["lag_bytes"] > limit_bytes, f"{size(mine['lag_bytes'])} of WAL not received yet")
+    return on_this_node(
+        seen, mine["lag_bytes"] > limit_bytes, f"{size(mine['lag_bytes'])} of WAL not received yet"
+    )
 
 
 @needs("status")
 def disk_full(seen: Seen, status: Json, _: float) -> Findings:
-    return _here(seen, "disk-full" in _mine(seen, status)["alarms"], "the agent raised the alarm `disk-full`")
+    return on_this_node(
+        seen, "disk-full" in _mine(seen, status)["alarms"], "the agent raised the alarm `disk-full`"
+    )
 
 
 @needs("status")
@@ -193,7 +197,7 @@ def node_alarm(seen: Seen, status: Json, _: float) -> Findings:
 @needs("agent")
 def disk_slow(seen: Seen, agent: Json, limit_s: float) -> Findings:
     waits_s = agent["primacy_fsync_waits_seconds"]
-    return _here(seen, waits_s > limit_s, f"a small write has waited for {waits_s:.1f} s")
+    return on_this_node(seen, waits_s > limit_s, f"a small write has waited for {waits_s:.1f} s")
 
 
 @needs("volumes")
@@ -209,38 +213,13 @@ def disk_space_low(seen: Seen, volumes: Json, percent: float) -> Findings:
 
 
 @needs("cluster")
-def nat_instance_dead(_seen: Seen, cluster: Json, _: float) -> Findings:
-    dead, egress = _problems(cluster, "NatInstanceDead"), cluster["way_out"]
-    if not dead and egress["kind"] == "nat-instances" and not egress["zones"]:
-        return None  # the agent has just started, and has not asked EC2 yet
-    return [Finding("", f"{p['object']} is {p['value']}", p["object"].split()[-1]) for p in dead]
-
-
-@needs("agent")
-def no_egress(seen: Seen, agent: Json, _: float) -> Findings:
-    state = agent["primacy_way_out_open"]
-    return None if state < 0 else _here(seen, not state, "connections out of the VPC fail")
-
-
-@needs("agent")
-def ec2_unreachable(seen: Seen, agent: Json, _: float) -> Findings:
-    return _here(seen, not agent["primacy_reaches_ec2"], "the agent's calls to the EC2 API fail")
-
-
-@needs("status")
-def dynamodb_unreachable(seen: Seen, status: Json, _: float) -> Findings:
-    found = _problems(status, "StoreUnreachable", "CarriedByPromises", "RenewedThroughPeer")
-    return [Finding(seen.me, f"{p['object']}: {p['value']}") for p in found[:1]]
-
-
-@needs("cluster")
 def failover_paused(_seen: Seen, cluster: Json, _: float) -> Findings:
     return [Finding("", f"paused since {cluster['paused_since']}")] if cluster["paused"] else []
 
 
 @needs("near_misses")
 def renewals_late(seen: Seen, count: float, limit: float) -> Findings:
-    return _here(seen, count > limit, f"{count:.0f} near misses in {duration(NEAR_MISSES_WINDOW_S)}")
+    return on_this_node(seen, count > limit, f"{count:.0f} near misses in {duration(NEAR_MISSES_WINDOW_S)}")
 
 
 @needs("agent")
@@ -248,13 +227,13 @@ def wal_not_archived(seen: Seen, agent: Json, limit_s: float) -> Findings:
     if not agent["primacy_postgres_answers"]:
         return None
     waits_s = agent.get("primacy_archive_waits_seconds", 0)
-    return _here(seen, waits_s > limit_s, f"a WAL segment has waited for {duration(waits_s)}")
+    return on_this_node(seen, waits_s > limit_s, f"a WAL segment has waited for {duration(waits_s)}")
 
 
 @needs("pool")
 def pool_clients_waiting(seen: Seen, pool: Json, limit: float) -> Findings:
     waiting = pool.get("primacy_pool_clients_waiting", 0)
-    return _here(seen, waiting > limit, f"{waiting:.0f} clients are waiting")
+    return on_this_node(seen, waiting > limit, f"{waiting:.0f} clients are waiting")
 
 
 @needs("status")
@@ -273,7 +252,7 @@ def certificate_expiring(seen: Seen, status: Json, days: float) -> Findings:
 @needs("backups")
 def backup_failed(seen: Seen, backups: Json, _: float) -> Findings:
     failures = backups.get("failures", 0)
-    return _here(seen, failures > 0, f"{backups.get('why')} (consecutive failures: {failures})")
+    return on_this_node(seen, failures > 0, f"{backups.get('why')} (consecutive failures: {failures})")
 
 
 def backup_overdue(seen: Seen, hours: float) -> Findings:
@@ -286,12 +265,14 @@ def backup_overdue(seen: Seen, hours: float) -> Findings:
         return [Finding(seen.me, "there is no backup yet")] if is_late else None
     last = seen.backups["last"]
     detail = f"the last backup ended {duration(seen.now - last)} ago"
-    return _here(seen, seen.age_s(last) > hours * HOUR_S, detail)
+    return on_this_node(seen, seen.age_s(last) > hours * HOUR_S, detail)
 
 
 @needs("backups")
 def wal_gap(seen: Seen, backups: Json, _: float) -> Findings:
-    return _here(seen, bool(backups.get("gap")), "WAL is missing from the archive since the last backup")
+    return on_this_node(
+        seen, bool(backups.get("gap")), "WAL is missing from the archive since the last backup"
+    )
 
 
 @needs("backups")
@@ -305,7 +286,7 @@ def backup_check_failed(seen: Seen, backups: Json, _: float) -> Findings:
 def verification_overdue(seen: Seen, backups: Json, days: float) -> Findings:
     verified = backups.get("checked", {}).get("verify")
     age_s = seen.age_s(verified[0] if verified else backups.get("earliest") or seen.now)
-    return _here(seen, age_s > days * DAY_S, f"no verification has finished for {duration(age_s)}")
+    return on_this_node(seen, age_s > days * DAY_S, f"no verification has finished for {duration(age_s)}")
 
 
 @needs("backups")
@@ -313,7 +294,7 @@ def restore_test_overdue(seen: Seen, backups: Json, days: float) -> Findings:
     """Restore tests are optional, so they are only expected once one has run."""
     last = backups.get("checked", {}).get("proof", (seen.now,))[0]
     detail = f"the last restore test ended {duration(seen.now - last)} ago"
-    return _here(seen, seen.age_s(last) > days * DAY_S, detail)
+    return on_this_node(seen, seen.age_s(last) > days * DAY_S, detail)
 
 
 @needs("postgres")
@@ -334,19 +315,21 @@ def slot_stale(seen: Seen, postgres: Json, limit_bytes: float) -> Findings:
 @needs("postgres")
 def transaction_id_age(seen: Seen, postgres: Json, limit: float) -> Findings:
     old = not postgres["standby"] and postgres["xid_age"] > limit
-    return _here(seen, old, f"database {postgres['oldest_database']} has an age of {postgres['xid_age']:,}")
+    return on_this_node(
+        seen, old, f"database {postgres['oldest_database']} has an age of {postgres['xid_age']:,}"
+    )
 
 
 @needs("postgres")
 def multixact_age(seen: Seen, postgres: Json, limit: float) -> Findings:
     old = not postgres["standby"] and postgres["multixact_age"] > limit
-    return _here(seen, old, f"the oldest multixact ID has an age of {postgres['multixact_age']:,}")
+    return on_this_node(seen, old, f"the oldest multixact ID has an age of {postgres['multixact_age']:,}")
 
 
 @needs("postgres")
 def connections_high(seen: Seen, postgres: Json, percent: float) -> Findings:
     used, usable = postgres["connections"], postgres["max_connections"] - postgres["reserved_connections"]
-    return _here(seen, 100 * used > percent * usable, f"{used} of {usable} connections are in use")
+    return on_this_node(seen, 100 * used > percent * usable, f"{used} of {usable} connections are in use")
 
 
 @needs("locks")
@@ -356,7 +339,7 @@ def long_lock(seen: Seen, locks: Json, limit_s: float) -> Findings:
     waits_s = locks["longest_wait_s"] or 0
     roots = ", ".join(f"pid {s['pid']} ({s['state']})" for s in locks["sessions"] if s["depth"] == 0)
     detail = f"longest wait {duration(waits_s)}, sessions waiting: {locks['waiting']}"
-    return _here(seen, waits_s > limit_s, detail + (f", blocked by {roots}" if roots else ""))
+    return on_this_node(seen, waits_s > limit_s, detail + (f", blocked by {roots}" if roots else ""))
 
 
 @needs("failing_targets")
@@ -384,7 +367,7 @@ def _expiry(left_s: float) -> str:
     return f"expires in {duration(left_s)}" if left_s > 0 else f"expired {duration(-left_s)} ago"
 
 
-def _here(seen: Seen, holds: bool, detail: str) -> Findings:
+def on_this_node(seen: Seen, holds: bool, detail: str) -> Findings:
     return [Finding(seen.me, detail)] if holds else []
 
 
@@ -393,5 +376,5 @@ def _mine(seen: Seen, status: Json) -> Json:
     return next(member for member in members if member["name"] == seen.me)
 
 
-def _problems(status: Json, *errors: str) -> list[Json]:
+def problems_named(status: Json, *errors: str) -> list[Json]:
     return [problem for problem in status["problems"] if problem["error"] in errors]

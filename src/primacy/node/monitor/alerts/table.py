@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from primacy.node.monitor.alerts import (
     conditions,
+    connectivity,
     ldap_sync,
     logins,
     maintenance,
@@ -78,7 +79,7 @@ _TABLE = (
         "The agent cannot reach DynamoDB",
         "Keep all nodes running, and do not switch over.",
         "dynamodb-is-unreachable",
-        conditions.dynamodb_unreachable,
+        connectivity.dynamodb_unreachable,
         for_s=30,
     ),
     Alert(
@@ -236,7 +237,7 @@ _TABLE = (
         "A NAT instance is dead",
         "Start it, or run site.yml to replace it.",
         "a-nat-instance-is-dead",
-        conditions.nat_instance_dead,
+        connectivity.nat_instance_dead,
         for_s=10,
         keep_s=60,  # while EC2 shows it healthy, the agents try it again from time to time
         shared=True,
@@ -247,7 +248,7 @@ _TABLE = (
         "The node has no egress",
         "Check the NAT instance or gateway of its zone.",
         "a-nat-instance-is-dead",
-        conditions.no_egress,
+        connectivity.no_egress,
         for_s=60,
     ),
     Alert(
@@ -256,7 +257,7 @@ _TABLE = (
         "The node could not move the virtual IP",
         "Run `failoverctl doctor` on the node.",
         "clients-cannot-connect",
-        conditions.ec2_unreachable,
+        connectivity.ec2_unreachable,
         for_s=60,
     ),
     Alert(
