@@ -113,7 +113,7 @@ def test_nothing_is_overwritten_unless_the_source_answers_and_the_wal_after_the_
     archived = first.rename(db2.plan.socket_dir / first.name)
 
     with entered(db1.namespace):
-        with pytest.raises(RewindNotBegun, match="nor in an archive") as gone:
+        with pytest.raises(RewindNotBegun, match=first.name) as gone:
             with_partner(db1, 1).rewind(FAR, lambda _: None)
         db2.postgres.stop(10)
         with pytest.raises(RewindPostponed):
