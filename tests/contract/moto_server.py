@@ -34,6 +34,7 @@ class MotoServer:
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True)
 
     def __enter__(self) -> Self:
+        _reset()
         self._thread.start()
         administrator("dynamodb", self.url).create_table(
             TableName=TABLE,
@@ -50,15 +51,20 @@ class MotoServer:
         return self
 
     def __exit__(self, *_: object) -> None:
-        from moto.backends import get_backend
-
         self._server.shutdown()
-        get_backend("dynamodb").reset()  # moto's state is the process's: the next server starts empty
+        _reset()
 
     def empty(self) -> None:
         client = administrator("dynamodb", self.url)
         for item in client.scan(TableName=TABLE)["Items"]:
             client.delete_item(TableName=TABLE, Key={key: item[key] for key in ("cluster", "item")})
+
+
+def _reset() -> None:
+    """Empty moto. All of its users in this process share its state, the lab's API included."""
+    from moto.backends import get_backend
+
+    get_backend("dynamodb").reset()
 
 
 def administrator(service: str, url: str) -> Any:
