@@ -124,6 +124,7 @@ class Routes:
             self._retry_at = now + self._backoff_s(self._failures + 3, most_s)  # from 4 s
             context.journal.problem(where, found)
             return
+        configured = context.ports.routes.table_ids()
         shown = {
             (vip, table): to
             for vip, tables in found.items()
@@ -132,7 +133,6 @@ class Routes:
         }
         with self._lock:
             self._known |= {target: to for target, to in shown.items() if target not in self._changed}
-            configured = context.ports.routes.table_ids()
             self._deleted = frozenset(t for t in configured for tables in found.values() if t not in tables)
         if self._failures:  # changes may have failed, too
             self.expect_changes()
@@ -161,9 +161,8 @@ class Routes:
         except AgentError as error:  # such as a deleted table: retries would use up the account's limit
             self._pause(target, failures + 1)
             context.journal.problem(where, error)
-            with self._lock:  # without any table, the routes would count as moved
-                if isinstance(error, RouteTableMissing) and len(self.targets(endpoint.vip)) > 1:
-                    self._deleted |= {table}
+            if isinstance(error, RouteTableMissing):
+                self._note_deleted(table)
             return
         self.expect_changes()
         self._throttled.pop(target, None)
@@ -176,6 +175,13 @@ class Routes:
             self._known[target] = interface
             self._changed.add(target)
         context.journal.resolved(where)
+
+    def _note_deleted(self, table: str) -> None:
+        """Omit the table until the next read, unless it is the last, without which all would seem routed."""
+        others = set(self._context.ports.routes.table_ids()) - {table}
+        with self._lock:
+            if others - self._deleted:
+                self._deleted |= {table}
 
     def _pause(self, target: Target, failures: int) -> None:
         pause_s = self._backoff_s(failures, THROTTLED_CHANGE_S)
