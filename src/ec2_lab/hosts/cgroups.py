@@ -135,8 +135,8 @@ class HostCgroup:
                 poller.poll(left_s * 1000)
 
 
-def wait_until_dead(cgroup: HostCgroup, timeout_s: float) -> None:
-    """Wait for a killed cgroup to be empty."""
+def wait_until_dead(cgroup: HostCgroup, timeout_s: float = 60.0) -> None:
+    """Wait for a killed cgroup to be empty. Its last process unmounts the disks, slowly on a busy machine."""
     if not cgroup.wait_until_empty(timeout_s):
         stuck = cgroup.pids()
         raise CommandFailed(

@@ -12,8 +12,6 @@ from ec2_lab.hosts import cgroups, disks, state
 from ec2_lab.hosts.launcher import machine_name, remove_nspawn_folder
 from ec2_lab.model import LabPaths
 
-KILL_TIMEOUT_S = 10.0
-
 
 def sweep(paths: LabPaths) -> None:
     """Kill this lab's hosts and delete their disks and files. Idempotent; other labs are untouched."""
@@ -23,7 +21,7 @@ def sweep(paths: LabPaths) -> None:
         disks.cut_power(disks.mounted_disks(host.pids(), paths.disks))
         host.kill()
     for host in hosts:
-        cgroups.wait_until_dead(host, KILL_TIMEOUT_S)
+        cgroups.wait_until_dead(host)
         host.remove()
         remove_nspawn_folder(machine_name(paths, host.path.name))
     for image in _images_on_loops(paths.disks):

@@ -19,7 +19,6 @@ from ec2_lab.model import LabPaths
 
 LAUNCH = Path(__file__).with_name("launch.sh")
 BOOT_TIMEOUT_S = 20.0
-KILL_TIMEOUT_S = 10.0
 CONSOLE_TAIL_BYTES = 2000
 
 
@@ -83,7 +82,7 @@ def launch(plan: Launch) -> int:
         plan.cgroup.kill()
         process.kill()  # it may not have reached its cgroup
         process.wait()
-        wait_until_dead(plan.cgroup, KILL_TIMEOUT_S)
+        wait_until_dead(plan.cgroup)
         tail = plan.console.read_bytes()[-CONSOLE_TAIL_BYTES:].decode(errors="replace")
         raise CommandFailed(
             f"{plan.machine} did not boot:\n{tail}", hint=f"see its console log {plan.console}"

@@ -33,7 +33,6 @@ from ec2_lab.updates import suite
 IMAGE_LINK = "image"
 VOLUMES = "volumes"  # the directory of the data volume images
 POWEROFF = signal.SIGRTMIN + 4  # systemd(1): starts poweroff.target
-KILL_TIMEOUT_S = 10.0
 FREEZE_TIMEOUT_S = 2.0
 
 
@@ -95,7 +94,7 @@ class Hosts:
                 cgroup.freeze(True)  # no process may observe the disks failing
                 disks.cut_power(disks.mounted_disks(cgroup.pids(), self._paths.disks))
                 cgroup.kill()
-                wait_until_dead(cgroup, KILL_TIMEOUT_S)
+                wait_until_dead(cgroup)
             self._release(instance_id)
 
     def pause(self, instance_id: str) -> None:
