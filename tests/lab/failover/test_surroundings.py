@@ -8,6 +8,8 @@ from typing import Any
 
 import pytest
 
+from ec2_lab.hosts.cgroups import HostCgroup
+from ec2_lab.model import LabPaths
 from rehearsal.aws import client
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster
@@ -148,20 +150,17 @@ def settled_after(run: TestRun, what: str, began: float) -> StepResult:
 
 def reboot(lab: Lab, hosts: list[str]) -> None:
     """By the API, as a person or a maintenance event would; returns when all are up anew."""
-    before = {host: boot_id(lab, host) for host in hosts}
+    cgroups = {host: HostCgroup(LabPaths(lab.name), lab.instance_id(host)) for host in hosts}
+    before = {host: cgroup.init_pid() for host, cgroup in cgroups.items()}
     client(lab).reboot_instances(InstanceIds=[lab.instance_id(host) for host in hosts])
     for host, old in before.items():
-        wait_for(f"{host} to be another boot", partial(is_another_boot, lab, host, old), BOOT_S)
+        wait_for(f"{host} to be another boot", partial(is_another_boot, cgroups[host], old), BOOT_S)
         wait_for(f"{host} to be up", partial(is_up, lab, host), BOOT_S)
 
 
-def is_another_boot(lab: Lab, host: str, old: str) -> bool:
-    return boot_id(lab, host) not in ("", old)
-
-
-def boot_id(lab: Lab, host: str) -> str:
-    """Empty while it does not answer."""
-    return lab.execute(host, "cat", "/proc/sys/kernel/random/boot_id", check=False).strip()
+def is_another_boot(cgroup: HostCgroup, old_init: int | None) -> bool:
+    """Look from outside: a shutdown briefly stops every process, after which nsenter stays stopped."""
+    return cgroup.init_pid() not in (None, old_init)
 
 
 def is_up(lab: Lab, host: str) -> bool:
