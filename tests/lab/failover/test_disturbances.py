@@ -11,7 +11,7 @@ from rehearsal.scenarios.disturbances import disturb
 from rehearsal.scenarios.steps import TestRun
 from tests.lab.judgement import assert_kept
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]  # each NAT failure doubles the failback delay
 
 SHORT_S = {
     "agent_restarted": 10.0,

@@ -20,7 +20,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_safe
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]  # each NAT failure doubles the failback delay
 
 LATE_S = 40  # longer than a switchover takes, also on a busy machine
 SOON_S = 60.0

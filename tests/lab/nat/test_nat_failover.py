@@ -15,7 +15,7 @@ from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_kept
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]  # each NAT failure doubles the failback delay
 
 DEAD_S = 30.0
 BACK_S = 300.0  # a NAT instance has to be well for a minute first; the machine may be busy
