@@ -16,6 +16,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.lease_item import PARTITION_KEY, SORT_KEY
+from failover_agent.adapters.aws.route_tables import existing_tables
 from failover_agent.core.monitoring.diagnostics import TableSeen
 from failover_agent.errors import ApiRefused
 
@@ -38,10 +39,9 @@ class Ec2Inspector:
         """Return the route tables among `ids` that exist. Raises AgentError."""
         if not ids:
             return ()
-        by_id = [{"Name": "route-table-id", "Values": list(ids)}]
         with _calling("ec2:DescribeRouteTables", "the route tables"):
-            answer = self._client().describe_route_tables(Filters=by_id)
-        return tuple(_table(found) for found in answer["RouteTables"])
+            found = existing_tables(self._client(), ids)
+        return tuple(map(_table, found))
 
     def prove_may_route(self, table: TableSeen, vip: str, interface_id: str) -> None:
         """Verify that routes of `table` may be changed. Raises RightMissing, or another AgentError."""
