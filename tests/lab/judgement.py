@@ -56,4 +56,4 @@ def reads_from(cluster: Cluster) -> str:
 
 
 def answers(cluster: Cluster, node: str, statement: str, wanted: str, database: str = "postgres") -> bool:
-    return cluster.ask(node, statement, database) == wanted
+    return cluster.try_query(node, statement, database) == wanted

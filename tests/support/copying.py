@@ -6,7 +6,7 @@ from rehearsal.cluster import Cluster
 
 
 def lose_data(cluster: Cluster, standby: str) -> None:
-    place = cluster.ask(standby, "SHOW data_directory")
+    place = cluster.query(standby, "SHOW data_directory")
     assert place.startswith("/srv/"), place
     cluster.lab.execute(standby, "systemctl", "stop", "failover-agent", "primacy-postgresql", timeout_s=120)
     cluster.lab.execute(standby, "rm", "-r", place)

@@ -90,10 +90,12 @@ class BlueGreen:
         """Wait until a failover of either generation would keep the migration's slots."""
         for generation in map(self.generation, (1, 2)):
             primary = generation.primary()
-            for lsn in generation.ask(primary, SLOTS).split():
+            for lsn in generation.query(primary, SLOTS).split():
                 query = f"{SLOTS} and synced and confirmed_flush_lsn >= '{lsn}'"
                 for node in generation.nodes().keys() - {primary}:
-                    wait_for(f"the slot on {node}", partial(generation.ask, node, query), 180, every_s=1)
+                    wait_for(
+                        f"the slot on {node}", partial(generation.try_query, node, query), 180, every_s=1
+                    )
 
     def turn(self, recorder: Recorder, verb: str, to: int, verify: bool = True) -> Turn:
         """Run `switch` or `back` after a comparison, and judge it."""

@@ -15,7 +15,7 @@ import yaml
 from ec2_lab.image.recipe import PGDG, POSTGRES, release_of
 from failover_agent.paths import CONTROL_SOCKET
 from rehearsal import dead_ends
-from rehearsal.errors import BuildFailed
+from rehearsal.errors import BuildFailed, CommandFailed
 from rehearsal.lab import Lab
 from rehearsal.waiting import Check, wait_for
 
@@ -247,10 +247,17 @@ class Cluster:
         members = status["members"] if status else []
         return next((m.get("alarms") for m in members if m["name"] == node), None)
 
-    def ask(self, node: str, statement: str, database: str = "postgres") -> str:
-        """Run a query on `node` as superuser and return its output, which is empty on failure."""
+    def query(self, node: str, statement: str, database: str = "postgres") -> str:
+        """Run a query on `node` as superuser and return its output. Raises CommandFailed."""
         words = ("psql", "-h", "/run/postgresql", "-d", database, "-XAtqc", statement)
-        return self.as_superuser(node, *words, check=False).strip()
+        return self.as_superuser(node, *words).strip()
+
+    def try_query(self, node: str, statement: str, database: str = "postgres") -> str | None:
+        """Like `query`, but return None if it fails. For polls that wait for a particular answer."""
+        try:
+            return self.query(node, statement, database)
+        except CommandFailed:
+            return None
 
     def change(self, statement: str) -> None:
         """Run a statement in the primary's `postgres` database. Raises BuildFailed."""
@@ -268,9 +275,9 @@ class Cluster:
     def wait_for_replay(self) -> None:
         """Wait until every standby has replayed the WAL written so far."""
         primary = self.primary()
-        lsn = self.ask(primary, "select pg_current_wal_lsn()")
+        lsn = self.query(primary, "select pg_current_wal_lsn()")
         replayed = f"select bool_and(replay_lsn >= '{lsn}') from pg_stat_replication"  # noqa: S608  # an LSN
-        wait_for("standbys to replay", lambda: self.ask(primary, replayed) == "t", CHANGE_S)
+        wait_for("standbys to replay", lambda: self.try_query(primary, replayed) == "t", CHANGE_S)
 
     def journal(self, node: str, since: float, unit: str = "failover-agent") -> str:
         return self.lab.execute(node, "journalctl", "-u", unit, "-o", "cat", f"--since=@{since:.3f}")

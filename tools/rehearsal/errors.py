@@ -30,6 +30,10 @@ class BuildFailed(RehearsalError):
     """A playbook or a lab command failed."""
 
 
+class CommandFailed(BuildFailed):
+    """A lab command, or a command on a host, exited with an error. A timeout is not one."""
+
+
 class WaitTimedOut(RehearsalError):
     """A wait timed out."""
 

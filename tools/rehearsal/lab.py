@@ -14,7 +14,7 @@ from ec2_lab import control, daemon, enter
 from ec2_lab.errors import LabError
 from ec2_lab.image.recipe import POSTGRES
 from ec2_lab.model import REGIONS, LabPaths, host_name
-from rehearsal.errors import BuildFailed, LabGone
+from rehearsal.errors import BuildFailed, CommandFailed, LabGone
 
 EC2_LAB = str(Path(sys.executable).parent / "ec2-lab")
 
@@ -69,7 +69,7 @@ class Lab:
                 hint="Check the host with ./run lab status. The command may still be running there.",
             ) from late
         if check and done.returncode:
-            raise BuildFailed(
+            raise CommandFailed(
                 f"ec2-lab {' '.join(words[:3])} exited with {done.returncode}: {done.stderr.strip()[-800:]}",
                 hint="Check ./run lab status, and the lab's log under /run/ec2-lab.",
             )
@@ -129,6 +129,13 @@ class Lab:
         except (LabError, OSError):
             command = self.command(*words)  # ec2-lab reports the reason
         return self._run(command, words, timeout_s, check)
+
+    def processes(self, host: str, *criteria: str) -> list[int]:
+        """Return the IDs that `pgrep` finds on `host`. Unlike a failure, finding none is no error."""
+        # The shell prints its own ID first, because its command line may match too.
+        script = 'echo $$; pgrep "$@" || test $? -eq 1'
+        shell, *found = self.execute(host, "sh", "-c", script, "sh", *criteria).split()
+        return [int(pid) for pid in found if pid != shell]
 
     def fault(self, verb: str, *words: str) -> None:
         """Inject a fault, as in `fault("crash", "db1")` or `fault("api", "slow", "2")`."""

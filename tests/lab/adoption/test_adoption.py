@@ -39,7 +39,7 @@ def lab() -> Iterator[Lab]:
 
 def on(lab: Lab, node: str, statement: str, socket_dir: str) -> str:
     words = ("psql", "-h", socket_dir, "-XAtc", statement)
-    return lab.execute(node, "runuser", "-u", "postgres", "--", *words, check=False).strip()
+    return lab.execute(node, "runuser", "-u", "postgres", "--", *words).strip()
 
 
 def test_data_that_nobody_named_is_refused_untouched_and_data_that_is_named_begins_the_cluster(

@@ -52,11 +52,11 @@ def test_a_removal_leaves_one_writer_that_outlives_a_reboot_and_runs_once(
         for host in (primary, *standbys):
             cluster.lab.fault(verb, host)
     recovers = "select pg_is_in_recovery()"
-    wait_for("the primary after its reboot", lambda: cluster.ask(primary, recovers) == "f", STATES_S)
+    wait_for("the primary after its reboot", lambda: cluster.try_query(primary, recovers) == "f", STATES_S)
     streams = "select count(*) from pg_stat_wal_receiver where status = 'streaming'"
     for standby in standbys:
         wait_for(f"{standby} after its reboot", partial(answers, cluster, standby, streams, "1"), STATES_S)
-        assert cluster.ask(standby, recovers) == "t"
+        assert cluster.query(standby, recovers) == "t"
 
     assert_torn_down(cluster, replace(SPEC, backup=False), tmp_path)  # no agent is left to take a last backup
 
@@ -67,7 +67,7 @@ def assert_archives_and_backs_up(cluster: Cluster, primary: str) -> None:
     cluster.lab.execute(primary, "systemctl", "start", "primacy-backup", timeout_s=BACKUP_S)
     told = json.loads(cluster.as_superuser(primary, "pgbackrest", "--output=json", "info"))
     assert told[0]["backup"][-1]["timestamp"]["stop"] >= int(began)
-    switched = cluster.ask(primary, "select pg_walfile_name(pg_switch_wal())")
+    switched = cluster.query(primary, "select pg_walfile_name(pg_switch_wal())")
     last = "select last_archived_wal from pg_stat_archiver"
-    wait_for("the last WAL in the archive", lambda: cluster.ask(primary, last) >= switched, STATES_S)
-    assert cluster.ask(primary, "show archive_command").startswith("timeout"), "no agent is asked"
+    wait_for("the last WAL in the archive", lambda: cluster.query(primary, last) >= switched, STATES_S)
+    assert cluster.query(primary, "show archive_command").startswith("timeout"), "no agent is asked"

@@ -48,12 +48,11 @@ def test_backups_are_switched_on_and_go_where_the_primary_goes(run: TestRun, tmp
     new = cluster.successor()
     with ThreadPoolExecutor(1) as elsewhere:
         made = elsewhere.submit(backups, cluster, old, "create", "too-late")
-        runs = ("pgrep", "-f", "pgbackrest.* backup$")
-        is_running = partial(cluster.lab.execute, old, *runs, check=False)
-        wait_for("a backup that runs", is_running, BACKUP_S, check=end_of(made))
+        running_backups = partial(cluster.lab.processes, old, "-f", "pgbackrest.* backup$")
+        wait_for("a backup that runs", running_backups, BACKUP_S, check=end_of(made))
         cluster.switch_over(new)
         assert made.result()["error"] == "BackupElsewhere"
-    assert cluster.lab.execute(old, *runs, check=False) == "", "nothing of it is left"
+    assert running_backups() == [], "nothing of it is left"
 
     cluster.wait_until_healthy(SPEC.nodes)
     assert backups(cluster, new, "create", "--hurry")["label"], (

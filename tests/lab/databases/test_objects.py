@@ -19,6 +19,6 @@ def test_a_database_is_created_with_its_owner_and_extension(cluster, tmp_path):
     cluster.play("prove.yml", SPEC, print, tmp_path / "prove.log", "-e", json.dumps(DECLARED))
 
     owner = "select pg_get_userbyid(datdba) from pg_database where datname = current_database()"
-    assert cluster.ask(cluster.primary(), f"select ({owner}), 'A'::citext = 'a'", "reports") == "reports|t"
+    assert cluster.query(cluster.primary(), f"select ({owner}), 'A'::citext = 'a'", "reports") == "reports|t"
     cluster.change("drop database reports")
     cluster.change("drop role reports")

@@ -83,10 +83,10 @@ def test_sessions_that_stayed_on_a_lagging_standby_end_when_it_loses_its_power(c
     with session(cluster, "service=reader keepalives_count=120") as direct:
         assert direct.ask(WHERE) == own
         with replay_stopped(cluster, own):
-            cluster.ask(primary, BEYOND_THE_LIMIT)
+            cluster.query(primary, BEYOND_THE_LIMIT)
             wait_for("reads from another node", lambda: reads_from(cluster) in at.keys() - {own}, SOON_S)
             direct.send("select pg_sleep(3600);")
-            wait_for("the query to run", lambda: cluster.ask(own, SLEEPING) == "1", SOON_S)
+            wait_for("the query to run", lambda: cluster.try_query(own, SLEEPING) == "1", SOON_S)
         cluster.lab.fault("crash", own)
         try:
             with pytest.raises(SessionEnded) as ended:

@@ -28,7 +28,7 @@ def test_a_standby_that_lags_gets_no_reads_and_gets_them_back(run: TestRun) -> N
     wait_for(f"reads from {own}", lambda: reads_from(cluster) == own, SOON_S)
 
     with replay_stopped(cluster, own):
-        cluster.ask(primary, BEYOND_THE_LIMIT)
+        cluster.query(primary, BEYOND_THE_LIMIT)
         # On a busy machine the other standby lags too at first, and the primary serves reads meanwhile.
         (other,) = cluster.nodes().keys() - {own, primary}
         wait_for(f"reads from {other}", lambda: reads_from(cluster) == other, BACK_S)

@@ -30,7 +30,7 @@ def test_a_copy_of_55_mb_outlasts_a_lock_of_6_s(cluster: Cluster, service: str) 
         locker.ask(TABLES)
         locker.ask("begin; lock slow_load_lock;")
         loader.send(f"\\copy slow_load from program 'seq -f %0999.0f {ROWS}'")
-        wait_for("the COPY to wait", lambda: cluster.ask(primary, WAITING) == "1", 60)
+        wait_for("the COPY to wait", lambda: cluster.try_query(primary, WAITING) == "1", 60)
 
         locker.ask("select pg_sleep(6); commit;")
 

@@ -59,21 +59,21 @@ def test_a_standby_caches_what_the_primary_reads_while_prewarming_is_on(cluster,
     lab, primary, standby = cluster.lab, cluster.wait_until_healthy(3)["holder"], cluster.successor()
     cluster.change(FILL)
     cluster.settle()
-    relation = cluster.ask(primary, "select pg_relation_filepath('busy')")
-    file = f"{cluster.ask(standby, 'show data_directory')}/{relation}"
+    relation = cluster.query(primary, "select pg_relation_filepath('busy')")
+    file = f"{cluster.query(standby, 'show data_directory')}/{relation}"
 
     def state() -> str:
         return lab.execute(standby, "systemctl", "is-active", TIMER, check=False).strip()
 
     cluster.play("site.yml", SPEC, print, tmp_path / "on", "-e", "primacy_prewarm=yes")
     assert state() == "active"
-    cluster.ask(primary, "select count(*) from busy")
+    cluster.query(primary, "select count(*) from busy")
     lab.execute(standby, "sh", "-c", DROP_CACHE, "sh", file)
     assert lab.execute(standby, "python3", "-c", CACHED, file).strip() == "0.0"
     for node in (primary, standby):
         lab.execute(node, "systemctl", "start", "failover-prewarm", timeout_s=120)
 
     assert lab.execute(standby, "python3", "-c", CACHED, file).strip() == "1.0"
-    assert cluster.ask(primary, "select count(*) from pg_proc where probin like '%prewarm'") == "0"
+    assert cluster.query(primary, "select count(*) from pg_proc where probin like '%prewarm'") == "0"
     cluster.play("site.yml", SPEC, print, tmp_path / "off")
     assert state() == "inactive"

@@ -30,7 +30,7 @@ def a_client_without_timeouts(cluster: Cluster) -> Iterator[Callable[[], bool]]:
     run = ("systemd-run", "--unit=patient", "--collect", "--setenv=HOME=/root")
     cluster.lab.execute(cluster.app, *run, "psql", dsn, "-Xc", "select pg_sleep(3600)")
     known = "select now() > backend_start + '8 s' from pg_stat_activity where application_name = 'patient'"
-    wait_for("the client to wait", lambda: cluster.ask(cluster.primary(), known) == "t", 120, every_s=1)
+    wait_for("the client to wait", lambda: cluster.try_query(cluster.primary(), known) == "t", 120, every_s=1)
 
     def state() -> str:
         return cluster.lab.execute(cluster.app, "systemctl", "is-active", "patient", check=False).strip()
@@ -58,7 +58,7 @@ def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_bac
     journal = run.cluster.journal(victim, step.began_at)
     assert "name=rewind step=done" in journal
     assert "name=clone" not in journal
-    assert run.cluster.ask(victim, "select to_regclass('diverged') is null") == "t"
+    assert run.cluster.query(victim, "select to_regclass('diverged') is null") == "t"
 
 
 def test_a_switchover_loses_nothing_and_needs_no_rewind(run: TestRun) -> None:

@@ -40,7 +40,7 @@ def settings_of_before(cluster: Cluster) -> Iterator[None]:
 
 
 def phase_of(cluster: Cluster, name: str, since: float) -> Phase | None:
-    phases = read_phases(cluster.lab, cluster.lab.running("db"), since)
+    phases = read_phases(cluster.lab, cluster.lab.running("db"), since, check=False)
     return next((phase for phase in phases if phase.name == name), None)
 
 
@@ -82,7 +82,8 @@ def test_with_policy_wait_nobody_is_promoted_before_ec2_shows_the_lost_primary_s
     lab.fault("crash", victim)
     wait_for(f"a claimant that waits for {victim}", lambda: waited_for(cluster) == {victim}, SOON_S)
     assert state(lab, victim) == "running", "a power loss is nothing that EC2 sees"
-    assert phase_of(cluster, "promoted", began) is None
+    survivors = cluster.nodes().keys() - {victim}
+    assert "promoted" not in [phase.name for phase in read_phases(lab, survivors, began)]
 
     with rights(lab, "stop-instance"):
         wait_for_another(run, victim, began)

@@ -11,9 +11,9 @@ FILE = "/etc/primacy/postgresql/postgresql.conf"
 def setting(cluster, node, name, value):
     cluster.lab.execute(node, "sed", "-i", f"$ a {name} = {value}", FILE)
     try:
-        cluster.ask(node, "select pg_reload_conf()")
-        wait_for(f"{name} to be {value}", lambda: cluster.ask(node, f"show {name}") == value, 60)
+        cluster.query(node, "select pg_reload_conf()")
+        wait_for(f"{name} to be {value}", lambda: cluster.try_query(node, f"show {name}") == value, 60)
         yield
     finally:
         cluster.lab.execute(node, "sed", "-i", "$ d", FILE)
-        cluster.ask(node, "select pg_reload_conf()")
+        cluster.query(node, "select pg_reload_conf()")

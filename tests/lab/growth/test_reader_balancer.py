@@ -97,13 +97,13 @@ def lagging(cluster: Cluster, node: str) -> Iterator[None]:
     report = ("psql", "-c", "select pg_sleep(600) from (select count(*) from held) as locks")
     cluster.lab.execute(node, "systemd-run", "--uid=postgres", *report)
     sleeps = "from pg_stat_activity where wait_event = 'PgSleep'"
-    wait_for("the report to begin", lambda: cluster.ask(node, f"select count(*) {sleeps}") == "1", 60)
+    wait_for("the report to begin", lambda: cluster.try_query(node, f"select count(*) {sleeps}") == "1", 60)
     with setting(cluster, node, "max_standby_streaming_delay", "-1"):
         cluster.change("truncate held; insert into held select generate_series(1, 600000)")
         try:
             yield
         finally:
-            cluster.ask(node, f"select pg_terminate_backend(pid) {sleeps}")
+            cluster.query(node, f"select pg_terminate_backend(pid) {sleeps}")
 
 
 def test_a_lagging_standby_keeps_its_sessions_and_gets_no_new_ones(balanced: Cluster) -> None:
@@ -111,7 +111,7 @@ def test_a_lagging_standby_keeps_its_sessions_and_gets_no_new_ones(balanced: Clu
 
     with busy_session(balanced, f"{BALANCER} application_name=busy") as ended, reading(balanced) as meanwhile:
         has_it = "select count(*) from pg_stat_activity where application_name = 'busy'"
-        (slow,) = (node for node in standbys if balanced.ask(node, has_it) == "1")
+        (slow,) = (node for node in standbys if balanced.query(node, has_it) == "1")
         with lagging(balanced, slow):
             wait_until_read_by(balanced, standbys - {slow})
             assert why_not(balanced, slow) == "it lags"

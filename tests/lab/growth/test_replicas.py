@@ -48,7 +48,7 @@ def alerts(cluster):
 
 def slots(cluster):
     listed = "select slot_name from pg_replication_slots where slot_name like '%read%'"
-    return {slot[-5:] for node in cluster.nodes() for slot in cluster.ask(node, listed).split()}
+    return {slot[-5:] for node in cluster.nodes() for slot in cluster.query(node, listed).split()}
 
 
 def test_replicas_follow_the_load_up_and_down_and_no_read_fails(cluster):
@@ -76,17 +76,17 @@ def test_a_stopped_replica_catches_up_from_the_archive(cluster):
     wait_for("the replicas' slots to be dropped", lambda: not slots(cluster), 180)
     primary = cluster.primary()
     cluster.change("create table missed as select 'while it was stopped' as what")
-    segment = cluster.ask(primary, "select pg_walfile_name(pg_switch_wal())")
+    segment = cluster.query(primary, "select pg_walfile_name(pg_switch_wal())")
 
     def is_recycled():
         cluster.change("insert into missed values ('later'); select pg_switch_wal(); checkpoint")
-        return segment not in cluster.ask(primary, "select name from pg_ls_waldir()").split()
+        return segment not in cluster.query(primary, "select name from pg_ls_waldir()").split()
 
     with setting(cluster, primary, "wal_keep_size", "0"):
         wait_for("the primary to recycle the segment", is_recycled, 180)
     [replica] = replicas.set_count(cluster, 1)
 
-    assert cluster.ask(replica, "select max(what) from missed") == "while it was stopped"
+    assert cluster.query(replica, "select max(what) from missed") == "while it was stopped"
     journal = cluster.lab.execute(replica, "journalctl", "-b", "-o", "cat")
     assert f'restored log file "{segment}"' in journal
     assert "name=clone" not in journal
@@ -151,5 +151,5 @@ def test_site_configures_stopped_replicas_and_shrink_removes_one(cluster, tmp_pa
     assert cluster.play("site.yml", one, print, tmp_path / "site")["changed"] == 0
 
     assert replicas.set_count(cluster, 1) == {"read1"}
-    assert cluster.ask("read1", "show work_mem") == "5MB"
+    assert cluster.query("read1", "show work_mem") == "5MB"
     assert [member["name"] for member in cluster.status()["members"]] == ["db1", "db2", "read1"]

@@ -116,7 +116,7 @@ def test_a_load_of_twice_the_volume_grows_every_volume_and_no_write_fails(
     load(cluster, 26)
 
     for node in cluster.nodes():
-        assert cluster.ask(node, "select pg_relation_size('bulk')") == str(2 * GIB)
+        assert cluster.query(node, "select pg_relation_size('bulk')") == str(2 * GIB)
     assert "would be full within" in cluster.journal(primary, 0, "failover-storage")
 
 

@@ -115,12 +115,12 @@ def check_logins(cluster: Cluster) -> None:
     assert "LDAP authentication failed" in log_in(cluster, "user=lee password=wrong")
 
 
-def can_log_in(cluster: Cluster, role: str) -> str:
-    return cluster.ask(cluster.primary(), f"select rolcanlogin from pg_roles where rolname = '{role}'")  # noqa: S608
+def can_log_in(cluster: Cluster, role: str) -> str | None:
+    return cluster.try_query(cluster.primary(), f"select rolcanlogin from pg_roles where rolname = '{role}'")  # noqa: S608
 
 
 def problem(cluster: Cluster) -> str:
-    return cluster.lab.execute(cluster.primary(), "cat", str(PROBLEM_FILE), check=False)
+    return cluster.lab.execute(cluster.primary(), "sh", "-c", 'test ! -e "$0" || cat "$0"', str(PROBLEM_FILE))
 
 
 def change_team(slapd: Slapd, verb: str, user: str) -> None:

@@ -163,7 +163,7 @@ def test_all_refusals_are_named_before_any_instance_is_launched(both: BlueGreen,
 
 
 def test_the_check_passes_once_its_hint_is_followed(both: BlueGreen) -> None:
-    both.cluster.ask(both.cluster.primary(), findings.REMEDY, "stock")
+    both.cluster.query(both.cluster.primary(), findings.REMEDY, "stock")
 
     answer = both.migrate("check", "--to-version", str(NEW))
 
@@ -174,7 +174,7 @@ def test_the_check_passes_once_its_hint_is_followed(both: BlueGreen) -> None:
 def test_the_new_generation_is_built_without_a_failover_and_can_be_read(both: BlueGreen) -> None:
     blue, green = both.generation(BLUE), both.generation(GREEN)
     epoch = blue.wait_until_healthy(SPEC.nodes)["epoch"]
-    started = blue.ask(blue.primary(), "select pg_postmaster_start_time()")
+    started = blue.query(blue.primary(), "select pg_postmaster_start_time()")
 
     with writing(both) as recorder:
         began = time.time()
@@ -182,7 +182,7 @@ def test_the_new_generation_is_built_without_a_failover_and_can_be_read(both: Bl
         assert_safe(turn_since(recorder, began, BLUE))
 
     assert blue.wait_until_healthy(SPEC.nodes)["epoch"] == epoch
-    assert blue.ask(blue.primary(), "select pg_postmaster_start_time()") == started
+    assert blue.query(blue.primary(), "select pg_postmaster_start_time()") == started
     addresses = green.nodes()
     assert set(addresses) == {"db201", "db202"}
     at = "service=writer target_session_attrs=any connect_timeout=3 host={}".format
@@ -260,7 +260,9 @@ def test_the_migration_continues_after_a_failover(both: BlueGreen, failing: int,
         generation.lab.fault("crash", victim)
         wait_for("a failover", lambda: generation.primary() != victim, 120)
         promoted = generation.primary()
-        wait_for("the promotion", lambda: generation.ask(promoted, "select pg_is_in_recovery()") == "f", 120)
+        wait_for(
+            "the promotion", lambda: generation.try_query(promoted, "select pg_is_in_recovery()") == "f", 120
+        )
         log = generation.lab.execute(
             promoted, "journalctl", "-u", "primacy-postgresql", f"--since=@{began:.0f}"
         )
@@ -281,7 +283,9 @@ def test_a_failover_while_the_clients_are_stopped_leaves_one_writer(both: BlueGr
         with scratch_locked(green, target):
             switch = both.start("switch", "--yes", "--timeout", "60")
             check = failure_of(switch)
-            wait_for("the switch to wait", lambda: green.ask(target, WAITERS, "app") == "1", 120, check=check)
+            wait_for(
+                "the switch to wait", lambda: green.try_query(target, WAITERS, "app") == "1", 120, check=check
+            )
             generation.lab.fault("crash", victim)
         print(answer_of(switch))
 
@@ -333,7 +337,7 @@ def test_a_third_generation_can_be_built_and_given_up(both: BlueGreen, tmp_path:
     assert states(both) == {"db201": "running", "db202": "running", "db301": "off", "db302": "off"}
     assert (states(both, "read")["read301"], registered(both)) == ("off", {"db201", "db202", "read201"})
     assert_served_by(green, NEW)
-    assert green.ask(green.primary(), "select to_regrole('primacy_migration') is null") == "t"
+    assert green.query(green.primary(), "select to_regrole('primacy_migration') is null") == "t"
     assert green.play("site.yml", SPEC, str, tmp_path / "log")["changed"] == 0
 
 

@@ -60,8 +60,8 @@ def start_and_await_the_largest_table(move: Move) -> str:
     move.allow_subscriptions()
     primary = move.cluster.primary()
     starting = move.start("start", *move.from_source)
-    copying = partial(move.cluster.ask, primary, COPYING, DATABASE)
-    wait_for("the copy", lambda: "pgbench_accounts" in copying(), 300, check=failure_of(starting))
+    copying = partial(move.cluster.try_query, primary, COPYING, DATABASE)
+    wait_for("the copy", lambda: "pgbench_accounts" in (copying() or ""), 300, check=failure_of(starting))
     assert answer_of(starting)["ok"]
     return primary
 
@@ -134,7 +134,7 @@ def test_after_a_switch_the_clients_can_still_return(move: Move, recorder: Recor
     cluster = move.cluster
     turn(move, recorder, "switch")
     standbys = cluster.nodes().keys() - {cluster.primary()}
-    wait_for("the slot on the standbys", lambda: all(cluster.ask(one, SYNCED) for one in standbys), 180)
+    wait_for("the slot on the standbys", lambda: all(cluster.try_query(one, SYNCED) for one in standbys), 180)
 
     lose_power(move, cluster.primary())
 

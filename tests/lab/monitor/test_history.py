@@ -120,6 +120,7 @@ def test_the_loss_of_an_async_failover_is_unknown_until_the_old_primary_is_rewou
     cluster.switch_mode("async")
     old = cluster.primary()
     cluster.change("CREATE TABLE IF NOT EXISTS lost_in_history (n int)")
+    cluster.wait_for_replay()
     cluster.lab.execute(old, "nft", NO_REPLICATION)  # until the power is cut
     cluster.as_superuser(
         old, "psql", "-h", "/run/postgresql", "-Xqc", "INSERT INTO lost_in_history VALUES (2)"
@@ -128,7 +129,7 @@ def test_the_loss_of_an_async_failover_is_unknown_until_the_old_primary_is_rewou
     try:
         new = wait_for("another primary", lambda: successor_of(cluster, old), PATIENCE_S)
         assert newest_change(cluster, new, old, {"claim"})["lost"]["state"] == "unknown"
-        assert cluster.ask(new, "SELECT n FROM lost_in_history WHERE n = 2") == ""
+        assert cluster.query(new, "SELECT n FROM lost_in_history WHERE n = 2") == ""
     finally:
         give_power_back(cluster.lab, old)
 

@@ -33,7 +33,7 @@ def test_a_standby_shows_the_primarys_statement_without_its_literal(cluster: Clu
     standby = min(set(cluster.nodes()) - {primary})
 
     def statements() -> list[str] | None:
-        cluster.ask(primary, f"SELECT pg_sleep(2), '{SECRET}'")
+        cluster.query(primary, f"SELECT pg_sleep(2), '{SECRET}'")
         top = json.loads(cluster.lab.execute(standby, "failoverctl", "top", "--json", "--since", "1m"))["top"]
         return [row["name"] for row in top["statement"] if row["name"].startswith("SELECT pg_sleep")] or None
 

@@ -49,7 +49,7 @@ def _sql(cluster: Cluster, node: str, *statements: str, database: str = "postgre
 @contextmanager
 def lowered_thresholds(cluster: Cluster, primary: str) -> Iterator[None]:
     """Lower the two that are out of a test's reach: a billion transactions, and 512 MiB of WAL."""
-    age = int(cluster.ask(primary, XID_AGE))
+    age = int(cluster.query(primary, XID_AGE))
     set_thresholds(cluster, primary, {"transaction-id-age": age + 10_000, "slot-stale": "8MB"})
     try:
         yield
@@ -69,7 +69,7 @@ def old_transaction_ids(cluster: Cluster, primary: str) -> Iterator[Expected]:
 
         def vacuumed() -> bool:  # the standbys' feedback may hold it back for a moment
             cluster.as_superuser(primary, "vacuumdb", "-h", "/run/postgresql", "-qaF", timeout_s=120)
-            return int(cluster.ask(primary, XID_AGE)) < 10_000
+            return int(cluster.query(primary, XID_AGE)) < 10_000
 
         wait_for("every database to be frozen", vacuumed, 120, every_s=3)
         _sql(cluster, primary, "alter database template0 allow_connections false")

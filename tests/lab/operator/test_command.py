@@ -73,8 +73,8 @@ def log(cluster: Cluster, node: str, text: str) -> None:
     cluster.lab.execute(node, *unit, "sh", "-c", 'echo "$0"; sleep 0.3', text)
 
 
-def sleepers(cluster: Cluster, node: str) -> str:
-    return cluster.ask(node, "select count(*) from pg_stat_activity where wait_event = 'PgSleep'")
+def sleepers(cluster: Cluster, node: str) -> str | None:
+    return cluster.try_query(node, "select count(*) from pg_stat_activity where wait_event = 'PgSleep'")
 
 
 def test_psql_runs_piped_input_on_the_primary(cluster: Cluster) -> None:

@@ -62,7 +62,7 @@ def assert_passed(cluster: Cluster, report: Json, primary: str) -> None:
     assert (report["old_primary"], report["new_primary"]) == (primary, cluster.primary())
     assert (report["new_primary"] == primary) == (report["kind"] == "nat")
     assert is_healthy(cluster.status() or {}, 3)
-    assert cluster.ask(cluster.primary(), LEFT) == "none"
+    assert cluster.query(cluster.primary(), LEFT) == "none"
 
 
 @pytest.mark.parametrize("kind", ["switchover", "power-loss", "cut-off", "agent", "nat"])

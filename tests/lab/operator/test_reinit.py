@@ -45,7 +45,7 @@ def test_the_primary_an_unconfirmed_request_and_a_copy_that_does_not_fit_are_ref
     cluster: Cluster,
 ) -> None:
     primary, other, standby = roles(cluster)
-    started = cluster.ask(standby, "SELECT pg_postmaster_start_time()")
+    started = cluster.query(standby, "SELECT pg_postmaster_start_time()")
 
     assert reinit(cluster, other, primary, "--yes")["error"] == "ReinitRefused"
     assert reinit(cluster, other, standby)["error"] == "NotConfirmed"
@@ -56,22 +56,22 @@ def test_the_primary_an_unconfirmed_request_and_a_copy_that_does_not_fit_are_ref
         shell(cluster, primary, f"rm {DATA}/base/1/sparse")
 
     assert (too_large["error"], too_large["object"].startswith("free space")) == ("ReinitRefused", True)
-    assert cluster.ask(standby, "SELECT pg_postmaster_start_time()") == started
+    assert cluster.query(standby, "SELECT pg_postmaster_start_time()") == started
 
 
 def test_a_standby_that_lost_a_table_file_is_rebuilt_and_its_old_data_is_kept(cluster: Cluster) -> None:
     primary, other, standby = roles(cluster)
     cluster.change("CREATE TABLE rebuilt AS SELECT generate_series(1, 1000) AS n")
-    file = cluster.ask(primary, "SELECT pg_relation_filepath('rebuilt')")
-    wait_for("the table", lambda: cluster.ask(standby, "SELECT to_regclass('rebuilt')"), PATIENCE_S)
+    file = cluster.query(primary, "SELECT pg_relation_filepath('rebuilt')")
+    wait_for("the table", lambda: cluster.try_query(standby, "SELECT to_regclass('rebuilt')"), PATIENCE_S)
     shell(cluster, standby, f"rm {DATA}/{file}")
     kept = beside(cluster, standby, "kept")
 
     answer = reinit(cluster, other, standby, "--yes")
 
     assert (answer["done"], answer["source"]) == (True, primary)
-    assert cluster.ask(standby, "SELECT status FROM pg_stat_wal_receiver") == "streaming"
-    assert cluster.ask(standby, "SELECT count(*) FROM rebuilt") == "1000"
+    assert cluster.query(standby, "SELECT status FROM pg_stat_wal_receiver") == "streaming"
+    assert cluster.query(standby, "SELECT count(*) FROM rebuilt") == "1000"
     assert len(beside(cluster, standby, "kept")) == len(kept) + 1
     wait_for("the sync set", lambda: standby in (cluster.status() or {})["sync"]["members"], PATIENCE_S)
 

@@ -10,8 +10,8 @@ from rehearsal.waiting import wait_for
 SOON_S = 180.0
 
 
-def shown(cluster: Cluster, node: str) -> str:
-    return cluster.lab.execute(node, "crm_mon", "--one-shot", check=False)
+def shown(cluster: Cluster, node: str, check: bool = True) -> str:
+    return cluster.lab.execute(node, "crm_mon", "--one-shot", check=check)
 
 
 def wait_until_agreed(cluster: Cluster) -> str:
@@ -20,7 +20,7 @@ def wait_until_agreed(cluster: Cluster) -> str:
 
     def agreed() -> str | None:
         primary = str(cluster.wait_until_healthy(len(nodes))["holder"])
-        roles = dict(re.findall(r"(Promoted|Unpromoted): \[ (.*) \]", shown(cluster, primary)))
+        roles = dict(re.findall(r"(Promoted|Unpromoted): \[ (.*) \]", shown(cluster, primary, check=False)))
         wanted = {"Promoted": primary, "Unpromoted": " ".join(sorted(nodes - {primary}))}
         return primary if roles == wanted else None
 
@@ -28,8 +28,8 @@ def wait_until_agreed(cluster: Cluster) -> str:
 
 
 def serving(cluster: Cluster) -> list[str]:
-    """Whose PostgreSQL is a primary."""
-    return [n for n in cluster.lab.running("db") if cluster.ask(n, "select pg_is_in_recovery()") == "f"]
+    """The nodes that accept a connection as a primary. A standby may be stopped or restarting."""
+    return [n for n in cluster.lab.running("db") if cluster.try_query(n, "select pg_is_in_recovery()") == "f"]
 
 
 def why_no_primary(cluster: Cluster, node: str) -> str:
@@ -43,4 +43,4 @@ def why_no_primary(cluster: Cluster, node: str) -> str:
 
 
 def runs_postgresql(cluster: Cluster, node: str) -> bool:
-    return bool(cluster.lab.execute(node, "pgrep", "-x", "postgres", check=False))
+    return bool(cluster.lab.processes(node, "-x", "postgres"))

@@ -57,7 +57,7 @@ def test_a_restore_in_place_keeps_the_primary_and_the_current_password_and_the_r
     primary = wait_until_agreed(cluster)
     replicas.set_count(cluster, 1)
     back_up_what_is_due(cluster)
-    verifier = cluster.ask(primary, "select rolpassword from pg_authid where rolname = 'app'")
+    verifier = cluster.query(primary, "select rolpassword from pg_authid where rolname = 'app'")
     cluster.change("create table if not exists history (what text); truncate history")
     write(cluster, "1 kept")
     cluster.change("alter role app password 'leaked'")
@@ -74,7 +74,9 @@ def test_a_restore_in_place_keeps_the_primary_and_the_current_password_and_the_r
         wait_for(f"the rows on {node}", partial(has_rows, cluster, node, ["1 kept"]), RESTORE_S)
     assert wait_until_agreed(cluster) == primary
     assert "Failed Resource Actions" not in shown(cluster, primary)
-    assert "needs a restart" not in cluster.lab.execute(primary, "failoverctl", "status", check=False)
+    status = cluster.lab.execute(primary, "failoverctl", "status", check=False)
+    assert primary in status
+    assert "needs a restart" not in status
     wait_for("the doctor to find nothing", lambda: not problems(cluster, primary), 120)
 
 

@@ -77,9 +77,9 @@ def change(cluster: Cluster, statement: str) -> None:
     """Returns when every standby has replayed it."""
     cluster.change(statement)
     primary = cluster.primary()
-    position = cluster.ask(primary, "select pg_current_wal_lsn()")
+    position = cluster.query(primary, "select pg_current_wal_lsn()")
     replayed = f"select bool_and(replay_lsn >= '{position}') from pg_stat_replication"  # noqa: S608
-    wait_for("standbys to replay", lambda: cluster.ask(primary, replayed) == "t", SOON_S)
+    wait_for("standbys to replay", lambda: cluster.try_query(primary, replayed) == "t", SOON_S)
 
 
 def admitted(cluster: Cluster, service: str, user: str, secret: str = FIRST, database: str = "app") -> int:

@@ -131,7 +131,7 @@ def test_sessions_of_a_writer_that_vanished_end_and_the_next_are_served(
     waits = threading.Thread(target=engine.ask, args=asked, kwargs={"timeout_s": 2 * SOON_S})
     waits.start()
     sleeps = "select count(*) from pg_stat_activity where query like 'select pg_sleep%'"
-    wait_for("a session", lambda: cluster.ask(old, sleeps) == "1", SOON_S)
+    wait_for("a session", lambda: cluster.try_query(old, sleeps) == "1", SOON_S)
 
     cluster.lab.fault("crash", old)
     try:

@@ -93,7 +93,7 @@ def side(primary: str, nodes: list[str], error: str) -> str:
 
 
 def has_tables(cluster: Cluster, node: str) -> bool:
-    return cluster.ask(node, "select 'land_regclass_writes'::regclass", "app") != ""
+    return cluster.try_query(node, "select 'land_regclass_writes'::regclass", "app") is not None
 
 
 def through(cluster: Cluster, service: str, statements: str, check: bool = True) -> str:

@@ -58,7 +58,7 @@ def switch_over(cluster: Cluster) -> None:
 
 def announce_and_stay(cluster: Cluster) -> None:
     """As an agent does that dies before it shuts its gate."""
-    cluster.ask(cluster.primary(), "begin; notify primacy_handover; commit; select pg_sleep(1)")
+    cluster.query(cluster.primary(), "begin; notify primacy_handover; commit; select pg_sleep(1)")
 
 
 def announce_and_lose_the_watches(cluster: Cluster) -> None:
@@ -74,7 +74,9 @@ def served_during(cluster: Cluster, clients: int, *events: Callable[[Cluster], N
     with Program(cluster.lab, cluster.app, patient_clients, str(clients), said.append):
         wait_for("the clients to be served", lambda: bool(said), SOON_S)
         for event in events:
-            wait_for("poolers to listen", lambda: cluster.ask(cluster.primary(), LISTEN) == poolers, SOON_S)
+            wait_for(
+                "poolers to listen", lambda: cluster.try_query(cluster.primary(), LISTEN) == poolers, SOON_S
+            )
             event(cluster)
         cluster.lab.execute(cluster.app, "psql", "service=pool", "-XAtqc", "select 1")
     found: dict[str, Any] = json.loads(said[-1])

@@ -33,7 +33,7 @@ def address(cluster: Cluster, node: str) -> str:
 
 def test_postgresql_cannot_act_as_the_agent(cluster: Cluster) -> None:
     cluster.wait_until_healthy(SPEC.nodes)
-    own = [cluster.ask("db1", f"show ssl_{part}_file").strip() for part in ("cert", "key")]
+    own = [cluster.query("db1", f"show ssl_{part}_file") for part in ("cert", "key")]
 
     def ask(node: str, *files: str) -> str:
         return cluster.lab.execute("db1", "python3", "-c", ASK, address(cluster, node), *files).strip()

@@ -33,7 +33,7 @@ def join_under_writes(pair: Pair) -> dict[str, object]:
     first = pair.first
 
     def started() -> dict[str, str]:
-        return {node: first.ask(node, "select pg_postmaster_start_time()") for node in first.nodes()}
+        return {node: first.query(node, "select pg_postmaster_start_time()") for node in first.nodes()}
 
     before = started()
     with Recorder(first.lab, first.app, {}, every_s=0.2, connect_s=CONNECT_S) as recorder:

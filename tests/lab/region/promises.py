@@ -7,6 +7,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from ec2_lab.model import LabPaths
@@ -68,7 +69,8 @@ def copied_at(cluster: Cluster) -> dict[str, str]:
     """Return when each node wrote a file of template0, which only a full copy writes again."""
     found = {}
     for node in cluster.nodes():
-        directory = wait_for(f"{node} to answer", lambda: cluster.ask(node, "show data_directory"), SETTLE_S)  # noqa: B023
+        data_directory = partial(cluster.try_query, node, "show data_directory")
+        directory = wait_for(f"{node} to answer", data_directory, SETTLE_S)
         found[node] = cluster.lab.execute(node, "stat", "-c", "%i %y", f"{directory}/base/4/1259")
     return found
 

@@ -30,6 +30,7 @@ from .promises import assert_replicates, copied_at, rewound_since
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 SPEC = clusters.UPGRADABLE_PAIR
+MARKS = "select string_agg(name, ' ' order by name) from marks"
 NODES = SPEC.nodes
 COMMAND_S = 3000
 
@@ -87,7 +88,12 @@ def write(cluster, statement):
 
 
 def marks(cluster):
-    return cluster.ask(holder(cluster), "select string_agg(name, ' ' order by name) from marks", "app")
+    return cluster.query(holder(cluster), MARKS, "app")
+
+
+def marks_so_far(cluster):
+    """For polls: the server may be restarting, and the table may not have arrived."""
+    return cluster.try_query(holder(cluster), MARKS, "app") or ""
 
 
 def switch_and_back_up(pair):
@@ -121,7 +127,7 @@ def test_the_standby_cluster_follows_a_restore_in_place_without_a_new_copy(copy)
     write(writing, "drop table if exists marks; create table marks as select 'before' as name")
     writing.change("select pg_create_restore_point('good')")
     write(writing, "insert into marks values ('mistake')")
-    wait_for("the mistake to arrive", lambda: marks(standby) == "before mistake", SETTLE_S)
+    wait_for("the mistake to arrive", lambda: marks_so_far(standby) == "before mistake", SETTLE_S)
     restore, since = ("failoverctl", "restore", "--to-name", "good", "--yes"), time.time()
     copied = copied_at(standby)
 
@@ -129,7 +135,7 @@ def test_the_standby_cluster_follows_a_restore_in_place_without_a_new_copy(copy)
         standby.lab.execute(holder(standby), *restore)
     writing.lab.execute(writing.primary(), *restore, timeout_s=BACKUP_S)
 
-    wait_for("the standby cluster to follow", lambda: marks(standby) == "before", SETTLE_S)
+    wait_for("the standby cluster to follow", lambda: marks_so_far(standby) == "before", SETTLE_S)
     copy.wait_until_healthy(NODES, writing)
     assert (marks(writing), copied_at(standby)) == ("before", copied)
     assert rewound_since(standby, since) == list(standby.nodes())
@@ -149,7 +155,7 @@ def test_a_major_upgrade_continues_after_an_interruption_and_keeps_the_old_copy(
     both(copy, *upgrade, "--yes")
 
     copy.wait_until_healthy(NODES, writing)
-    assert {one.ask(holder(one), "show server_version_num")[:2] for one in copy.both} == {"18"}
+    assert {one.query(holder(one), "show server_version_num")[:2] for one in copy.both} == {"18"}
     assert (marks(standby), standby.lab.hosts()) == (f"{before} meanwhile", instances)
     kept = "cat /srv/postgresql/17/main.abandoned-upgrade-*/PG_VERSION"
     assert standby.lab.execute(holder(standby), "sh", "-c", kept).split() == ["17"]
@@ -160,8 +166,8 @@ def test_a_takeover_during_a_restore_leaves_one_writer_with_the_old_data(copy):
     writing, standby = copy.wait_until_healthy(NODES)
     writing.change("select pg_create_restore_point('unwanted')")
     write(writing, "insert into marks values ('wanted')")
-    wait_for("the row to arrive", lambda: "wanted" in marks(standby), SETTLE_S)
-    node, version = writing.primary(), writing.ask(writing.primary(), "show server_version_num")
+    wait_for("the row to arrive", lambda: "wanted" in marks_so_far(standby), SETTLE_S)
+    node, version = writing.primary(), writing.query(writing.primary(), "show server_version_num")
     restore = ("failoverctl", "restore", "--to-name", "unwanted", "--yes")
     writing.lab.execute(node, "systemd-run", "--collect", *restore)
 
@@ -173,7 +179,7 @@ def test_a_takeover_during_a_restore_leaves_one_writer_with_the_old_data(copy):
 
     copy.wait_until_healthy(NODES, standby)
     assert ["wanted" in marks(one) for one in copy.both] == [True, True]
-    assert writing.ask(node, "show server_version_num") == version
+    assert writing.query(node, "show server_version_num") == version
     writing.order(node, "resume")
     copy.switch_over(writing)
     assert_replicates(*copy.wait_until_healthy(NODES, writing))

@@ -22,7 +22,7 @@ def test_both_clusters_write_on_their_own_and_need_neither_peering_nor_witness(p
         wait_for("a detached cluster", lambda c=cluster: partner(c).get("state") == "detached", SETTLE_S)
         cluster.wait_until_healthy(NODES)
     slots = "select count(*) from pg_replication_slots where slot_name = 'primacy_partner'"
-    wait_for("the partner's slot to go", lambda: writing.ask(writing.primary(), slots) == "0", SETTLE_S)
+    wait_for("the partner's slot to go", lambda: writing.try_query(writing.primary(), slots) == "0", SETTLE_S)
     pair.fault("peering", "down")
     pair.fault("witness", "down")
     cut_at = time.time()
@@ -31,7 +31,7 @@ def test_both_clusters_write_on_their_own_and_need_neither_peering_nor_witness(p
     assert not set(writers.lost(writing)) & set(writers.acks(writing))
     replicated = "select max(id) from rehearsal where via = 'test'"
     assert (
-        standby.ask(standby.primary(), replicated, "app")
-        == writing.ask(writing.primary(), replicated, "app")
+        standby.query(standby.primary(), replicated, "app")
+        == writing.query(writing.primary(), replicated, "app")
         != ""
     )

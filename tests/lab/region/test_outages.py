@@ -100,13 +100,13 @@ def test_a_writer_that_reaches_neither_stops_until_one_answers(pair, writers):
 def test_a_region_that_outlasts_its_slot_catches_up_from_the_partners_archive(pair, writers):
     writing, standby = pair.wait_until_healthy(NODES)
     before, primary = copied_at(standby), writing.primary()
-    needed = writing.ask(primary, "select pg_walfile_name(pg_current_wal_lsn() + 1)")
+    needed = writing.query(primary, "select pg_walfile_name(pg_current_wal_lsn() + 1)")
     pair.fault("region", "down", standby.lab.region)
 
     def is_removed():
-        writing.ask(primary, SKIP_THE_SLOT)
+        writing.try_query(primary, SKIP_THE_SLOT)  # fails while a WAL sender still has the slot
         writing.change("checkpoint")
-        return needed not in writing.ask(primary, "select name from pg_ls_waldir()")
+        return needed not in writing.query(primary, "select name from pg_ls_waldir()")
 
     wait_for("the writer to remove WAL that the partner needs", is_removed, SETTLE_S)
     pair.fault("region", "up", standby.lab.region)

@@ -74,12 +74,14 @@ def test_a_node_of_the_partner_never_confirms_a_commit(pair, writers):
         waiting = (
             "select pg_current_wal_flush_lsn() from pg_stat_activity where wait_event = 'SyncRep' limit 1"
         )
-        lsn = wait_for("a commit that waits", lambda: writing.ask(primary, waiting), SETTLE_S)
+        lsn = wait_for("a commit that waits", lambda: writing.try_query(primary, waiting), SETTLE_S)
         confirmed = f"select application_name from pg_stat_replication where replay_lsn >= '{lsn}'"  # noqa: S608
         far = f"{name_of(standby)}.{holder(standby)}"
-        wait_for("the partner to have it", lambda: far in writing.ask(primary, confirmed), SETTLE_S)
+        wait_for(
+            "the partner to have it", lambda: far in (writing.try_query(primary, confirmed) or ""), SETTLE_S
+        )
 
-        assert writing.ask(primary, waiting)
+        assert writing.query(primary, waiting)
         assert [ack for ack in writers.acks() if ack.sent > lost_at] == []
     finally:
         give_power_back(writing.lab, local)
@@ -118,11 +120,11 @@ def test_a_standby_cluster_that_is_ahead_of_the_new_primary_rewinds(pair, writer
     """Patroni's issue 1522: the partner received WAL that the writer's own standby did not."""
     writing, standby = pair.wait_until_healthy(NODES)
     before, behind = copied_at(standby), writing.successor()
-    receiver = writing.ask(behind, "select pid from pg_stat_wal_receiver")
+    receiver = writing.query(behind, "select pid from pg_stat_wal_receiver")
     writing.lab.execute(behind, "kill", "-STOP", receiver)
     assert_replicates(writing, standby)
     count = "select count(*) from rehearsal where via = 'test'"
-    ahead = int(standby.ask(holder(standby), count, "app"))
+    ahead = int(standby.query(holder(standby), count, "app"))
 
     victim = writing.primary()
     writing.lab.fault("crash", victim)
@@ -131,7 +133,7 @@ def test_a_standby_cluster_that_is_ahead_of_the_new_primary_rewinds(pair, writer
     give_power_back(writing.lab, victim)
 
     def is_rewound():
-        return {standby.ask(node, count, "app") for node in standby.nodes()} == {str(ahead - 1)}
+        return {standby.try_query(node, count, "app") for node in standby.nodes()} == {str(ahead - 1)}
 
     wait_for("the row to be gone from the whole standby cluster", is_rewound, SETTLE_S, every_s=1)
     pair.wait_until_healthy(NODES, writing)

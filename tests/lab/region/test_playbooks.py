@@ -55,7 +55,7 @@ def test_the_standby_cluster_restarts_for_a_setting_and_gets_new_certificates(pa
     play(standby, "update.yml", "-e", "update_packages=none", *raised)
     play(standby, "rotate_certificates.yml", *raised)
 
-    assert {standby.ask(node, "show max_connections") for node in standby.nodes()} == {"250"}
+    assert {standby.query(node, "show max_connections") for node in standby.nodes()} == {"250"}
     assert_replicates(writing, standby)
 
 

@@ -44,5 +44,7 @@ def test_a_rebuilt_cluster_copies_its_partner_and_can_write_again(pair, tmp_path
     pooled = ("psql", "service=pool", "-XAtc", "create table pooled ()")
     wait_for("a write through pgpool-II", lambda: old.lab.execute(old.app, *pooled, check=False), SETTLE_S)
     wait_for(
-        "the table on the replica", lambda: old.ask("read1", "select count(*) from pooled", "app"), SETTLE_S
+        "the table on the replica",
+        lambda: old.try_query("read1", "select count(*) from pooled", "app"),
+        SETTLE_S,
     )

@@ -29,13 +29,13 @@ def test_no_logical_slot_stays_behind_in_the_former_writer(pair):
     old, new = pair.wait_until_healthy(NODES)
     old.change("select pg_create_logical_replication_slot('left', 'pgoutput', failover => true)")
     count, copy = "select count(*) from pg_replication_slots where slot_name = 'left'", follower(old)
-    wait_for("the slot's copy", lambda: old.ask(copy, count) == "1", SETTLE_S)
+    wait_for("the slot's copy", lambda: old.try_query(copy, count) == "1", SETTLE_S)
 
     told = pair.switch_over(new)
 
     assert told["lost_logical_slots"] == ["left"]
     for node in old.nodes():
-        wait_for(f"{node} to drop the slot", lambda: old.ask(node, count) == "0", SETTLE_S)  # noqa: B023
+        wait_for(f"{node} to drop the slot", lambda: old.try_query(node, count) == "0", SETTLE_S)  # noqa: B023
     pair.wait_until_healthy(NODES, new)
 
 
@@ -44,21 +44,21 @@ def test_a_reader_whose_lock_blocks_replay_does_not_delay_a_switchover(pair):
     old, new = pair.wait_until_healthy(NODES)
     old.lab.execute(old.app, "psql", "service=writer", "-Xqc", "create table report ()")
     leader, exists = holder(new), "select count(*) from report"
-    wait_for("the table", lambda: new.ask(leader, exists, "app"), SETTLE_S)
+    wait_for("the table", lambda: new.try_query(leader, exists, "app"), SETTLE_S)
     conflicts = "select sum(confl_lock) from pg_stat_database_conflicts"
-    before, dsn = new.ask(leader, conflicts), f"service=reader host={new.nodes()[leader]}"
+    before, dsn = new.query(leader, conflicts), f"service=reader host={new.nodes()[leader]}"
     query = ("psql", dsn, "-Xc", f"{exists}; select pg_sleep({SETTLE_S})")
 
     with ThreadPoolExecutor() as pool:
         pool.submit(new.lab.execute, new.app, *query, check=False, timeout_s=SETTLE_S)
         sleeps = "select pid from pg_stat_activity where wait_event = 'PgSleep'"
-        wait_for("the reader's lock", lambda: new.ask(leader, sleeps), SETTLE_S)
+        wait_for("the reader's lock", lambda: new.try_query(leader, sleeps), SETTLE_S)
         old.lab.execute(old.app, "psql", "service=writer", "-Xqc", "drop table report")
         waits = "select pid from pg_stat_activity where backend_type = 'startup' and wait_event_type = 'Lock'"
-        wait_for("replay to wait", lambda: new.ask(leader, waits), SETTLE_S)
+        wait_for("replay to wait", lambda: new.try_query(leader, waits), SETTLE_S)
         pair.switch_over(new)
 
-    assert (new.primary(), new.ask(leader, conflicts)) == (leader, before)
+    assert (new.primary(), new.query(leader, conflicts)) == (leader, before)
 
 
 def test_nodes_that_miss_two_switchovers_follow_without_a_rewind(pair, writers):
@@ -90,11 +90,11 @@ def restart_while_it_cannot_stream(cluster, node):
     cluster.lab.execute(node, "nft", NO_STREAM)
     started = "select pg_postmaster_start_time()"
     try:
-        before = cluster.ask(node, started)
+        before = cluster.query(node, started)
         wait_for("the stream to end", prefers_streaming, SETTLE_S, every_s=1)
         wait_for("the archive's turn", lambda: not prefers_streaming(), SETTLE_S, every_s=1)
         cluster.lab.execute(node, "systemctl", "stop", "primacy-postgresql", timeout_s=SETTLE_S)
-        wait_for("the restart", lambda: cluster.ask(node, started) not in ("", before), SETTLE_S)
+        wait_for("the restart", lambda: cluster.try_query(node, started) not in (None, before), SETTLE_S)
     finally:
         cluster.lab.execute(node, "nft", "delete table inet no_stream")
 
@@ -109,12 +109,12 @@ def test_a_timeline_that_the_old_writer_passed_over_keeps_the_partners_history(p
     primary = old.primary()
     old.change("insert into lost values (2); select pg_switch_wal()")
     ready = "select count(*) from pg_ls_archive_statusdir() where name ~ 'ready'"
-    wait_for("the archiver", lambda: old.ask(primary, ready) == "0", SETTLE_S)
+    wait_for("the archiver", lambda: old.try_query(primary, ready) == "0", SETTLE_S)
     region(new, "takeover", "--accept-loss", "--yes")
     pair.fault("peering", "up")
     pair.wait_until_healthy(NODES, new)
     newest = "cat $(ls -d $0/../diverged/*/diverged.json | tail -n 1)"
-    kept = json.loads(old.lab.execute(primary, "sh", "-c", newest, old.ask(primary, "show data_directory")))
+    kept = json.loads(old.lab.execute(primary, "sh", "-c", newest, old.query(primary, "show data_directory")))
 
     restart_while_it_cannot_stream(old, holder(old))
     pair.wait_until_healthy(NODES, new)

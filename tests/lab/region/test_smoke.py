@@ -17,6 +17,6 @@ def test_a_cluster_without_a_partner_refuses_a_takeover_and_keeps_no_slot_for_on
 
     assert before["partner"] is None
     assert cluster.primary() == before["holder"]
-    slots = cluster.ask(before["holder"], "select slot_name from pg_replication_slots").split()
+    slots = cluster.query(before["holder"], "select slot_name from pg_replication_slots").split()
     assert slots
     assert "primacy_partner" not in slots

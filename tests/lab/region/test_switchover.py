@@ -65,7 +65,12 @@ def test_a_power_loss_during_a_switchover_leaves_one_writer(pair, writers, victi
 
     with ThreadPoolExecutor() as pool:
         pool.submit(writing.lab.execute, writing.successor(), *words, check=False, timeout_s=SETTLE_S)
-        wait_for("the primary to stop", lambda: not writing.ask(primary, "select 1"), SETTLE_S, every_s=0.02)
+        wait_for(
+            "the primary to stop",
+            lambda: writing.try_query(primary, "select 1") is None,
+            SETTLE_S,
+            every_s=0.02,
+        )
         crashed_at = time.time()
         hit.lab.fault("crash", node)
         now = time.time()

@@ -21,7 +21,7 @@ CLIENTS = 1 + NODES  # in a region, each with at most one write whose answer may
 def assert_reported_exactly(lost, old, primary, told):
     """The old primary diverged where the takeover said, and kept the rows that the clients miss."""
     newest = "cat $(ls -d $0/../diverged/*/diverged.json | tail -n 1)"
-    kept = json.loads(old.lab.execute(primary, "sh", "-c", newest, old.ask(primary, "show data_directory")))
+    kept = json.loads(old.lab.execute(primary, "sh", "-c", newest, old.query(primary, "show data_directory")))
     rows = sum(table["rows"] for table in kept["lost"]["tables"] if table["table"].endswith("rehearsal"))
     assert (kept["timeline"], kept["fork"]) == (told["loss"]["timeline"], told["loss"]["lsn"])
     assert 0 < lost <= rows <= lost + CLIENTS
@@ -43,7 +43,7 @@ def test_without_the_flag_or_the_witness_a_takeover_changes_nothing(pair, writer
     with pytest.raises(BuildFailed, match="witness"):
         region(standby, *TAKE_OVER)
 
-    assert shown["loss"]["lsn"] == standby.ask(holder(standby), "select pg_last_wal_receive_lsn()")
+    assert shown["loss"]["lsn"] == standby.query(holder(standby), "select pg_last_wal_receive_lsn()")
     writers.wait_for_write(writing)
     assert partner(writing)["term"] == partner(standby)["term"] == term
     assert writers.acks(standby) == []

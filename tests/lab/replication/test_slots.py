@@ -35,11 +35,11 @@ class Consumer:
     ids: set[int] = field(default_factory=set)
 
     def read(self, primary: str) -> None:
-        told = self.cluster.ask(primary, PEEK, DATABASE).splitlines()
+        told = (self.cluster.try_query(primary, PEEK, DATABASE) or "").splitlines()
         self.ids.update(int(found[1]) for line in told if (found := ROW.search(line)))
         if told:
             last = told[-1].partition("|")[0]
-            self.cluster.ask(primary, ADVANCE.format(last), DATABASE)
+            self.cluster.try_query(primary, ADVANCE.format(last), DATABASE)
 
     def has(self, wanted: set[int], primary: str) -> bool:
         self.read(primary)
@@ -52,23 +52,24 @@ def consumer(run: TestRun) -> Iterator[Consumer]:
     cluster, primary = run.cluster, run.cluster.primary()
     for name, failover in ((READ_ON, "true"), (LEFT, "false")):
         make = f"pg_create_logical_replication_slot('{name}', 'test_decoding', false, false, {failover})"
-        cluster.ask(primary, f"select {make}", DATABASE)
+        cluster.query(primary, f"select {make}", DATABASE)
     yield Consumer(cluster)
     drop = (
         "select pg_drop_replication_slot(slot_name) from pg_replication_slots"
         " where slot_type = 'logical' and not synced"
     )
     for node in sorted(cluster.nodes(), key=lambda node: node != cluster.primary()):
-        cluster.ask(node, drop, DATABASE)
+        cluster.query(node, drop, DATABASE)
 
 
 def brought_over(run: TestRun, consumer: Consumer, primary: str, would_lose: list[str]) -> bool:
     """Every standby has all slots but these ready. A failover slot gets there as its consumer moves on."""
     cluster = run.cluster
-    cluster.ask(primary, "select pg_log_standby_snapshot()")  # a slot moves on from one of these to the next
+    cluster.try_query(primary, "select pg_log_standby_snapshot()")  # a slot advances from one to the next
     consumer.read(primary)
     for node in cluster.nodes():
-        cluster.ask(node, "select pg_reload_conf() where pg_is_in_recovery()")  # the worker naps up to 30 s
+        # The sync worker sleeps for up to 30 s.
+        cluster.try_query(node, "select pg_reload_conf() where pg_is_in_recovery()")
     status = cluster.status_of(primary)  # who names what a switchover would lose
     members = status["members"] if status else []
     lost = [member["lost_logical_slots"] for member in members if member["state"] == "streaming"]
@@ -100,7 +101,8 @@ def test_every_member_has_its_physical_slot_on_every_node(cluster: Cluster) -> N
 def has_slots(cluster: Cluster, node: str, wanted: list[str]) -> bool:
     """Those and no other, all of use."""
     asked = "select slot_name from pg_replication_slots where wal_status <> 'lost' and slot_type = 'physical'"
-    return sorted(cluster.ask(node, asked).split()) == wanted
+    slots = cluster.try_query(node, asked)
+    return slots is not None and sorted(slots.split()) == wanted
 
 
 def test_a_logical_slot_and_its_consumer_go_on_after_a_switchover_and_a_power_loss(

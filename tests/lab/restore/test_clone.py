@@ -110,7 +110,7 @@ def test_a_stopped_cluster_pages_nobody_and_starts_with_its_primary(
 
     status = source.wait_until_healthy(SPEC.nodes)
     assert (status["holder"], status["paused"]) == (primary, False)
-    assert source.ask(primary, "select count(*) from before_the_stop") == "0"
+    assert source.query(primary, "select count(*) from before_the_stop") == "0"
     assert all(alarm["ActionsEnabled"] for alarm in account.cloudwatch.describe_alarms()["MetricAlarms"])
     assert account.published() == sent
     assert source.lab.execute(primary, "systemctl", "is-enabled", "failover-monitor").strip() == "enabled"

@@ -22,11 +22,12 @@ from tests.lab.conftest import SPEC
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 RESTORE_S = 900
+ROWS = "select what from history order by what"
 
 
 def target_time(cluster: Cluster) -> str:
     """After every commit so far, as psql prints it."""
-    return cluster.ask(cluster.primary(), "select clock_timestamp()")
+    return cluster.query(cluster.primary(), "select clock_timestamp()")
 
 
 def write(cluster: Cluster, row: str) -> None:
@@ -34,11 +35,11 @@ def write(cluster: Cluster, row: str) -> None:
 
 
 def rows(cluster: Cluster, node: str) -> list[str]:
-    return cluster.ask(node, "select what from history order by what").split("\n")
+    return cluster.query(node, ROWS).split("\n")
 
 
 def has_rows(cluster: Cluster, node: str, wanted: list[str]) -> bool:
-    return rows(cluster, node) == wanted
+    return cluster.try_query(node, ROWS) == "\n".join(wanted)
 
 
 def restore_or_refusal(cluster: Cluster, *words: str) -> dict[str, Any]:
@@ -114,10 +115,10 @@ def test_back_to_the_time_that_a_backup_prints_and_forward_as_printed(cluster: C
 def test_a_restore_that_fails_its_verification_ends_with_the_old_data(cluster: Cluster) -> None:
     two_rows(cluster)
     primary = cluster.primary()
-    cluster.ask(primary, "create database halfway")
-    cluster.ask(primary, "update pg_database set datconnlimit = -2 where datname = 'halfway'")
+    cluster.query(primary, "create database halfway")
+    cluster.query(primary, "update pg_database set datconnlimit = -2 where datname = 'halfway'")
     target = target_time(cluster)
-    cluster.ask(primary, "drop database halfway")
+    cluster.query(primary, "drop database halfway")
     write(cluster, "3 the last")
 
     told = restore_or_refusal(cluster, "--to", target, "--yes")

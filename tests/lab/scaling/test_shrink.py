@@ -18,4 +18,4 @@ def test_a_primary_that_is_surplus_hands_over_and_leaves_with_its_rows_kept(clus
 
     status = cluster.wait_until_healthy(2)
     assert sorted(member["name"] for member in status["members"]) == sorted(cluster.nodes()) == ["db1", "db2"]
-    assert cluster.ask(status["holder"], "select what from kept") == "written on db3"
+    assert cluster.query(status["holder"], "select what from kept") == "written on db3"

@@ -52,7 +52,7 @@ def test_replication_moves_to_certificates_without_a_failover(cluster, tmp_path)
 
     assert cluster.wait_until_healthy(3)["epoch"] == before["epoch"]
     methods = "select distinct auth_method from pg_hba_file_rules where user_name <@ '{replicator,rewinder}'"
-    assert {cluster.ask(node, methods).strip() for node in cluster.nodes()} == {"cert"}
+    assert {cluster.query(node, methods) for node in cluster.nodes()} == {"cert"}
 
 
 def test_an_interrupted_rotation_of_the_authority_is_completed_and_refuses_no_login(cluster, tmp_path):
@@ -110,7 +110,7 @@ def test_the_next_run_changes_nothing_and_passwords_can_return(cluster, tmp_path
     cluster.play("hosts.yml", SPEC, print, tmp_path / "2")
 
     assert cluster.wait_until_healthy(3)["epoch"] == before["epoch"]
-    assert not any("sslcert" in cluster.ask(node, "show primary_conninfo") for node in cluster.nodes())
+    assert not any("sslcert" in cluster.query(node, "show primary_conninfo") for node in cluster.nodes())
 
 
 def test_a_stopped_node_stops_a_rotation_before_it_starts(cluster, tmp_path):

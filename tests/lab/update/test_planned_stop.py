@@ -31,7 +31,7 @@ def test_drain_returns_when_nothing_relies_on_the_standby_and_undrain_brings_it_
     with no_failed_commit(run):
         assert ctl(cluster, node, "drain")["left_sync_set"] is True
 
-        assert node not in cluster.ask(cluster.primary(), "show synchronous_standby_names")
+        assert node not in cluster.query(cluster.primary(), "show synchronous_standby_names")
         assert reads_from(cluster) not in ("", node)
         assert [m["name"] for m in ctl(cluster, node, "status")["members"] if m["drained"]] == [node]
 

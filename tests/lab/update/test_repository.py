@@ -50,7 +50,7 @@ def candidate(cluster: Cluster, package: str) -> str:
 
 
 def test_the_server_comes_from_the_repository_and_pooler_and_backups_from_debian(cluster: Cluster) -> None:
-    assert cluster.ask(cluster.primary(), "show server_version_num").startswith("15")
+    assert cluster.query(cluster.primary(), "show server_version_num").startswith("15")
     for host in (NODE, cluster.app):
         sources = shell(cluster, "apt-cache madison postgresql-15", host).splitlines()
         assert ["trixie-pgdg" in line for line in sources] == [True]

@@ -159,6 +159,6 @@ def test_max_connections_changes_by_this_one_playbook(run: TestRun, connections:
         spec = replace(SPEC, max_connections=connections)
         update(cluster, spec, update_skip_hosts=OTHERS, update_packages="none")
 
-    assert {cluster.ask(node, "show max_connections") for node in nodes} == {str(connections)}
+    assert {cluster.query(node, "show max_connections") for node in nodes} == {str(connections)}
     assert changed(pools, on(cluster, nodes, *size)) == {*nodes}
     assert not cluster.wait_until_healthy(SPEC.nodes)["paused"]

@@ -55,7 +55,10 @@ class Controller:
 
 def versions(cluster: Cluster) -> dict[str, int]:
     """The major version that answers on each node; 0 if none does."""
-    return {node: int(cluster.ask(node, "show server_version_num") or 0) // 10000 for node in cluster.nodes()}
+    return {
+        node: int(cluster.try_query(node, "show server_version_num") or 0) // 10000
+        for node in cluster.nodes()
+    }
 
 
 def everywhere(cluster: Cluster, version: int) -> dict[str, int]:
@@ -63,4 +66,4 @@ def everywhere(cluster: Cluster, version: int) -> dict[str, int]:
 
 
 def paths(cluster: Cluster, node: str, pattern: str) -> list[str]:
-    return cluster.lab.execute(node, "sh", "-c", f"ls -d {pattern} 2>/dev/null", check=False).split()
+    return cluster.lab.execute(node, "sh", "-c", f"ls -d {pattern} 2>/dev/null || true").split()

@@ -50,7 +50,7 @@ def test_the_upgrade_is_completed_with_the_files_of_the_last_run(tmp_path: Path)
 
         assert versions(cluster) == everywhere(cluster, NEW)
         for node in cluster.nodes():
-            assert cluster.ask(node, "show work_mem") == SETTING["work_mem"]
+            assert cluster.query(node, "show work_mem") == SETTING["work_mem"]
             left = paths(
                 cluster, node, "/var/lib/failover-agent/upgrade/* /etc/systemd/system/failover-upgrade*"
             )

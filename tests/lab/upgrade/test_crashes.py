@@ -127,7 +127,7 @@ def serves_everything(run: TestRun, version: int) -> None:
     assert_one_writer(run.recorder)
     assert (status["paused"], status["lease"]["postgres_version"]) == (False, NEW if version == NEW else 0)
     for node in cluster.nodes():
-        assert int(cluster.ask(node, "show server_version_num")) // 10000 == version, node
+        assert int(cluster.query(node, "show server_version_num")) // 10000 == version, node
         assert shell(cluster, node, "find /srv/postgresql -maxdepth 2 -name '*.kept-*'") == "", node
 
 

@@ -36,7 +36,9 @@ def upgraded_without_a_standby(controller: Controller) -> str:
 def assert_rows(cluster: Cluster, wanted: str) -> None:
     rows = "select string_agg(what, ' ' order by what desc) from kept"
     wait_for(
-        f"'{wanted}' on every node", lambda: {cluster.ask(n, rows) for n in cluster.nodes()} == {wanted}, 60
+        f"'{wanted}' on every node",
+        lambda: {cluster.try_query(n, rows) for n in cluster.nodes()} == {wanted},
+        60,
     )
 
 
@@ -50,7 +52,7 @@ def test_going_back_returns_to_the_last_commit_before_the_upgrade(controller: Co
 
     assert (cluster.primary(), versions(cluster)) == (held, everywhere(cluster, OLD))
     assert_rows(cluster, "before")
-    assert cluster.ask(held, "select rolcanlogin from pg_roles where rolname = 'since_the_upgrade'") == "t"
+    assert cluster.query(held, "select rolcanlogin from pg_roles where rolname = 'since_the_upgrade'") == "t"
     for node in cluster.nodes().keys() - {held}:
         assert len(paths(cluster, node, f"/srv/postgresql/{NEW}/main.abandoned-*/global/pg_control")) == 1
 

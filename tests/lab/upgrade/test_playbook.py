@@ -52,7 +52,7 @@ def test_clients_lose_nothing_and_those_of_pgbouncer_see_no_error(controller: Co
     create = "drop table if exists patient; create table patient (client int)"
     cluster.lab.execute(cluster.app, "psql", "service=writer", "-Xqc", create)
     wait_for("each zone to be led to its own pooler", lambda: is_settled(cluster), 60)
-    wait_for("poolers to listen", lambda: cluster.ask(cluster.primary(), LISTEN) == "3", 60)
+    wait_for("poolers to listen", lambda: cluster.try_query(cluster.primary(), LISTEN) == "3", 60)
 
     with written_to(cluster, SPEC) as run:
         with Program(cluster.lab, cluster.app, patient_clients, "5", said.append):
@@ -85,4 +85,4 @@ def test_the_old_version_is_removed_only_on_request(controller: Controller) -> N
     assert not any(paths(cluster, node, old) for node in cluster.nodes())
     cluster.switch_over(cluster.successor())
     cluster.wait_until_healthy(3)
-    assert cluster.ask(cluster.primary(), "select count(*) > 0 from rehearsal", "app") == "t"
+    assert cluster.query(cluster.primary(), "select count(*) > 0 from rehearsal", "app") == "t"

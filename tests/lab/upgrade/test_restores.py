@@ -68,7 +68,7 @@ def test_both_versions_can_be_restored_and_archiving_never_failed(upgraded: Upgr
     windows = [(one["major_version"], one["gaps"]) for one in (status, *status["earlier_versions"])]
     assert windows == [(str(NEW), []), (str(OLD), [])]
     assert upgraded.old_end < status["earliest"] <= status["latest"]
-    assert cluster.ask(cluster.primary(), "select failed_count from pg_stat_archiver") == "0"
+    assert cluster.query(cluster.primary(), "select failed_count from pg_stat_archiver") == "0"
 
 
 def test_in_place_the_old_version_is_refused_and_the_new_one_restored(upgraded: Upgraded) -> None:

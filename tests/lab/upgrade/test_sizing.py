@@ -33,14 +33,14 @@ def controller(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Controller]
 
 
 def buffers(cluster: Cluster) -> set[str]:
-    return {cluster.ask(node, "show shared_buffers") for node in cluster.nodes()}
+    return {cluster.query(node, "show shared_buffers") for node in cluster.nodes()}
 
 
 def assert_extensions_work(cluster: Cluster) -> None:
     primary, ticks = cluster.primary(), "select count(*) from ticks where (norm, length) = (5, 10)"
-    before = int(cluster.ask(primary, ticks, "app"))
-    wait_for("a job on the primary", lambda: int(cluster.ask(primary, ticks, "app")) > before, 120)
-    assert cluster.ask(primary, "select count(*) > 0 from pg_stat_statements") == "t"
+    before = int(cluster.query(primary, ticks, "app"))
+    wait_for("a job on the primary", lambda: int(cluster.query(primary, ticks, "app")) > before, 120)
+    assert cluster.query(primary, "select count(*) > 0 from pg_stat_statements") == "t"
 
 
 def test_one_run_brings_settings_packages_libraries_and_extensions(controller: Controller) -> None:
@@ -49,7 +49,7 @@ def test_one_run_brings_settings_packages_libraries_and_extensions(controller: C
     controller.play("update.yml", OLD, update_packages="none")
 
     assert buffers(cluster) == {"1GB"}  # of a t3.medium
-    assert cluster.ask(cluster.primary(), SCHEDULE, "app")
+    assert cluster.query(cluster.primary(), SCHEDULE, "app")
     assert_extensions_work(cluster)
 
 
@@ -84,5 +84,5 @@ def test_a_major_upgrade_brings_the_new_versions_packages(controller: Controller
 
     assert (versions(cluster), buffers(cluster)) == (everywhere(cluster, NEW), {"512MB"})
     outdated = "select count(*) from pg_available_extensions where installed_version <> default_version"
-    assert cluster.ask(cluster.primary(), outdated, "app") == "0"
+    assert cluster.query(cluster.primary(), outdated, "app") == "0"
     assert_extensions_work(cluster)

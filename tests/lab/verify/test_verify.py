@@ -51,7 +51,7 @@ def test_a_damaged_standby_is_found_passed_over_and_rebuilt(run: TestRun) -> Non
     damaged, intact = sorted(set(cluster.nodes()) - {primary})  # by name, the damaged one would win a tie
     # A vacuum would repair the page, with a full-page image.
     cluster.change("CREATE TABLE verified WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 1000)")
-    file = cluster.ask(primary, "SELECT pg_relation_filepath('verified')")
+    file = cluster.query(primary, "SELECT pg_relation_filepath('verified')")
     assert (clean := ctl(cluster, primary, "verify", "--indexes"))["result"] == "equal", clean
 
     shell(cluster, damaged, f"cd {DATA} && dd if=/dev/zero of={file} bs=8192 seek=2 count=1 conv=notrunc")

@@ -34,27 +34,31 @@ def _run(cluster: Cluster, name: str) -> None:
 
 def amcheck(cluster: Cluster, node: str) -> str:
     """What pg_amcheck finds in tables and indexes."""
-    programs = ask(cluster, "postgres", "select setting from pg_config where name = 'BINDIR'")
+    programs = query(cluster, "postgres", "select setting from pg_config where name = 'BINDIR'")
     words = ("-h", "/run/postgresql", "--heapallindexed", "-d", f'"{SHOP}"', "-d", WAREHOUSE)  # patterns
     return cluster.as_superuser(node, f"{programs}/pg_amcheck", *words, timeout_s=300).strip()
 
 
 def assert_the_subscriber_goes_on(cluster: Cluster, word: str) -> None:
     """What is written and taken away in the one database is so in the other."""
-    ask(cluster, SHOP, WRITE.format(word))
+    query(cluster, SHOP, WRITE.format(word))
     there = COUNT.format(word)
-    wait_for("the row at the subscriber", lambda: ask(cluster, WAREHOUSE, there) == "1", SOON_S)
-    ask(cluster, SHOP, TAKE_AWAY.format(word))
-    wait_for("its end there", lambda: ask(cluster, WAREHOUSE, there) == "0", SOON_S)
+    wait_for("the row at the subscriber", lambda: try_query(cluster, WAREHOUSE, there) == "1", SOON_S)
+    query(cluster, SHOP, TAKE_AWAY.format(word))
+    wait_for("its end there", lambda: try_query(cluster, WAREHOUSE, there) == "0", SOON_S)
 
 
-def ask(cluster: Cluster, database: str, statement: str) -> str:
-    return cluster.ask(cluster.primary(), statement, database)
+def query(cluster: Cluster, database: str, statement: str) -> str:
+    return cluster.query(cluster.primary(), statement, database)
+
+
+def try_query(cluster: Cluster, database: str, statement: str) -> str | None:
+    return cluster.try_query(cluster.primary(), statement, database)
 
 
 def is_level(cluster: Cluster) -> bool:
     """Both tables are copied and followed."""
-    return ask(cluster, WAREHOUSE, "select string_agg(srsubstate, '') from pg_subscription_rel") == "rr"
+    return try_query(cluster, WAREHOUSE, "select string_agg(srsubstate, '') from pg_subscription_rel") == "rr"
 
 
 def wait_until_none_is_at_risk(cluster: Cluster) -> None:
@@ -64,9 +68,7 @@ def wait_until_none_is_at_risk(cluster: Cluster) -> None:
 
 def _none_is_at_risk(cluster: Cluster) -> bool:
     primary = cluster.primary()
-    ask(
-        cluster, WAREHOUSE, "select pg_log_standby_snapshot()"
-    )  # a slot moves on from one of these to the next
+    try_query(cluster, WAREHOUSE, "select pg_log_standby_snapshot()")  # a slot advances from one to the next
     status = cluster.status_of(primary)
     standbys = [m for m in status["members"] if m["name"] != primary] if status else []
     return len(standbys) == len(cluster.nodes()) - 1 and all(m["lost_logical_slots"] == [] for m in standbys)

@@ -17,9 +17,9 @@ from tests.support.copying import lose_data
 from .contents import (
     SHOP,
     amcheck,
-    ask,
     assert_the_subscriber_goes_on,
     fill,
+    query,
     subscribe,
     wait_until_none_is_at_risk,
 )
@@ -74,7 +74,7 @@ def test_all_data_and_definitions_are_there_after_a_failover(
         lose_data(cluster, cluster.successor())
         cluster.wait_until_healthy(SPEC.nodes)
     wait_until_none_is_at_risk(cluster)
-    shop = partial(ask, cluster, SHOP)
+    shop = partial(query, cluster, SHOP)
     shop(PREPARE.format(number))
 
     assert_safe(failover(run))

@@ -20,7 +20,7 @@ from tests.lab.upgrade.playbook import UPGRADE, Controller, everywhere, versions
 from tests.lab.upgrade.restores import SOURCE, restore_into_new_cluster, tear_down, wait_for_backup_of
 
 from . import contents
-from .contents import SHOP, amcheck, ask
+from .contents import SHOP, amcheck, query
 from .dump import Dump, differences, dump
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
@@ -58,7 +58,7 @@ class TestEachUpgrade:
         old, new = request.param
         if old >= 17:  # earlier versions cannot carry logical slots over
             contents.subscribe(cluster)
-        ask(cluster, SHOP, contents.WRITE.format(f"version {old}"))
+        query(cluster, SHOP, contents.WRITE.format(f"version {old}"))
         last_moments[old] = target_time(cluster)
         # Both dumps are written by the new pg_dumpall.
         install = ("apt-get", "install", "-qy", "--no-install-recommends", f"postgresql-{new}")
@@ -91,14 +91,14 @@ class TestEachUpgrade:
 
     def test_a_time_after_the_upgrade_is_restored_in_place(self, cluster: Cluster, upgraded: Upgraded):
         wait_for_backup_of(cluster, upgraded.new)
-        kept, moment = ask(cluster, SHOP, WORDS), target_time(cluster)
-        ask(cluster, SHOP, contents.WRITE.format("version to discard"))
+        kept, moment = query(cluster, SHOP, WORDS), target_time(cluster)
+        query(cluster, SHOP, contents.WRITE.format("version to discard"))
         archive_all_wal(cluster)
 
         restore(cluster, "--to", moment, "--yes")
 
         cluster.wait_until_healthy(SPEC.nodes)
-        assert ask(cluster, SHOP, WORDS) == kept
+        assert query(cluster, SHOP, WORDS) == kept
         assert differences(upgraded.before, dump(cluster, cluster.primary(), upgraded.new)) == []
 
 
@@ -111,5 +111,5 @@ def test_a_time_before_an_upgrade_is_restored_into_a_new_cluster(
     new = restore_into_new_cluster(cluster, SOURCE, version, last_moments[version], tmp_path)
 
     assert versions(new) == {"db1": version}
-    assert ask(new, SHOP, WORDS) == words
+    assert query(new, SHOP, WORDS) == words
     assert amcheck(new, "db1") == ""

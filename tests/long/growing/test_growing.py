@@ -153,7 +153,7 @@ def test_a_node_that_leaves_hands_over_first_and_only_its_volume_stays(grown: Gr
     assert "db4" not in status["sync"]["members"]
     for node in cluster.nodes():
         wait_for(f"no slot for db4 on {node}", partial(answers, cluster, node, SLOTS, "0"), 60)
-        assert cluster.ask(node, LET_IN.format(address)) == "0", f"{node} lets db4 replicate"
+        assert cluster.query(node, LET_IN.format(address)) == "0", f"{node} lets db4 replicate"
     assert client(cluster.lab).describe_volumes(VolumeIds=[volume])["Volumes"][0]["State"] == "available"
     assert [key for key in store_keys(cluster) if "db4" in key and not key.startswith("change#")] == []
 
@@ -182,7 +182,7 @@ def what_changed(log: str) -> str:
 
 
 def answers(cluster: Cluster, node: str, statement: str, wanted: str) -> bool:
-    return cluster.ask(node, statement) == wanted
+    return cluster.try_query(node, statement) == wanted
 
 
 def data_volume(cluster: Cluster, node: str) -> str:

@@ -119,7 +119,7 @@ def test_the_first_backup_leads_through_all_that_and_a_change_of_settings(
         cluster.wait_until_healthy(AGENTS.nodes)
         cluster.switch_over(node)
     primary = cluster.wait_until_healthy(AGENTS.nodes)["holder"]
-    assert cluster.ask(primary, "show max_connections") == "333"
+    assert cluster.query(primary, "show max_connections") == "333"
     cluster.change("create table last as select 'row'")
     copy, count = Copy(cluster, cluster.successor(), time.time()), "select count(*) from rehearsal"
     cluster.change("drop table last")
@@ -127,7 +127,7 @@ def test_the_first_backup_leads_through_all_that_and_a_change_of_settings(
 
     copy.restore()
 
-    assert copy.read_and_remove("app", count) == [cluster.ask(primary, count, "app")]
+    assert copy.read_and_remove("app", count) == [cluster.query(primary, count, "app")]
     told = json.loads(cluster.lab.execute(primary, "failoverctl", "backup", "status", "--json"))
     assert (told["gaps"], told["backups"]) == ([], 1)
 
@@ -143,7 +143,7 @@ def assert_one_authority_at_most(run: TestRun, epoch: int) -> str:
     now, status = time.time(), run.cluster.wait_until_healthy(AGENTS.nodes)
     wait_for("a write", lambda: run.recorder.acked_since(now), SOON_S)
     assert (status["epoch"], serving(run.cluster)) == (epoch, [status["holder"]])
-    said = shown(run.cluster, status["holder"])
+    said = shown(run.cluster, status["holder"], check=False)  # Pacemaker may be stopped, or not installed
     manages = "postgresql-clone" in said and "Resource management is DISABLED" not in said
     assert status["stack"] == "pacemaker" or not manages
     return str(status["stack"])

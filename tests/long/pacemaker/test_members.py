@@ -98,9 +98,9 @@ def test_two_nodes_become_one_and_then_three(cluster: Cluster, tmp_path: Path) -
 def undisturbed(cluster: Cluster) -> Iterator[None]:
     """The primary keeps quorum and its PostgreSQL. Afterwards Pacemaker knows exactly today's instances."""
     primary, began, started = cluster.primary(), time.time(), "select pg_postmaster_start_time()"
-    before = cluster.ask(primary, started)
+    before = cluster.query(primary, started)
     yield
-    assert (wait_until_agreed(cluster), cluster.ask(primary, started)) == (primary, before)
+    assert (wait_until_agreed(cluster), cluster.query(primary, started)) == (primary, before)
     assert QUORUM_LOST not in cluster.journal(primary, began, "corosync")
     assert "Resource management is DISABLED" not in shown(cluster, primary)
     cib = cluster.lab.execute(primary, "cibadmin", "--query", "--scope", "configuration")

@@ -36,7 +36,7 @@ def test_a_standby_that_was_away_and_boots_alone_waits_and_says_for_whom(tmp_pat
             client(lab).start_instances(InstanceIds=[lab.instance_id(standby)])
 
             def could_be_promoted() -> bool:
-                said = shown(cluster, standby)
+                said = shown(cluster, standby, check=False)
                 return "with quorum" in said and f"OFFLINE: [ {primary} ]" in said
 
             wait_for("quorum by the third vote", could_be_promoted, SOON_S, every_s=1)

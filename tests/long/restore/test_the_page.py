@@ -116,7 +116,9 @@ def test_go_back_by_a_late_standby_and_forward_again(reader: Reader) -> None:
     cluster.successor()
     reader.on_the_primary("failoverctl switchover")
     wait_for(
-        "db3 to replay late", lambda: cluster.ask("db3", "show recovery_min_apply_delay") == "1h", RESTORE_S
+        "db3 to replay late",
+        lambda: cluster.try_query("db3", "show recovery_min_apply_delay") == "1h",
+        RESTORE_S,
     )
     write(cluster, "3 late")
     wait_until(time.time() + 2)  # the time is what is tried: any other standby has the row by then

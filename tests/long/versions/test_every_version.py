@@ -18,7 +18,7 @@ pytestmark = pytest.mark.long
 
 
 def test_it_is_the_version_that_was_asked_for(run: TestRun, spec: ClusterSpec) -> None:
-    number = run.cluster.ask(run.cluster.primary(), "SHOW server_version_num")
+    number = run.cluster.query(run.cluster.primary(), "SHOW server_version_num")
 
     assert int(number) // 10000 == spec.postgres
 

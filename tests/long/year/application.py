@@ -106,15 +106,16 @@ def secret(cluster: Cluster, role: str) -> dict[str, Any]:
     return dict(call(cluster, ("secret", [role]))[0])
 
 
-def commits(cluster: Cluster) -> dict[int, str]:
+def commits(cluster: Cluster, check: bool = True) -> dict[int, str]:
     """Return the way of each acknowledged order, by its ID: the time of its INSERT in nanoseconds."""
-    lines = (line.split() for line in on_host(cluster, "cat", COMMITS, check=False).splitlines())
+    log = on_host(cluster, "sh", "-c", 'test ! -e "$0" || cat "$0"', COMMITS, check=check)
+    lines = (line.split() for line in log.splitlines())
     return {int(line[0]): line[1] for line in lines if len(line) == 2}
 
 
 def ways_since(cluster: Cluster, since_ns: float) -> set[str]:
     """Return the ways by which the application has written since then."""
-    return {way for order, way in commits(cluster).items() if order > since_ns}
+    return {way for order, way in commits(cluster, check=False).items() if order > since_ns}
 
 
 def install_subscriber(cluster: Cluster) -> None:

@@ -96,7 +96,7 @@ def _make_a_mistake(cluster: Cluster) -> float:
 
 def _on_an_empty_node(cluster: Cluster, moment: float) -> Iterator[Reading]:
     lab, node = cluster.lab, cluster.successor()
-    data_dir = cluster.ask(node, "show data_directory")
+    data_dir = cluster.query(node, "show data_directory")
     lab.execute(node, "systemctl", "stop", "failover-agent", POSTGRES_UNIT, timeout_s=RESTORE_S)
     lab.execute(node, "rm", "-r", data_dir, timeout_s=RESTORE_S)
 
@@ -119,7 +119,7 @@ def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str
     took_s = time.time() - began
     cluster.lab.execute(cluster.primary(), "systemctl", "stop", UNIT)
     _expect(f"an {what}", (told.get("by") == LATE) != bool(words))
-    _expect("the row as of the target time", cluster.ask(cluster.primary(), MARK) == "kept")
+    _expect("the row as of the target time", cluster.query(cluster.primary(), MARK) == "kept")
     cluster.wait_until_healthy(nodes, RESTORE_S)
     return Reading(f"{what}, s", took_s)
 

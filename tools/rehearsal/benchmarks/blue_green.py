@@ -67,9 +67,12 @@ def _grow(both: BlueGreen) -> None:
     """Add a batch and wait for it, so that the slot stays within max_slot_wal_keep_size."""
     _as_application(both.cluster, BATCH)
     blue, green = both.generation(1), both.generation(2)
-    rows = blue.ask(blue.primary(), ROWS, "app")
+    rows = blue.query(blue.primary(), ROWS, "app")
     wait_for(
-        "a batch to arrive", lambda: green.ask(green.primary(), ROWS, "app") == rows, COMMAND_S, every_s=2
+        "a batch to arrive",
+        lambda: green.try_query(green.primary(), ROWS, "app") == rows,
+        COMMAND_S,
+        every_s=2,
     )
 
 

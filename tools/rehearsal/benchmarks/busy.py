@@ -68,7 +68,7 @@ def _trial(run: TestRun, fault: str, is_warm: bool) -> Iterator[Reading]:
     _prepare(cluster, primary, is_warm)
     with load.continuous(cluster, TRANSACTION):
         wait_until(time.time() + BEFORE_S)
-        dirty_gb, to = float(cluster.ask(primary, DIRTY_GB)), cluster.successor()
+        dirty_gb, to = float(cluster.query(primary, DIRTY_GB)), cluster.successor()
         fault_at = time.time()
         if fault == "switchover":
             cluster.switch_over(to)
@@ -111,16 +111,16 @@ def regained(rates: Sequence[tuple[float, float]], fault_at: float, served_at: f
 
 def _prepare(cluster: Cluster, primary: str, is_warm: bool) -> None:
     """Dirty the buffers and set the caches at full speed, then limit the volumes."""
-    lab, data_dir = cluster.lab, cluster.ask(primary, "show data_directory")
+    lab, data_dir = cluster.lab, cluster.query(primary, "show data_directory")
     cluster.change("checkpoint")
     _as_client(cluster, "update busy_written set n = 1; select sum(n) from busy_read")
     file = _as_client(cluster, "select pg_relation_filepath('busy_read')")
     replayed = "select bool_and(pg_current_wal_lsn() - replay_lsn < 1e5) from pg_stat_replication"
-    wait_for("standbys to replay", lambda: cluster.ask(primary, replayed) == "t", CHANGE_S)
+    wait_for("standbys to replay", lambda: cluster.try_query(primary, replayed) == "t", CHANGE_S)
 
     def set_cache(node: str) -> None:
         if node != primary:
-            cluster.ask(node, EVICT.format(file.rpartition("/")[2]))
+            cluster.query(node, EVICT.format(file.rpartition("/")[2]))
             lab.execute(node, "sh", "-c", DROP_CACHE, "sh", f"{data_dir}/{file}")
         if is_warm:
             lab.execute(node, *PREWARM, timeout_s=CHANGE_S)

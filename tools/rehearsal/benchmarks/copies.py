@@ -24,7 +24,9 @@ psql -h "$PWD" -d "$3" -XAtqF ' ' -c "$4"
 
 class Copy:
     def __init__(self, cluster: Cluster, node: str, moment: float) -> None:
-        version = cluster.ask(cluster.primary(), "select current_setting('server_version_num')::int / 10000")
+        version = cluster.query(
+            cluster.primary(), "select current_setting('server_version_num')::int / 10000"
+        )
         self._cluster, self._node, self._moment = cluster, node, moment
         self._place, self._bin_dir = f"/srv/postgresql/copy-{moment}", f"/usr/lib/postgresql/{version}/bin"
 

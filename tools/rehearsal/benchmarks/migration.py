@@ -66,8 +66,10 @@ def _copy_s(move: Move) -> float:
     move.allow_subscriptions()
     cluster.settle()
     move.migrate("start", *move.from_source)
-    wait_for("the copy", lambda: cluster.ask(primary, STATE.format("phase")) == "replicating", LONG_S, 0.5)
-    return time.time() - float(cluster.ask(primary, STATE.format("copy_began_at")))
+    wait_for(
+        "the copy", lambda: cluster.try_query(primary, STATE.format("phase")) == "replicating", LONG_S, 0.5
+    )
+    return time.time() - float(cluster.query(primary, STATE.format("copy_began_at")))
 
 
 def _pauses(move: Move, runs: int) -> Iterator[Reading]:

@@ -38,7 +38,7 @@ def measure(
     load.prepare(cluster)
 
     def wait_for_sessions(count: int) -> None:
-        wait_for(f"{count} sessions", lambda: int(cluster.ask(primary, CONNECTED)) == count or None, 120, 1)
+        wait_for(f"{count} sessions", lambda: int(cluster.query(primary, CONNECTED)) == count or None, 120, 1)
 
     for case, script in CASES.items():
         bench = f"pgbench -n -T {runs * count_s + 300:.0f} -c {sessions} -f /tmp/{case}.sql service=writer"

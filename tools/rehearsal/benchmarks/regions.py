@@ -52,7 +52,7 @@ def _lags(pair: Pair, nodes: int, runs: int) -> Iterator[Reading]:
         wait_until(time.time() + load.WARM_S)
         for _ in range(runs):
             began = time.time()
-            ages = [float(age) for age in standby.ask(holder(standby), AGES).split()]
+            ages = [float(age) for age in standby.query(holder(standby), AGES).split()]
             rates = [rate for at, rate in load.rates(writing) if at > began]
             yield Reading("under pgbench: throughput, tps", statistics.mean(rates))
             yield Reading("under pgbench: median lag in 20 s, ms", 1000 * statistics.median(ages))

@@ -40,7 +40,7 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
     for number, size in enumerate(SIZES_GB):
         for _ in range(runs):
             yield Reading(f"{size:g} GB: rejoin, s", _comes_back_s(cluster, nodes))
-            wal = cluster.ask(cluster.primary(), "select sum(size) from pg_ls_waldir()")
+            wal = cluster.query(cluster.primary(), "select sum(size) from pg_ls_waldir()")
             yield Reading(f"{size:g} GB: `pg_wal`, MB", int(wal) / 1e6)
         cluster.change(f"drop table filling_{number}")
     cluster.change("drop table diverging")

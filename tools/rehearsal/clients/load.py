@@ -118,7 +118,7 @@ def heavy_queries(cluster: Cluster, seconds: float) -> Iterator[None]:
     process = subprocess.Popen(command, stdin=quiet, stdout=quiet, stderr=quiet)
     try:
         primary = cluster.primary()
-        wait_for("heavy queries", lambda: cluster.ask(primary, connected) == str(ANALYSTS), PREPARE_S)
+        wait_for("heavy queries", lambda: cluster.try_query(primary, connected) == str(ANALYSTS), PREPARE_S)
         yield
     finally:
         process.kill()

@@ -189,5 +189,5 @@ def api_fault(lab: Lab, *words: str, undo: str) -> Iterator[None]:
 def _opened(run: TestRun, since: float) -> float | None:
     """Return when a primary first opened its gate after `since`, or None."""
     lab = run.cluster.lab
-    phases = read_phases(lab, lab.running("db"), since)
+    phases = read_phases(lab, lab.running("db"), since, check=False)
     return next((phase.at for phase in phases if phase.name == "opened"), None)

@@ -23,14 +23,17 @@ class Phase:
     epoch: int
 
 
-def read_phases(lab: Lab, nodes: Iterable[str], since: float) -> list[Phase]:
-    """Return the phase events of the agents on `nodes` after `since`, in chronological order."""
+def read_phases(lab: Lab, nodes: Iterable[str], since: float, check: bool = True) -> list[Phase]:
+    """Return the phase events of the agents on `nodes` after `since`, in chronological order.
+
+    Without `check`, a node whose journal cannot be read is left out, as during a fault.
+    """
     found: list[Phase] = []
     for node in nodes:
         journal = lab.execute(
             node,
             "journalctl", "-u", "failover-agent", "-o", "json", "--no-pager", f"--since=@{int(since)}",
-            check=False,
+            check=check,
         )  # fmt: skip
         found += [p for line in journal.splitlines() if (p := parse(node, line)) and p.at >= since]
     return sorted(found, key=lambda phase: phase.at)

@@ -62,18 +62,18 @@ def _local_writer(cluster: Cluster, node: str, told: list[Ack]) -> Iterator[None
 @contextmanager
 def _replay_paused(cluster: Cluster, nodes: Sequence[str]) -> Iterator[None]:
     for node in nodes:
-        cluster.ask(node, "select pg_wal_replay_pause()")
+        cluster.query(node, "select pg_wal_replay_pause()")
     try:
         wait_for("replay to pause", lambda: all(_is_paused(cluster, node) for node in nodes), timeout_s=30)
         yield
     finally:
         for node in cluster.nodes():
-            cluster.ask(node, "select pg_wal_replay_resume() where pg_is_in_recovery()")
+            cluster.try_query(node, "select pg_wal_replay_resume() where pg_is_in_recovery()")
 
 
 def _is_paused(cluster: Cluster, node: str) -> bool:
-    return cluster.ask(node, "select pg_get_wal_replay_pause_state()") == "paused"
+    return cluster.try_query(node, "select pg_get_wal_replay_pause_state()") == "paused"
 
 
 def _present(cluster: Cluster, node: str) -> set[int]:
-    return {int(row) for row in cluster.ask(node, "select id from rehearsal").split()}
+    return {int(row) for row in cluster.query(node, "select id from rehearsal").split()}

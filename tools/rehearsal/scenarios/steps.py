@@ -161,7 +161,7 @@ def result(
         raise RehearsalError(f"no writes around the step {name}", hint="Check the application host.")
     gone = [ack for ack in lost(acks, present) if ack.id not in run.judged]
     run.judged.update(ack.id for ack in gone)
-    phases = read_phases(run.cluster.lab, run.cluster.lab.running("db"), since - 0.05)
+    phases = read_phases(run.cluster.lab, run.cluster.lab.running("db"), since - 0.05, check=False)
     first_write = first_after_opening(phases, acks, since) or gap.ended
     return StepResult(
         name=name,
