@@ -1,5 +1,6 @@
 ---
-# A GitHub Actions workflow. The role must trust GitHub's OIDC provider. PRIMACY_URL is the URL of the release that the nodes run.
+# A GitHub Actions workflow. The role must trust GitHub's OIDC provider.
+# PRIMACY_REPOSITORY is the Git URL of your copy of Primacy. PRIMACY_COMMIT is the tag or commit that the nodes run.
 name: Maintain the database
 "on":
   schedule:
@@ -8,15 +9,21 @@ name: Maintain the database
 permissions: {id-token: write, contents: read}
 jobs:
   maintain:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     env:
-      URL: ${{ vars.PRIMACY_URL }}
+      REPOSITORY: ${{ vars.PRIMACY_REPOSITORY }}
+      COMMIT: ${{ vars.PRIMACY_COMMIT }}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with: {python-version: "3.13"}
-      - run: pip install 'ansible>=12,<13' boto3 pyjwt zstandard "primacy[controller] @ $URL"
-      - run: ansible-galaxy collection install --no-deps "$URL"
+      - name: Install the package and the collection from one commit, with the dependencies that it was tested with
+        working-directory: ${{ runner.temp }}
+        run: |
+          git clone --quiet "$REPOSITORY" primacy
+          git -C primacy checkout --quiet --detach "${COMMIT:?set the variable PRIMACY_COMMIT}"
+          pip install --constraint primacy/requirements.lock './primacy[controller]'
+          ansible-galaxy collection install --no-deps ./primacy/
       - uses: aws-actions/configure-aws-credentials@v4
         with:
           role-to-assume: arn:aws:iam::123456789012:role/shop-controller
