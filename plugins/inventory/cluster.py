@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import ipaddress
 import os
 import re
@@ -15,6 +16,7 @@ from ansible.errors import AnsibleError, AnsibleParserError
 from ansible.module_utils.common.dict_transformations import camel_dict_to_snake_dict
 from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructable
 from ansible.template import trust_as_template
+from ansible_collections.primacy.primacy.src.primacy.inventory.installation import ALREADY_COMPARED, mismatch
 
 try:
     import boto3
@@ -64,6 +66,7 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
 
     def parse(self, inventory: Any, loader: Any, path: str, cache: bool = True) -> None:
         super().parse(inventory, loader, path, cache)
+        self._warn_of_other_package()
         try:
             self._read_config_data(path)
             cluster, region = self._identity(Path(path).parent)
@@ -73,6 +76,19 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
             # By default Ansible only warns, and a playbook would take the cluster for one without instances.
             inventory.set_variable("all", "primacy__inventory_error", str(error))
             raise
+
+    def _warn_of_other_package(self) -> None:
+        """Warn if this Python has another version of Primacy, so that an upgrade of only one is noticed."""
+        collection = Path(__file__).resolve().parents[2]
+        is_installed = (collection / "MANIFEST.json").is_file()
+        if not is_installed or ALREADY_COMPARED in os.environ:
+            return
+
+        package = importlib.util.find_spec("primacy")
+        if package is None or package.origin is None:
+            return
+        if warning := mismatch(Path(package.origin).parents[1], collection):
+            self.display.warning(warning)
 
     def _identity(self, directory: Path) -> tuple[str, str]:
         """Return the cluster's name and region. Ansible itself reads group_vars only after the inventory."""

@@ -5,7 +5,6 @@ Unlike `programs.run`, it keeps the user's directory, environment and terminal, 
 
 from __future__ import annotations
 
-import base64
 import json
 import os
 import re
@@ -19,6 +18,7 @@ from typing import Any
 
 import click
 
+from primacy.cli import installation
 from primacy.cli.errors import Failure, InventoryUnreadable
 from primacy.cli.text import printable, progress
 from primacy.common.wait import deadline
@@ -29,6 +29,7 @@ PLAYBOOKS = CHECKOUT / "playbooks"
 WITH_COLLECTION = (f"--playbook-dir={PLAYBOOKS}",) if (PLAYBOOKS / "collections").is_dir() else ()
 # Ours first, because host_list would take its source for a host name.
 INVENTORY_PLUGINS = "primacy.primacy.generation,amazon.aws.aws_ec2,host_list,script,auto,yaml,ini"
+ACTION_PLUGINS = Path(__file__).with_name("action_plugins")
 PLAYBOOK_S = 24 * 3600.0
 QUIET = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_DISPLAY_OK_HOSTS": "1", "ANSIBLE_DEPRECATION_WARNINGS": "0"}
 NAME_IT = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and check your AWS credentials."
@@ -38,19 +39,22 @@ def render(
     statements: str, expression: str, args: Sequence[str], env: Mapping[str, str], timeout_s: float
 ) -> tuple[Any, str]:
     """Return the value of a Jinja expression, or None, and Ansible's output. `args` begin with a host."""
-    # Base64 between markers reads the same in the output of every callback plugin.
-    template = f"{statements}VALUE<{{{{ {expression} | to_json | b64encode }}}}>"
-    argv = [_program("ansible"), *args, "-m", "ansible.builtin.debug", "-a", json.dumps({"msg": template})]
-    try:
-        done = subprocess.run(
-            argv, env={**os.environ, **QUIET, **env}, input=b"", capture_output=True, timeout=timeout_s
-        )
-    except subprocess.TimeoutExpired:
-        message = f"Ansible did not read the inventory in {timeout_s:g} s"
-        raise InventoryUnreadable("InventoryUnreadable", message, NAME_IT) from None
-    output = (done.stderr + done.stdout).decode(errors="replace")
-    found = re.search(r"VALUE<([A-Za-z0-9+/=]+)>", output)
-    return json.loads(base64.b64decode(found[1])) if found else None, output
+    with tempfile.TemporaryDirectory(prefix="primacy-") as private:
+        file = Path(private) / "value.json"
+        task = {"path": str(file), "value": f"{statements}{{{{ {expression} | to_json }}}}"}
+        argv = [_program("ansible"), *args, "-m", "primacy_save_value", "-a", json.dumps(task)]
+        all_env = {**os.environ, **QUIET, "ANSIBLE_ACTION_PLUGINS": str(ACTION_PLUGINS), **env}
+        try:
+            done = subprocess.run(argv, env=all_env, input=b"", capture_output=True, timeout=timeout_s)
+        except subprocess.TimeoutExpired:
+            message = f"Ansible did not read the inventory in {timeout_s:g} s"
+            raise InventoryUnreadable("InventoryUnreadable", message, NAME_IT) from None
+
+        output = (done.stderr + done.stdout).decode(errors="replace")
+        if not file.exists():
+            installation.raise_if_ansible_crashed(output)
+            return None, output
+        return json.loads(file.read_bytes()), output
 
 
 def inventory_options(sources: Sequence[str]) -> list[str]:
@@ -103,8 +107,9 @@ def play(
 
 def _program(name: str) -> str:
     if not (path := shutil.which(name, path=Path(sys.executable).parent) or shutil.which(name)):
-        hint = f"Run: {sys.executable} -m pip install 'ansible>=12,<13'"
-        raise Failure("NotInstalled", "Ansible is not installed", hint)
+        raise Failure("NotInstalled", "Ansible is not installed", f"Run: {installation.INSTALL_ANSIBLE}")
+    if not PLAYBOOKS.is_dir():  # a checkout uses its own playbooks
+        installation.warn_of_other_collection()
     return path
 
 

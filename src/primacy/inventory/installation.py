@@ -1,0 +1,48 @@
+"""Compares the Python package with the Ansible collection. They are installed separately, from one source."""
+
+from __future__ import annotations
+
+import tomllib
+from importlib import metadata
+from pathlib import Path
+
+PACKAGES = ("primacy", "failover_agent")
+ALREADY_COMPARED = "_PRIMACY_VERSIONS_COMPARED"  # `primacy` sets this for the Ansible that it starts
+
+
+def mismatch(site_packages: Path, collection: Path) -> str:
+    """Return a warning if the package in `site_packages` is not the collection's, and otherwise "".
+
+    The sources are compared, because all commits between two releases have the same version number.
+    """
+    collection_source = collection / "src"
+    if site_packages.resolve() == collection_source.resolve():
+        return ""
+    if _sources(site_packages) == _sources(collection_source):
+        return ""
+
+    return (
+        f"VersionsDiffer: the Python package primacy ({_package_version(site_packages)}, in {site_packages})"
+        f" and the collection primacy.primacy ({_collection_version(collection)}, in {collection}) come from"
+        " different commits. The collection decides what the hosts get. HINT: install both from one URL:"
+        " pip install --force-reinstall 'primacy[controller] @ URL'"
+        " && ansible-galaxy collection install --no-deps --force URL"
+    )
+
+
+def _sources(directory: Path) -> dict[Path, bytes]:
+    files = [file for package in PACKAGES for file in (directory / package).rglob("*.py")]
+    return {file.relative_to(directory): file.read_bytes() for file in files}
+
+
+def _package_version(site_packages: Path) -> str:
+    installed = metadata.distributions(name="primacy", path=[str(site_packages)])
+    return next((distribution.version for distribution in installed), "unknown version")
+
+
+def _collection_version(collection: Path) -> str:
+    try:
+        project = tomllib.loads((collection / "pyproject.toml").read_text("utf-8"))
+    except (OSError, tomllib.TOMLDecodeError):
+        return "unknown version"
+    return str(project["project"]["version"])
