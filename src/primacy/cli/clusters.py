@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -13,6 +13,9 @@ from primacy.cli.errors import Failure
 from primacy.cli.remote import Json
 from primacy.cli.text import printable
 from primacy.common.ownership import CLUSTER, tag_of
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2.type_defs import InstanceTypeDef
 
 ROLE = "primacy:role"
 CHECK = (
@@ -37,7 +40,7 @@ def list_clusters(regions: Sequence[str], as_json: bool) -> None:
     """
     from primacy.controller import aws
 
-    filters = [{"Name": "tag-key", "Values": [CLUSTER]}, aws.NOT_TERMINATED]
+    filters = [aws.where("tag-key", CLUSTER), aws.NOT_TERMINATED]
     try:
         session = aws.session(regions[0] if regions else None)
         client = aws.clients(session, aws.BRIEF)
@@ -68,7 +71,7 @@ def list_clusters(regions: Sequence[str], as_json: bool) -> None:
         raise Failure("AwsCallFailed", message, CHECK)
 
 
-def _clusters(region: str, instances: Sequence[Any]) -> Iterator[Json]:
+def _clusters(region: str, instances: Sequence[InstanceTypeDef]) -> Iterator[Json]:
     ours = [one for one in instances if tag_of(one, ROLE)]
     for name in {tag_of(one, CLUSTER) for one in ours}:
         hosts = [one for one in ours if tag_of(one, CLUSTER) == name]

@@ -107,5 +107,6 @@ def tag_of(resource: Mapping[str, Any], key: str) -> str:
     return tags_from(resource.get("Tags")).get(key, "")
 
 
-def tag_list(tags: Tags, key: str = "Key", value: str = "Value") -> list[dict[str, str]]:
+def tag_list(tags: Tags, key: str = "Key", value: str = "Value") -> list[Any]:
+    """Return tags as AWS takes them. Each service's model has its own type for the same two fields."""
     return [{key: name, value: text} for name, text in tags.items()]

@@ -4,22 +4,47 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, cast
 
 import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.common.aws_clients import ClientFactory, by_service
 from primacy.common.errors import Failure
 from primacy.common.wait import call_with_retry
 
+if TYPE_CHECKING:
+    from boto3.session import Session
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import (
+        DescribeInstancesRequestPaginateTypeDef,
+        FilterTypeDef,
+        InstanceTypeDef,
+        NetworkInterfaceTypeDef,
+        RouteTableTypeDef,
+        SecurityGroupTypeDef,
+        SubnetTypeDef,
+        VolumeTypeDef,
+        VpcTypeDef,
+    )
+    from mypy_boto3_route53 import Route53Client
+    from mypy_boto3_route53.literals import VPCRegionType
+    from mypy_boto3_route53.type_defs import ListHostedZonesByVPCRequestTypeDef, VPCTypeDef
+
 ERRORS = (BotoCoreError, ClientError)  # AWS did not answer, or refused
 DENIED = ("AccessDenied", "AccessDeniedException", "UnauthorizedOperation")
-Client = Callable[..., Any]  # takes a service, and a region other than the cluster's
+Client = ClientFactory[...]  # takes a service, and a region other than the cluster's
+P = ParamSpec("P")
+T = TypeVar("T")
+Page = TypeVar("Page")
 STEP_S, VISIBLE_WITHIN_S = 2.0, 120.0  # AWS sends no notification
-NOT_TERMINATED = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
+NOT_TERMINATED: FilterTypeDef = {
+    "Name": "instance-state-name",
+    "Values": ["pending", "running", "stopping", "stopped"],
+}
 # Errors by code, and then those that only their message tells from lasting ones.
 _EARLY = re.compile(
     r"\(([\w.]+\.NotFound|NotFoundException|Incorrect(Instance)?State)\)|Invalid IAM Instance Profile"
@@ -38,22 +63,23 @@ PATIENT = profile(10, 60, attempts=6)  # for calls that a run cannot do without
 BRIEF = profile(5, 8, attempts=2)  # for a region or service that may be down, and must not hold up a run
 
 
-def session(region: str | None) -> Any:
+def session(region: str | None) -> Session:
     return boto3.session.Session(region_name=region)
 
 
-def client(service: str, region: str, config: Config = PATIENT) -> Any:
+@by_service
+def client(service: str, region: str, config: Config = PATIENT) -> object:
     return boto3.client(service, region_name=region, config=config)  # type: ignore[call-overload]
 
 
-def clients(source: Any, config: Config = PATIENT) -> Client:
+def clients(source: Session, config: Config = PATIENT) -> Client:
     """Return a factory that builds each client of a session once. Only the clients are thread-safe."""
 
     @functools.cache
-    def build(service: str, region: str | None = None, **credentials: str) -> Any:
-        return source.client(service, region_name=region, config=config, **credentials)
+    def build(service: str, region: str | None = None, **credentials: str) -> object:
+        return source.client(service, region_name=region, config=config, **credentials)  # type: ignore[call-overload]
 
-    return build
+    return by_service(build)
 
 
 def code_of(error: Exception) -> str:
@@ -61,7 +87,7 @@ def code_of(error: Exception) -> str:
     return error.response["Error"].get("Code", "") if isinstance(error, ClientError) else ""
 
 
-def unless(call: Callable[[], Any], *codes: str) -> Any:
+def unless(call: Callable[[], T], *codes: str) -> T | None:
     """Return the call's result, or None if it fails with one of these error codes."""
     try:
         return call()
@@ -80,33 +106,76 @@ def failing_as(name: str, hint: str, action: str = "") -> Iterator[None]:
         raise Failure(name, f"{action}: {error}." if action else f"{error}.", hint) from error
 
 
-def once_visible(call: Callable[..., Any], **parameters: object) -> Any:
+def once_visible(call: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     """Repeat a call for as long as AWS may not know that a resource was just created or deleted."""
 
     def is_early(error: Exception) -> bool:
         # A rule that is not found has been revoked.
         return code_of(error) not in ("", "InvalidPermission.NotFound") and bool(_EARLY.search(str(error)))
 
-    return call_with_retry(functools.partial(call, **parameters), is_early, VISIBLE_WITHIN_S, STEP_S)
+    return call_with_retry(lambda: call(*args, **kwargs), is_early, VISIBLE_WITHIN_S, STEP_S)
 
 
-def search(client: Any, operation: str, expression: str, **parameters: object) -> list[Any]:
-    """Return what a JMESPath expression selects from all pages of an operation."""
-    found = client.get_paginator(operation).paginate(**parameters).search(expression)
-    return [one for one in found if one is not None]  # None stands for a page without the key
+def where(name: str, *values: str) -> FilterTypeDef:
+    """Return a filter for one of EC2's Describe operations."""
+    return {"Name": name, "Values": list(values)}
 
 
-def instances(ec2: Any, **parameters: object) -> list[dict[str, Any]]:
-    return search(ec2, "describe_instances", "Reservations[].Instances[]", **parameters)
+def items(pages: Iterable[Page], of_page: Callable[[Page], Iterable[T] | None]) -> list[T]:
+    """Return the items of all pages. AWS may leave an empty list out, so `of_page` should use `get`."""
+    return [one for page in pages for one in of_page(page) or ()]
 
 
-def zones_of(route53: Any, vpc: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield the name and ID of each hosted zone of {VPCRegion, VPCId}. The operation has no paginator."""
-    page: dict[str, str] = {}
+def instances(
+    ec2: EC2Client, **request: Unpack[DescribeInstancesRequestPaginateTypeDef]
+) -> list[InstanceTypeDef]:
+    pages = ec2.get_paginator("describe_instances").paginate(**request)
+    reservations = items(pages, lambda page: page.get("Reservations"))
+    return items(reservations, lambda reservation: reservation.get("Instances"))
+
+
+def volumes(ec2: EC2Client, *filters: FilterTypeDef) -> list[VolumeTypeDef]:
+    pages = ec2.get_paginator("describe_volumes").paginate(Filters=filters)
+    return items(pages, lambda page: page.get("Volumes"))
+
+
+def vpcs(ec2: EC2Client, *filters: FilterTypeDef) -> list[VpcTypeDef]:
+    pages = ec2.get_paginator("describe_vpcs").paginate(Filters=filters)
+    return items(pages, lambda page: page.get("Vpcs"))
+
+
+def subnets(ec2: EC2Client, *filters: FilterTypeDef) -> list[SubnetTypeDef]:
+    pages = ec2.get_paginator("describe_subnets").paginate(Filters=filters)
+    return items(pages, lambda page: page.get("Subnets"))
+
+
+def route_tables(ec2: EC2Client, *filters: FilterTypeDef) -> list[RouteTableTypeDef]:
+    pages = ec2.get_paginator("describe_route_tables").paginate(Filters=filters)
+    return items(pages, lambda page: page.get("RouteTables"))
+
+
+def security_groups(ec2: EC2Client, *filters: FilterTypeDef) -> list[SecurityGroupTypeDef]:
+    pages = ec2.get_paginator("describe_security_groups").paginate(Filters=filters)
+    return items(pages, lambda page: page.get("SecurityGroups"))
+
+
+def network_interfaces(ec2: EC2Client, *filters: FilterTypeDef) -> list[NetworkInterfaceTypeDef]:
+    pages = ec2.get_paginator("describe_network_interfaces").paginate(Filters=filters)
+    return items(pages, lambda page: page.get("NetworkInterfaces"))
+
+
+def zone_vpc(region: str, vpc_id: str) -> VPCTypeDef:
+    """Return a VPC as Route 53 names it. Its model lists the regions that existed at its release."""
+    return {"VPCRegion": cast("VPCRegionType", region), "VPCId": vpc_id}
+
+
+def zones_of(route53: Route53Client, vpc: VPCTypeDef) -> Iterator[tuple[str, str]]:
+    """Yield the name and ID of each hosted zone of a VPC. The operation has no paginator."""
+    request: ListHostedZonesByVPCRequestTypeDef = {"VPCId": vpc["VPCId"], "VPCRegion": vpc["VPCRegion"]}
     while True:
-        found = route53.list_hosted_zones_by_vpc(**vpc, **page)
+        found = route53.list_hosted_zones_by_vpc(**request)
         for zone in found["HostedZoneSummaries"]:
             yield zone["Name"].rstrip("."), zone["HostedZoneId"].rpartition("/")[2]
         if not found.get("NextToken"):
             return
-        page = {"NextToken": found["NextToken"]}
+        request["NextToken"] = found["NextToken"]

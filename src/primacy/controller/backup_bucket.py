@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from botocore.exceptions import ClientError
 
@@ -13,10 +13,23 @@ from primacy.controller import aws, program
 from primacy.controller.aws import DENIED, unless
 from primacy.controller.ownership.guard import complete_tags, refuse_foreign
 
+if TYPE_CHECKING:
+    from mypy_boto3_s3 import S3Client
+    from mypy_boto3_s3.literals import BucketLocationConstraintType
+    from mypy_boto3_s3.type_defs import (
+        CreateBucketConfigurationTypeDef,
+        CreateBucketRequestTypeDef,
+        LifecycleRuleTypeDef,
+        PublicAccessBlockConfigurationTypeDef,
+        ServerSideEncryptionByDefaultTypeDef,
+        ServerSideEncryptionRuleTypeDef,
+        WaiterConfigTypeDef,
+    )
+
 ENDED_AFTER_DAYS = 7
-UNTIL_VISIBLE = {"Delay": 1, "MaxAttempts": 60}
+UNTIL_VISIBLE: WaiterConfigTypeDef = {"Delay": 1, "MaxAttempts": 60}
 IF_UNTAGGED = "If an interrupted run of this cluster created it, add the tag primacy:cluster yourself."
-RULE = {
+RULE: LifecycleRuleTypeDef = {
     "ID": "primacy",
     "Status": "Enabled",
     "Filter": {"Prefix": ""},
@@ -24,9 +37,13 @@ RULE = {
     "Expiration": {"ExpiredObjectDeleteMarker": True},
     "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": ENDED_AFTER_DAYS},
 }
-PRIVATE = dict.fromkeys(
-    ("BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"), True
-)
+PRIVATE: PublicAccessBlockConfigurationTypeDef = {
+    "BlockPublicAcls": True,
+    "IgnorePublicAcls": True,
+    "BlockPublicPolicy": True,
+    "RestrictPublicBuckets": True,
+}
+T = TypeVar("T")
 
 
 def tls_only(bucket: str) -> str:
@@ -41,17 +58,19 @@ def tls_only(bucket: str) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
 
-def encryption(kms_key: str) -> dict[str, Any]:
-    how = {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": kms_key} if kms_key else {"SSEAlgorithm": "AES256"}
+def encryption(kms_key: str) -> ServerSideEncryptionRuleTypeDef:
+    how: ServerSideEncryptionByDefaultTypeDef = (
+        {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": kms_key} if kms_key else {"SSEAlgorithm": "AES256"}
+    )
     return {"ApplyServerSideEncryptionByDefault": how, "BucketKeyEnabled": bool(kms_key)}
 
 
-def find(s3: Any, bucket: str) -> Resource | None:
+def find(s3: S3Client, bucket: str) -> Resource | None:
     return _resource(s3, bucket) if unless_missing(lambda: s3.head_bucket(Bucket=bucket)) else None
 
 
-def _resource(s3: Any, bucket: str) -> Resource:
-    tags = tags_from((unless_missing(lambda: s3.get_bucket_tagging(Bucket=bucket)) or {}).get("TagSet"))
+def _resource(s3: S3Client, bucket: str) -> Resource:
+    tags = tags_from(unless_missing(lambda: s3.get_bucket_tagging(Bucket=bucket).get("TagSet")))
 
     def add_tags(missing: Tags) -> None:  # S3 replaces the whole set
         s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": tag_list({**tags, **missing})})
@@ -60,50 +79,52 @@ def _resource(s3: Any, bucket: str) -> Resource:
     return Resource("bucket", bucket, tags, add_tags, remedy)
 
 
-def _create(s3: Any, region: str, bucket: str, owner: Owner) -> None:
+def _create(s3: S3Client, region: str, bucket: str, owner: Owner) -> None:
     """Tags in the creating call need s3:TagResource, which a released controller's policy lacks."""
-    where = {"LocationConstraint": region} if region != "us-east-1" else {}
-    tagged = where | {"Tags": tag_list(owner.tags())}
+    plain: CreateBucketRequestTypeDef = {"Bucket": bucket}
+    tagged: CreateBucketConfigurationTypeDef = {"Tags": tag_list(owner.tags())}
+    if region != "us-east-1":
+        tagged["LocationConstraint"] = cast("BucketLocationConstraintType", region)
+        plain["CreateBucketConfiguration"] = {"LocationConstraint": tagged["LocationConstraint"]}
     excuses = () if owner.custom_tags else DENIED
     if not unless(lambda: s3.create_bucket(Bucket=bucket, CreateBucketConfiguration=tagged), *excuses):
-        s3.create_bucket(Bucket=bucket, **({"CreateBucketConfiguration": where} if where else {}))
+        s3.create_bucket(**plain)
     # A new bucket may answer 404 for a moment, and without its tags the next run would refuse it.
     s3.get_waiter("bucket_exists").wait(Bucket=bucket, WaiterConfig=UNTIL_VISIBLE)
     if not owner.tags().items() <= (created := _resource(s3, bucket)).tags.items():
         created.add_tags(owner.tags())
 
 
-def settle(s3: Any, region: str, bucket: str, owner: Owner, kms_key: str) -> Iterator[str]:
+def settle(s3: S3Client, region: str, bucket: str, owner: Owner, kms_key: str) -> Iterator[str]:
     """Apply and yield each change. Versioning comes last, so it marks a complete bucket. Raises Taken."""
-    named = {"Bucket": bucket}
     refuse_foreign(owner, existing := find(s3, bucket))
     if existing is None:
         _create(s3, region, bucket, owner)
         yield "bucket"
     elif complete_tags(existing, owner):
         yield "tags"
-    if not unless_missing(lambda: s3.get_public_access_block(**named)):
-        s3.put_public_access_block(**named, PublicAccessBlockConfiguration=PRIVATE)
+    if not unless_missing(lambda: s3.get_public_access_block(Bucket=bucket)):
+        s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=PRIVATE)
         yield "public access"
-    if not unless_missing(lambda: s3.get_bucket_policy(**named)):
-        s3.put_bucket_policy(**named, Policy=tls_only(bucket))
+    if not unless_missing(lambda: s3.get_bucket_policy(Bucket=bucket)):
+        s3.put_bucket_policy(Bucket=bucket, Policy=tls_only(bucket))
         yield "policy"
     wanted = encryption(kms_key)
-    found = unless_missing(lambda: s3.get_bucket_encryption(**named))
+    found = unless_missing(lambda: s3.get_bucket_encryption(Bucket=bucket))
     rules = found["ServerSideEncryptionConfiguration"]["Rules"] if found else []
-    how = "ApplyServerSideEncryptionByDefault"
+    how: Final = "ApplyServerSideEncryptionByDefault"
     if not rules or (kms_key and rules[0][how] != wanted[how]):
-        s3.put_bucket_encryption(**named, ServerSideEncryptionConfiguration={"Rules": [wanted]})
+        s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [wanted]})
         yield "encryption"
-    if not unless_missing(lambda: s3.get_bucket_lifecycle_configuration(**named)):
-        s3.put_bucket_lifecycle_configuration(**named, LifecycleConfiguration={"Rules": [RULE]})
+    if not unless_missing(lambda: s3.get_bucket_lifecycle_configuration(Bucket=bucket)):
+        s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [RULE]})
         yield "lifecycle"
-    if s3.get_bucket_versioning(**named).get("Status") != "Enabled":
-        s3.put_bucket_versioning(**named, VersioningConfiguration={"Status": "Enabled"})
+    if s3.get_bucket_versioning(Bucket=bucket).get("Status") != "Enabled":
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
         yield "versions"
 
 
-def unless_missing(call: Any) -> Any:
+def unless_missing(call: Callable[[], T]) -> T | None:
     """Return the result of the S3 call, or None if S3 responds with 404."""
     try:
         return call()

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from typing import Any
+from typing import TYPE_CHECKING
 
 from botocore import exceptions
 from botocore.exceptions import ClientError
@@ -25,14 +25,18 @@ from primacy.controller.aws import DENIED, Client, unless
 from primacy.controller.backup_bucket import settle, unless_missing
 from primacy.controller.ownership.guard import complete_tags, is_foreign, refuse_foreign
 
+if TYPE_CHECKING:
+    from mypy_boto3_s3 import S3Client
+    from mypy_boto3_s3.type_defs import ReplicationConfigurationOutputTypeDef, ReplicationRuleOutputTypeDef
+
 RULE, PREFIX = "primacy-copy", "primacy/"
 REPLICATED_WITHIN = timedelta(minutes=15)  # typically
 NAME_MAX = 63
 
 
-def rule_for(copy: Mapping[str, str]) -> dict[str, Any]:
+def rule_for(copy: Mapping[str, str]) -> ReplicationRuleOutputTypeDef:
     """Build the replication rule. It replicates delete markers, so retention also applies to the copy."""
-    rule: dict[str, Any] = {
+    rule: ReplicationRuleOutputTypeDef = {
         "ID": RULE,
         "Priority": 0,
         "Status": "Enabled",
@@ -78,7 +82,7 @@ def find_copy(client: Client, owner: Owner, bucket: str, region: str) -> tuple[s
     return second, found_second
 
 
-def _is_our_released_copy(client: Client, owner: Owner, bucket: str, other: Any, copy: str) -> bool:
+def _is_our_released_copy(client: Client, owner: Owner, bucket: str, other: S3Client, copy: str) -> bool:
     """It has no region tag. It is ours if we replicate to it, or if nobody does and it has our backups."""
     if destination(client("s3"), bucket) == copy:
         return True
@@ -87,7 +91,7 @@ def _is_our_released_copy(client: Client, owner: Owner, bucket: str, other: Any,
     return bool(is_unused) and _system(other, copy, owner) in ([], _system(client("s3"), bucket, owner))
 
 
-def destination(s3: Any, bucket: str) -> str:
+def destination(s3: S3Client, bucket: str) -> str:
     """Return the bucket to which our rule replicates, or an empty string."""
     rules = _replication(s3, bucket, is_needed=False).get("Rules", ())
     return next((_destination(rule)[0] for rule in rules if rule.get("ID") == RULE), "")
@@ -136,7 +140,11 @@ def replicate(client: Client, owner: Owner, bucket: str, copy: Mapping[str, str]
 
 
 def _start(
-    client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], before: Mapping[str, Any]
+    client: Client,
+    owner: Owner,
+    bucket: str,
+    copy: Mapping[str, str],
+    before: ReplicationConfigurationOutputTypeDef,
 ) -> Iterator[str]:
     s3, other, iam = client("s3"), client("s3", copy["region"]), client("iam")
     name, found = find_copy(client, owner, bucket, copy["region"])
@@ -156,7 +164,7 @@ def _start(
     yield from backup_role.settle(iam, owner, copy, backup_role.policy_for(source, copy))
     arn = iam.get_role(RoleName=role)["Role"]["Arn"]
     if is_new or before["Role"] != arn:
-        if (former := before.get("Role", arn).rpartition("/")[2]) != role:
+        if (former := (before["Role"] or arn).rpartition("/")[2]) != role:
             yield from backup_role.delete(iam, owner, former)
         s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": arn, "Rules": [wanted]})
         is_new = True
@@ -164,7 +172,7 @@ def _start(
     yield from _catch_up(s3, bucket, other, name, timedelta() if is_new else REPLICATED_WITHIN)
 
 
-def _system(s3: Any, bucket: str, owner: Owner) -> list[bytes]:
+def _system(s3: S3Client, bucket: str, owner: Owner) -> list[bytes]:
     """Return the system identifier of the cluster's backups in a bucket, as a list of one or none."""
     found = unless_missing(
         lambda: s3.get_object(Bucket=bucket, Key=f"{PREFIX}backup/{owner.cluster}/backup.info")
@@ -172,19 +180,19 @@ def _system(s3: Any, bucket: str, owner: Owner) -> list[bytes]:
     return re.findall(rb"^db-system-id=(\d+)", found["Body"].read(), re.MULTILINE) if found else []
 
 
-def _replication(s3: Any, bucket: str, is_needed: bool) -> dict[str, Any]:
+def _replication(s3: S3Client, bucket: str, is_needed: bool) -> ReplicationConfigurationOutputTypeDef:
     """Return the replication's Role and Rules. A controller that uses no copy needs no permission for it."""
     excuses = () if is_needed else DENIED
     found = unless(lambda: unless_missing(lambda: s3.get_bucket_replication(Bucket=bucket)), *excuses)
-    return dict(found["ReplicationConfiguration"]) if found else {}
+    return found["ReplicationConfiguration"] if found else {"Role": "", "Rules": []}
 
 
-def _destination(rule: Mapping[str, Any]) -> tuple[str, str]:
+def _destination(rule: ReplicationRuleOutputTypeDef) -> tuple[str, str]:
     key = rule["Destination"].get("EncryptionConfiguration", {}).get("ReplicaKmsKeyID", "")
     return rule["Destination"]["Bucket"].rpartition(":")[2], key
 
 
-def _catch_up(s3: Any, bucket: str, other: Any, copy: str, older_than: timedelta) -> Iterator[str]:
+def _catch_up(s3: S3Client, bucket: str, other: S3Client, copy: str, older_than: timedelta) -> Iterator[str]:
     """Copy the missing objects. Backup catalogs come last, so that they never list a missing file."""
     have, before = _objects(other, copy), datetime.now(UTC) - older_than
     missing = [
@@ -206,7 +214,7 @@ def _catch_up(s3: Any, bucket: str, other: Any, copy: str, older_than: timedelta
         yield f"{len(missing)} objects"
 
 
-def _objects(s3: Any, bucket: str) -> dict[str, datetime]:
+def _objects(s3: S3Client, bucket: str) -> dict[str, datetime]:
     pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=PREFIX)
     return {found["Key"]: found["LastModified"] for page in pages for found in page.get("Contents", ())}
 

@@ -5,11 +5,15 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.ownership import REGION, Owner, Resource, tag_list, tags_from
 from primacy.controller.aws import unless
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
+
+if TYPE_CHECKING:
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_iam.type_defs import CreateRoleRequestTypeDef
 
 POLICY, MISSING = "replication", "NoSuchEntity"
 TRUST = {"Effect": "Allow", "Principal": {"Service": "s3.amazonaws.com"}, "Action": "sts:AssumeRole"}
@@ -20,7 +24,7 @@ def name_of(iam_prefix: str) -> str:
     return f"{iam_prefix}-backup-copy"
 
 
-def find(iam: Any, name: str) -> Resource | None:
+def find(iam: IAMClient, name: str) -> Resource | None:
     """A released role has no region tag, but its policy names the source bucket, and that its region."""
     found = unless(lambda: iam.get_role(RoleName=name), MISSING)
     if found is None:
@@ -37,39 +41,41 @@ def find(iam: Any, name: str) -> Resource | None:
     )
 
 
-def settle(iam: Any, owner: Owner, copy: Mapping[str, str], wanted: dict[str, Any]) -> Iterator[str]:
+def settle(iam: IAMClient, owner: Owner, copy: Mapping[str, str], wanted: dict[str, Any]) -> Iterator[str]:
     """Apply and yield each change. An existing role keeps its path, which IAM cannot change. Raises Taken."""
     name, boundary = name_of(copy["iam_prefix"]), copy["iam_boundary"]
-    bounded = {"RoleName": name} | ({"PermissionsBoundary": boundary} if boundary else {})
     refuse_foreign(owner, found := find(iam, name))
     if found is None:
-        iam.create_role(
-            **bounded,
-            Path=copy["iam_path"],
-            Description=f"S3 copies the backups of {owner.cluster} to {copy['region']}",
-            AssumeRolePolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [TRUST]}),
-            Tags=tag_list(owner.tags()),
-        )
+        request: CreateRoleRequestTypeDef = {
+            "RoleName": name,
+            "Path": copy["iam_path"],
+            "Description": f"S3 copies the backups of {owner.cluster} to {copy['region']}",
+            "AssumeRolePolicyDocument": json.dumps({"Version": "2012-10-17", "Statement": [TRUST]}),
+            "Tags": tag_list(owner.tags()),
+        }
+        if boundary:
+            request["PermissionsBoundary"] = boundary
+        iam.create_role(**request)
         iam.get_waiter("role_exists").wait(RoleName=name)
         yield "role"
     elif boundary:
         has = iam.get_role(RoleName=name)["Role"].get("PermissionsBoundary", {})
         if has.get("PermissionsBoundaryArn") != boundary:
-            iam.put_role_permissions_boundary(**bounded)
+            iam.put_role_permissions_boundary(RoleName=name, PermissionsBoundary=boundary)
             yield "boundary"
     if _policy(iam, name) != wanted:
         iam.put_role_policy(RoleName=name, PolicyName=POLICY, PolicyDocument=json.dumps(wanted))
         yield "role's policy"
 
 
-def delete(iam: Any, owner: Owner, name: str) -> Iterator[str]:
+def delete(iam: IAMClient, owner: Owner, name: str) -> Iterator[str]:
     """Delete the role if it is ours."""
     if not is_ours(find(iam, name), owner):
         return
     for policy in iam.list_role_policies(RoleName=name)["PolicyNames"]:
         iam.delete_role_policy(RoleName=name, PolicyName=policy)
-    for policy in iam.list_attached_role_policies(RoleName=name)["AttachedPolicies"]:
-        iam.detach_role_policy(RoleName=name, PolicyArn=policy["PolicyArn"])
+    for attached in iam.list_attached_role_policies(RoleName=name)["AttachedPolicies"]:
+        iam.detach_role_policy(RoleName=name, PolicyArn=attached["PolicyArn"])
     iam.delete_role(RoleName=name)
     yield "role deleted"
 
@@ -101,6 +107,6 @@ def _allow(sid: str, actions: list[str], resource: str) -> dict[str, Any]:
     return {"Sid": sid, "Effect": "Allow", "Action": actions, "Resource": resource}
 
 
-def _policy(iam: Any, name: str) -> Any:
+def _policy(iam: IAMClient, name: str) -> object:
     found = unless(lambda: iam.get_role_policy(RoleName=name, PolicyName=POLICY), MISSING)
     return found["PolicyDocument"] if found else None

@@ -6,20 +6,32 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.common.wait import poll
 from primacy.controller import aws, program
-from primacy.controller.aws import search, unless
+from primacy.controller.aws import items, unless
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name, alarms, dashboard, is_dashboard_of
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.node.monitor.cloudwatch import names
+
+if TYPE_CHECKING:
+    from mypy_boto3_cloudwatch import CloudWatchClient
+    from mypy_boto3_cloudwatch.type_defs import (
+        CompositeAlarmTypeDef,
+        MetricAlarmTypeDef,
+        PutDashboardInputTypeDef,
+    )
+    from mypy_boto3_logs import CloudWatchLogsClient
+    from mypy_boto3_logs.type_defs import LogGroupTypeDef
+
+    Alarm = MetricAlarmTypeDef | CompositeAlarmTypeDef
 
 RECENT = timedelta(minutes=3)
 ASK_EVERY_S = 5.0
@@ -42,7 +54,7 @@ class Request:
 
 
 class CloudWatch:
-    def __init__(self, request: Request, cloudwatch: Any, logs: Any) -> None:
+    def __init__(self, request: Request, cloudwatch: CloudWatchClient, logs: CloudWatchLogsClient) -> None:
         self._request, self._cloudwatch, self._logs = request, cloudwatch, logs
         self._groups = [names.log_group(request.cluster, log) for log in names.LOGS]
         self._dashboard = f"primacy-{request.cluster}-{request.region}"  # all regions share the names
@@ -57,7 +69,7 @@ class CloudWatch:
         if (body := self._found_dashboard()) is not None:
             yield self._board(body)
 
-    def own_alarms(self) -> dict[str, dict[str, Any]]:
+    def own_alarms(self) -> dict[str, Alarm]:
         """Return the alarms that are the cluster's, by name. A caller that may not read any has made none."""
         found = unless(self._found_alarms, *aws.DENIED) or {}
         return {name: alarm for name, alarm in found.items() if is_ours(self._alarm(alarm), self._owner)}
@@ -85,19 +97,21 @@ class CloudWatch:
         if not request.topic:
             self.notes.append("Nobody is notified if all nodes are down. HINT: set primacy_sns_topic.")
         for alarm in alarms(request.cluster, request.topic):
-            existing = found.get(alarm["AlarmName"], {})
+            existing: Mapping[str, object] = found.get(alarm["AlarmName"], {})
             differs = any(existing.get(key) != value for key, value in alarm.items())
             if differs and self._changes(f"put {alarm['AlarmName']}"):
-                self._cloudwatch.put_metric_alarm(**alarm, Tags=tags)
+                alarm["Tags"] = tags
+                self._cloudwatch.put_metric_alarm(**alarm)
         arns = [alarm["AlarmArn"] for _, alarm in sorted(self._found_alarms().items())]
         body = dashboard(request.cluster, request.region, sorted(request.nodes), arns, request.has_partner)
         if board != body and self._changes(f"put {self._dashboard}"):
-            parameters: dict[str, object] = {
+            parameters: PutDashboardInputTypeDef = {
                 "DashboardName": self._dashboard,
                 "DashboardBody": json.dumps(body),
             }
-            accepted = self._cloudwatch.meta.service_model.operation_model("PutDashboard").input_shape.members
-            if board is None and self._owner.custom_tags and "Tags" in accepted:  # only in a recent botocore
+            shape = self._cloudwatch.meta.service_model.operation_model("PutDashboard").input_shape
+            takes_tags = shape is not None and "Tags" in shape.members  # only in a recent botocore
+            if board is None and self._owner.custom_tags and takes_tags:
                 parameters["Tags"] = tags
             put = self._cloudwatch.put_dashboard(**parameters)
             self.notes += [problem["Message"] for problem in put.get("DashboardValidationMessages", ())]
@@ -137,18 +151,28 @@ class CloudWatch:
             self.notes.append(f"The {resource.kind} {resource.name} was kept: it is not this cluster's.")
         return ours
 
-    def _group(self, found: dict[str, Any]) -> Resource:
-        logs, named = self._logs, {"resourceArn": found["arn"].removesuffix(":*")}
-        tags = logs.list_tags_for_resource(**named).get("tags", {})
+    def _group(self, found: LogGroupTypeDef) -> Resource:
+        logs = self._logs
+        arn = found["arn"].removesuffix(":*")
+        tags = logs.list_tags_for_resource(resourceArn=arn).get("tags", {})
         return Resource(
-            "log group", found["logGroupName"], tags, lambda t: logs.tag_resource(**named, tags=t), REMEDY
+            "log group",
+            found["logGroupName"],
+            tags,
+            lambda t: logs.tag_resource(resourceArn=arn, tags=t),
+            REMEDY,
         )
 
-    def _alarm(self, found: dict[str, Any]) -> Resource:
-        api, named = self._cloudwatch, {"ResourceARN": found["AlarmArn"]}
-        tags = tags_from(api.list_tags_for_resource(**named).get("Tags"))
+    def _alarm(self, found: Alarm) -> Resource:
+        api = self._cloudwatch
+        arn = found["AlarmArn"]
+        tags = tags_from(api.list_tags_for_resource(ResourceARN=arn).get("Tags"))
         return Resource(
-            "alarm", found["AlarmName"], tags, lambda t: api.tag_resource(**named, Tags=tag_list(t)), REMEDY
+            "alarm",
+            found["AlarmName"],
+            tags,
+            lambda t: api.tag_resource(ResourceARN=arn, Tags=tag_list(t)),
+            REMEDY,
         )
 
     def _board(self, body: Any) -> Resource:
@@ -188,18 +212,20 @@ class CloudWatch:
         )["Datapoints"]
         return any(metric != "Serving" or point["Maximum"] for point in points)
 
-    def _found_groups(self) -> dict[str, dict[str, Any]]:
+    def _found_groups(self) -> dict[str, LogGroupTypeDef]:
         prefix = names.log_group(self._request.cluster, "")
-        groups = search(self._logs, "describe_log_groups", "logGroups", logGroupNamePrefix=prefix)
+        pages = self._logs.get_paginator("describe_log_groups").paginate(logGroupNamePrefix=prefix)
+        groups = items(pages, lambda page: page.get("logGroups"))
         found = {group["logGroupName"]: group for group in groups}
         return {group: found[group] for group in self._groups if group in found}
 
-    def _found_alarms(self) -> dict[str, dict[str, Any]]:
+    def _found_alarms(self) -> dict[str, Alarm]:
         ours = [alarm_name(self._request.cluster, alarm) for alarm in ALARMS]
         found = self._cloudwatch.describe_alarms(
             AlarmNames=ours, AlarmTypes=["MetricAlarm", "CompositeAlarm"]
         )
-        return {a["AlarmName"]: a for a in (*found["MetricAlarms"], *found.get("CompositeAlarms", ()))}
+        listed: list[Alarm] = [*found["MetricAlarms"], *found.get("CompositeAlarms", ())]
+        return {alarm["AlarmName"]: alarm for alarm in listed}
 
     def _found_dashboard(self) -> object:
         get = partial(self._cloudwatch.get_dashboard, DashboardName=self._dashboard)

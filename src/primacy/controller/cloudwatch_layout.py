@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.node.monitor.cloudwatch import names
+
+if TYPE_CHECKING:
+    from mypy_boto3_cloudwatch.literals import ComparisonOperatorType
+    from mypy_boto3_cloudwatch.type_defs import PutMetricAlarmInputTypeDef
 
 Json = dict[str, Any]
 GRID_WIDTH, GRAPH_WIDTH = 24, 8
@@ -17,7 +21,7 @@ class Alarm:
     name: str
     description: str
     metric: str
-    comparison: str
+    comparison: ComparisonOperatorType
     threshold: float
     period_s: int
     periods: int
@@ -79,7 +83,7 @@ def alarm_name(cluster: str, alarm: Alarm) -> str:
     return f"primacy-{cluster}-{alarm.name}"
 
 
-def alarms(cluster: str, topic: str) -> list[Json]:
+def alarms(cluster: str, topic: str) -> list[PutMetricAlarmInputTypeDef]:
     """Return the arguments of each PutMetricAlarm."""
     return [
         {

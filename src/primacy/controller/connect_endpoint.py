@@ -5,8 +5,9 @@ A VPC can have one, so an existing one is used as it is. primacy.controller.netw
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
@@ -14,32 +15,35 @@ from primacy.common.errors import Failure
 from primacy.common.ownership import Owner
 from primacy.common.wait import poll
 from primacy.controller import aws, program
-from primacy.controller.aws import code_of, once_visible, search, unless
+from primacy.controller.aws import code_of, items, once_visible, unless, where
 from primacy.controller.network.vpc import CONNECT, GROUP, Part, Vpc, listed, tagged
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import Ec2InstanceConnectEndpointTypeDef, IpPermissionTypeDef
 
 USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CREATING, DELETING = "create-in-progress", "delete-in-progress"
 PATIENCE_S = 900.0
 
-Endpoint = dict[str, Any]
 
-
-def endpoints(ec2: Any, vpc_id: str = "") -> list[Endpoint]:
+def endpoints(ec2: EC2Client, vpc_id: str = "") -> list[Ec2InstanceConnectEndpointTypeDef]:
     """Return the endpoints of the VPC, or of the region, except deleted ones."""
-    narrowed = {"Filters": [{"Name": "vpc-id", "Values": [vpc_id]}]} if vpc_id else {}
-    found = search(ec2, "describe_instance_connect_endpoints", "InstanceConnectEndpoints", **narrowed)
+    filters = [where("vpc-id", vpc_id)] if vpc_id else []
+    pages = ec2.get_paginator("describe_instance_connect_endpoints").paginate(Filters=filters)
+    found = items(pages, lambda page: page.get("InstanceConnectEndpoints"))
     return [one for one in found if one["State"] != "delete-complete"]
 
 
-def is_ours(endpoint: Endpoint, owner: Owner) -> bool:
+def is_ours(endpoint: Ec2InstanceConnectEndpointTypeDef, owner: Owner) -> bool:
     return Part(CONNECT, id_of(endpoint), endpoint).is_from(owner)
 
 
-def id_of(endpoint: Endpoint) -> str:
+def id_of(endpoint: Ec2InstanceConnectEndpointTypeDef) -> str:
     return str(endpoint["InstanceConnectEndpointId"])
 
 
-def create(ec2: Any, owner: Owner, vpc_id: str, *subnets: str) -> dict[str, object]:
+def create(ec2: EC2Client, owner: Owner, vpc_id: str, *subnets: str) -> dict[str, object]:
     """Start to create an endpoint, unless the VPC has one. One of ours that failed is replaced."""
     found = endpoints(ec2, vpc_id)
     if any(one["State"] in USABLE for one in found):
@@ -75,7 +79,7 @@ def create(ec2: Any, owner: Owner, vpc_id: str, *subnets: str) -> dict[str, obje
     return {"changed": True, "awaited": [id_of(created["InstanceConnectEndpoint"])]}
 
 
-def delete(ec2: Any, name: str) -> None:
+def delete(ec2: EC2Client, name: str) -> None:
     """Start to delete an endpoint. EC2 accepts that only while it is not working on it."""
     found = state(ec2, name)[0]
     if found in (DELETING, "delete-complete", ""):
@@ -85,39 +89,54 @@ def delete(ec2: Any, name: str) -> None:
     ec2.delete_instance_connect_endpoint(InstanceConnectEndpointId=name)
 
 
-def state(ec2: Any, name: str) -> tuple[str, str]:
+def state(ec2: EC2Client, name: str) -> tuple[str, str]:
     """Return the endpoint's state and message, both empty if EC2 does not list it."""
-    by_id = [{"Name": "instance-connect-endpoint-id", "Values": [name]}]
+    by_id = [where("instance-connect-endpoint-id", name)]
     found = ec2.describe_instance_connect_endpoints(Filters=by_id)["InstanceConnectEndpoints"]
     return (found[0]["State"], found[0].get("StateMessage", "")) if found else ("", "")
 
 
-def _group(ec2: Any, owner: Owner, vpc_id: str) -> str:
+def _group(ec2: EC2Client, owner: Owner, vpc_id: str) -> str:
     """Return the ID of the endpoint's security group, which allows nothing but SSH into the VPC."""
     name = f"{owner.cluster}-connect"
     named = listed(ec2, GROUP, {"vpc-id": [vpc_id], "group-name": [name]})
     # EC2 refuses to create the group if a foreign one has its name.
-    found = [one.fields for one in named if one.is_from(owner)] or [
+    found = [one.id for one in named if one.is_from(owner)] or [
         ec2.create_security_group(
             GroupName=name,
             Description="SSH from the Instance Connect Endpoint into the VPC",
             VpcId=vpc_id,
             TagSpecifications=tagged("security-group", owner, name),
-        )
+        )["GroupId"]
     ]
-    group = str(found[0]["GroupId"])
-    ssh = {"IpProtocol": "tcp", "FromPort": 22, "ToPort": 22}
-    everything = {"IpProtocol": "-1", "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}
+    group = found[0]
+
+    def change(call: Callable[[], object]) -> None:
+        # Either error means that an earlier run has done it.
+        unless(lambda: once_visible(call), "InvalidPermission.Duplicate", "InvalidPermission.NotFound")
+
     tags = tagged("security-group-rule", owner)
-    authorize = partial(ec2.authorize_security_group_egress, TagSpecifications=tags)
-    changes = [(authorize, ssh | {"IpRanges": [{"CidrIp": block}]}) for block in Vpc(ec2, vpc_id).blocks()]
-    for change, rule in (*changes, (ec2.revoke_security_group_egress, everything)):
-        apply = partial(once_visible, change, GroupId=group, IpPermissions=[rule])
-        unless(apply, "InvalidPermission.Duplicate", "InvalidPermission.NotFound")  # done by an earlier run
+    for block in Vpc(ec2, vpc_id).blocks():
+        ssh: IpPermissionTypeDef = {
+            "IpProtocol": "tcp",
+            "FromPort": 22,
+            "ToPort": 22,
+            "IpRanges": [{"CidrIp": block}],
+        }
+        change(
+            partial(
+                ec2.authorize_security_group_egress,
+                GroupId=group,
+                IpPermissions=[ssh],
+                TagSpecifications=tags,
+            )
+        )
+    everything: IpPermissionTypeDef = {"IpProtocol": "-1", "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}
+    change(partial(ec2.revoke_security_group_egress, GroupId=group, IpPermissions=[everything]))
     return group
 
 
-def _wait_until(ec2: Any, name: str, states: tuple[str, ...]) -> None:
+def _wait_until(ec2: EC2Client, name: str, states: tuple[str, ...]) -> None:
     for _ in poll(PATIENCE_S, aws.STEP_S):
         if (found := state(ec2, name)[0]) in states:
             return

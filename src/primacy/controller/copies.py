@@ -5,23 +5,26 @@ A volume gets the tag only at its launch. So adding primacy_copy_of to a cluster
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import CLUSTER, tag_of
 from primacy.controller import aws, read_cluster
+from primacy.controller.aws import where
 from primacy.inventory.copies import TAG
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
 
 NODE_ROLES = ["db", "db_next", "db_retired"]
 STATES = ["creating", "available", "in-use"]
 
 
-def data_volumes(ec2: Any, cluster: str, source: str) -> list[str]:
+def data_volumes(ec2: EC2Client, cluster: str, source: str) -> list[str]:
     """Return the cluster's data volumes. Raises Failure unless they and its nodes are copies of `source`."""
     nodes = [one for one in read_cluster.instances(ec2, cluster) if tag_of(one, "primacy:role") in NODE_ROLES]
     wanted = {f"tag:{CLUSTER}": [cluster], "tag:primacy:role": NODE_ROLES, "status": STATES}
-    filters = [{"Name": name, "Values": values} for name, values in wanted.items()]
-    volumes = aws.search(ec2, "describe_volumes", "Volumes", Filters=filters)
+    volumes = aws.volumes(ec2, *(where(name, *values) for name, values in wanted.items()))
     tagged = {one["VolumeId"]: tag_of(one, TAG) for one in volumes}
     disks = [disk["Ebs"] for node in nodes for disk in node["BlockDeviceMappings"]]
     proofs = dict.fromkeys((disk["VolumeId"] for disk in disks if not disk["DeleteOnTermination"]), "")

@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
 from primacy.common.errors import Failure
-from primacy.common.ownership import tag_of
+from primacy.common.ownership import tag_list, tag_of
 from primacy.common.wait import poll
 from primacy.controller import aws, program
+from primacy.controller.aws import where
 from primacy.controller.read_cluster import DATA_DEVICE
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import FilterTypeDef, ModifyVolumeRequestTypeDef, VolumeTypeDef
 
 USABLE_WITHIN_S = 600.0
 
@@ -27,12 +32,9 @@ class Request:
     check_mode: bool = False
 
 
-def of_nodes(ec2: Any, *clusters: str) -> list[tuple[str, dict[str, Any]]]:
+def of_nodes(ec2: EC2Client, *clusters: str) -> list[tuple[str, VolumeTypeDef]]:
     """Return each node's name and data volume."""
-    nodes = [
-        {"Name": "tag:primacy:cluster", "Values": clusters},
-        {"Name": "tag:primacy:role", "Values": ["db", "db_next"]},
-    ]
+    nodes = [where("tag:primacy:cluster", *clusters), where("tag:primacy:role", "db", "db_next")]
     names = {
         device["Ebs"]["VolumeId"]: tag_of(one, "Name") or one["InstanceId"]
         for one in aws.instances(ec2, Filters=[*nodes, aws.NOT_TERMINATED])
@@ -43,7 +45,7 @@ def of_nodes(ec2: Any, *clusters: str) -> list[tuple[str, dict[str, Any]]]:
     return [(names[volume["VolumeId"]], volume) for volume in volumes]
 
 
-def apply(ec2: Any, request: Request) -> dict[str, object]:
+def apply(ec2: EC2Client, request: Request) -> dict[str, object]:
     """Modify and tag the volumes, and wait until their sizes are usable. One that fails stops no other."""
     tags = {"primacy:cluster": request.cluster, "primacy:volume": "data"} if request.autoscaling else {}
     changed, refused, modified, sizes_gib = [], [], {}, {}
@@ -51,17 +53,19 @@ def apply(ec2: Any, request: Request) -> dict[str, object]:
         volume_id = volume["VolumeId"]
         name = f"{volume_id} of {node}"
         sizes_gib[volume_id] = max(request.size_gib, volume["Size"])
-        wanted = {"Size": sizes_gib[volume_id], "Iops": request.iops, "Throughput": request.throughput}
-        differing = {key: value for key, value in wanted.items() if value and value != volume.get(key)}
+        modification = _modification(volume, request)
+        differing = {key: value for key, value in modification.items() if key != "VolumeId"}
         try:
-            if missing := [{"Key": k, "Value": v} for k, v in tags.items() if tag_of(volume, k) != v]:
+            if missing := tag_list(
+                {key: value for key, value in tags.items() if tag_of(volume, key) != value}
+            ):
                 changed.append(f"{name}: tags")
                 if not request.check_mode:
                     ec2.create_tags(Resources=[volume_id], Tags=missing)
             if differing:
                 changed.append(f"{name}: {differing}")
                 if not request.check_mode:
-                    ec2.modify_volume(VolumeId=volume_id, **differing)  # one request: EBS allows four a day
+                    ec2.modify_volume(**modification)  # one request: EBS allows four a day
                     modified[volume_id] = name
         except ClientError as error:
             refused.append(f"{name}: {error}")
@@ -77,7 +81,19 @@ def apply(ec2: Any, request: Request) -> dict[str, object]:
     return {"changed": changed, "sizes_gib": sizes_gib}
 
 
-def _await_usable(ec2: Any, volume_id: str) -> str:
+def _modification(volume: VolumeTypeDef, request: Request) -> ModifyVolumeRequestTypeDef:
+    """Return a request with only the values that differ."""
+    modification: ModifyVolumeRequestTypeDef = {"VolumeId": volume["VolumeId"]}
+    if request.size_gib > volume["Size"]:
+        modification["Size"] = request.size_gib
+    if request.iops and request.iops != volume.get("Iops"):
+        modification["Iops"] = request.iops
+    if request.throughput and request.throughput != volume.get("Throughput"):
+        modification["Throughput"] = request.throughput
+    return modification
+
+
+def _await_usable(ec2: EC2Client, volume_id: str) -> str:
     """Return why the modification has not reached `optimizing`; empty once it has."""
     time.sleep(1)  # at first, EC2 may still list the previous modification
     for _ in poll(USABLE_WITHIN_S, 1):
@@ -89,8 +105,8 @@ def _await_usable(ec2: Any, volume_id: str) -> str:
     return f"still `modifying` after {USABLE_WITHIN_S:g} s"
 
 
-def _by_id(*volume_ids: str) -> list[dict[str, object]]:
-    return [{"Name": "volume-id", "Values": volume_ids}]
+def _by_id(*volume_ids: str) -> list[FilterTypeDef]:
+    return [where("volume-id", *volume_ids)]
 
 
 @aws.failing_as("VolumesUnreadable", "check that your credentials allow ec2:Describe*.")

@@ -7,16 +7,19 @@ AWS is asked only for the controller's own account, and only if it is not given.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.errors import Failure
 from primacy.controller import aws, program
 from primacy.controller.aws import Client
 
+if TYPE_CHECKING:
+    from mypy_boto3_iam import IAMClient
+
 ENABLE = "the account's owner enables it with `aws iam enable-outbound-web-identity-federation`."
 
 
-def own_issuer(iam: Any) -> str:
+def own_issuer(iam: IAMClient) -> str:
     """Return the URL of the account's issuer; empty if outbound identity federation is disabled."""
     try:
         found = iam.get_outbound_web_identity_federation_info()

@@ -6,14 +6,18 @@ import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Standing, tag_list, tags_from
 from primacy.controller import aws, program
-from primacy.controller.aws import once_visible, search, unless
+from primacy.controller.aws import items, once_visible, unless
 from primacy.controller.ownership import attached
-from primacy.controller.ownership.iam import REMEDY, existing
+from primacy.controller.ownership.iam import REMEDY, find_profile, find_role, inline_policy
+
+if TYPE_CHECKING:
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_iam.type_defs import CreateRoleRequestTypeDef, InstanceProfileTypeDef, RoleTypeDef
 
 ATTACHED = "primacy:policies"
 Change = tuple[str, Callable[[], object]]
@@ -34,7 +38,7 @@ class Request:
     check_mode: bool = False
 
 
-def apply(iam: Any, owner: Owner, request: Request) -> list[str]:
+def apply(iam: IAMClient, owner: Owner, request: Request) -> list[str]:
     """Return what was changed. A foreign role or another path is refused before any change."""
     changes = [change for name in request.roles for change in _needed(iam, owner, request, name)]
     changes += [change for name in request.unneeded for change in _unneeded(iam, owner, request, name)]
@@ -43,36 +47,47 @@ def apply(iam: Any, owner: Owner, request: Request) -> list[str]:
     return [text for text, _ in changes]
 
 
-def _needed(iam: Any, owner: Owner, request: Request, name: str) -> Iterator[Change]:
-    role = existing(iam.get_role, RoleName=name).get("Role", {})
-    profile = existing(iam.get_instance_profile, InstanceProfileName=name).get("InstanceProfile", {})
-    for found in filter(None, (role, profile)):
-        _require_ours(owner, request, found)
-    new = {"Path": request.path, "Tags": tag_list(owner.tags())}
+def _needed(iam: IAMClient, owner: Owner, request: Request, name: str) -> Iterator[Change]:
+    role = find_role(iam, name)
+    profile = find_profile(iam, name)
+    for found in (role, profile):
+        if found:
+            _require_ours(owner, request, found)
+    tags = tag_list(owner.tags())
     trust = json.dumps(request.trust)
     if not role:
-        more = {"PermissionsBoundary": request.boundary} if request.boundary else {}
-        more |= {"Description": request.roles[name]["description"], "AssumeRolePolicyDocument": trust}
-        yield f"{name}: role", partial(iam.create_role, RoleName=name, **new, **more)
+        new: CreateRoleRequestTypeDef = {
+            "RoleName": name,
+            "Path": request.path,
+            "Tags": tags,
+            "Description": request.roles[name]["description"],
+            "AssumeRolePolicyDocument": trust,
+        }
+        if request.boundary:
+            new["PermissionsBoundary"] = request.boundary
+        yield f"{name}: role", lambda: iam.create_role(**new)
     elif _plain(role["AssumeRolePolicyDocument"]) != _plain(request.trust):
         yield f"{name}: trust", partial(iam.update_assume_role_policy, RoleName=name, PolicyDocument=trust)
     yield from _inline(iam, name, request.roles[name]["inline"], exists=bool(role))
     yield from _governed(iam, request, name, role)
     if not profile:
-        yield f"{name}: profile", partial(iam.create_instance_profile, InstanceProfileName=name, **new)
-    if not profile.get("Roles"):
+        yield (
+            f"{name}: profile",
+            partial(iam.create_instance_profile, InstanceProfileName=name, Path=request.path, Tags=tags),
+        )
+    if not profile or not profile.get("Roles"):
         add = partial(iam.add_role_to_instance_profile, InstanceProfileName=name, RoleName=name)
         yield f"{name}: role in profile", add
 
 
-def _unneeded(iam: Any, owner: Owner, request: Request, name: str) -> Iterator[Change]:
+def _unneeded(iam: IAMClient, owner: Owner, request: Request, name: str) -> Iterator[Change]:
     # The caller's policy names only the roles that the cluster has had.
-    role = unless(lambda: existing(iam.get_role, RoleName=name).get("Role"), "AccessDenied")
+    role = unless(lambda: find_role(iam, name), "AccessDenied")
     if role and owner.standing(tags_from(role.get("Tags"))) is Standing.OURS:
         yield from _governed(iam, request, name, role)
 
 
-def _require_ours(owner: Owner, request: Request, found: Mapping[str, Any]) -> None:
+def _require_ours(owner: Owner, request: Request, found: RoleTypeDef | InstanceProfileTypeDef) -> None:
     """The role `ownership` has looked already, but the same name may be built in two regions at once."""
     if owner.standing(tags_from(found.get("Tags"))) is not Standing.OURS:
         remedy = REMEDY.format(cluster=owner.cluster, region=owner.region)
@@ -86,30 +101,35 @@ def _require_ours(owner: Owner, request: Request, found: Mapping[str, Any]) -> N
         )
 
 
-def _inline(iam: Any, role: str, wanted: Mapping[str, Document], *, exists: bool) -> Iterator[Change]:
+def _inline(iam: IAMClient, role: str, wanted: Mapping[str, Document], *, exists: bool) -> Iterator[Change]:
     """Those that shrink come first, so that the sum never exceeds both the old one and the new one."""
-    get = partial(existing, iam.get_role_policy, RoleName=role)
-    has = {name: get(PolicyName=name).get("PolicyDocument", {}) if exists else {} for name in wanted}
+    has = {name: (exists and inline_policy(iam, role, name)) or {} for name in wanted}
     for name in sorted(wanted, key=lambda name: len(_plain(wanted[name])) - len(_plain(has[name]))):
-        named = {"RoleName": role, "PolicyName": name}
         if _plain(wanted[name]) == _plain(has[name]):
             continue
         if wanted[name]:
-            put = partial(iam.put_role_policy, **named, PolicyDocument=json.dumps(wanted[name]))
+            put = partial(
+                iam.put_role_policy, RoleName=role, PolicyName=name, PolicyDocument=json.dumps(wanted[name])
+            )
             yield f"{role}: policy {name}", put
         else:
-            yield f"{role}: without policy {name}", partial(iam.delete_role_policy, **named)
+            yield (
+                f"{role}: without policy {name}",
+                partial(iam.delete_role_policy, RoleName=role, PolicyName=name),
+            )
 
 
-def _governed(iam: Any, request: Request, name: str, role: Mapping[str, Any]) -> Iterator[Change]:
-    """Yield the changes of the boundary and the managed policies. `role` is empty if it is new."""
-    boundary = role.get("PermissionsBoundary", {}).get("PermissionsBoundaryArn")
+def _governed(iam: IAMClient, request: Request, name: str, role: RoleTypeDef | None) -> Iterator[Change]:
+    """Yield the changes of the boundary and the managed policies. `role` is None if it is new."""
+    boundary = role.get("PermissionsBoundary", {}).get("PermissionsBoundaryArn") if role else None
     if role and request.boundary not in ("", boundary):
         put = partial(iam.put_role_permissions_boundary, RoleName=name, PermissionsBoundary=request.boundary)
         yield f"{name}: boundary", put
-    record, present = tags_from(role.get("Tags")).get(ATTACHED, ""), []
+    record = tags_from(role.get("Tags")).get(ATTACHED, "") if role else ""
+    present = []
     if role and (request.policies or record):
-        present = search(iam, "list_attached_role_policies", "AttachedPolicies[].PolicyArn", RoleName=name)
+        pages = iam.get_paginator("list_attached_role_policies").paginate(RoleName=name)
+        present = [one["PolicyArn"] for one in items(pages, lambda page: page.get("AttachedPolicies"))]
     plan = attached.plan(request.policies, present, record)
     for arn in plan.detach:  # first: a role has a quota of them
         yield f"{name}: without {arn}", partial(iam.detach_role_policy, RoleName=name, PolicyArn=arn)

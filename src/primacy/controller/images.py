@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, cast
 
 from botocore.exceptions import ClientError
 
 from primacy.common.errors import Failure
 from primacy.controller import aws, program
-from primacy.controller.aws import code_of, unless
+from primacy.controller.aws import code_of, unless, where
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.literals import InstanceTypeType
+    from mypy_boto3_ec2.type_defs import ImageTypeDef, InstanceTypeInfoTypeDef
 
 PLACEHOLDER = "{arch}"
 DEBIAN_NAMES = {"x86_64": "amd64", "arm64": "arm64"}  # by EC2's names
@@ -22,20 +27,27 @@ OTHER_SYSTEMS = re.compile(
 )
 
 
+def as_type(name: str) -> InstanceTypeType:
+    """Return an instance type for a request. EC2's model lists those that existed at its release."""
+    return cast("InstanceTypeType", name)
+
+
 @functools.cache
-def described(ec2: Any, instance_type: str) -> dict[str, Any]:
+def described(ec2: EC2Client, instance_type: str) -> InstanceTypeInfoTypeDef:
     """Return EC2's description of the type, which is empty if the region has no such type."""
-    found = unless(lambda: ec2.describe_instance_types(InstanceTypes=[instance_type]), "InvalidInstanceType")
-    return dict(found["InstanceTypes"][0]) if found and found["InstanceTypes"] else {}
+    found = unless(
+        lambda: ec2.describe_instance_types(InstanceTypes=[as_type(instance_type)]), "InvalidInstanceType"
+    )
+    return found["InstanceTypes"][0] if found and found["InstanceTypes"] else {}
 
 
-def architecture(ec2: Any, instance_type: str) -> str:
+def architecture(ec2: EC2Client, instance_type: str) -> str:
     """Return x86_64 or arm64, or an empty string for a type that is unknown or supports neither."""
     supported = described(ec2, instance_type).get("ProcessorInfo", {}).get("SupportedArchitectures", ())
     return next((name for name in DEBIAN_NAMES if name in supported), "")
 
 
-def lacks_nvme(ec2: Any, instance_type: str) -> bool:
+def lacks_nvme(ec2: EC2Client, instance_type: str) -> bool:
     """True for a Xen type. A node finds its data volume by the serial number that only NVMe shows."""
     found = described(ec2, instance_type)
     return bool(
@@ -44,7 +56,7 @@ def lacks_nvme(ec2: Any, instance_type: str) -> bool:
 
 
 @functools.cache
-def by_id(ec2: Any, image_id: str) -> dict[str, Any]:
+def by_id(ec2: EC2Client, image_id: str) -> ImageTypeDef:
     """Return EC2's description of the AMI, which is empty unless the account can launch it here."""
     try:
         found = ec2.describe_images(ImageIds=[image_id])["Images"]
@@ -52,10 +64,11 @@ def by_id(ec2: Any, image_id: str) -> dict[str, Any]:
         if not code_of(error).startswith("InvalidAMIID"):
             raise
         return {}
-    return next((dict(one) for one in found if one["State"] == "available"), {})
+    available = [one for one in found if one["State"] == "available"]
+    return available[0] if available else {}
 
 
-def other_system(image: Mapping[str, Any]) -> str:
+def other_system(image: ImageTypeDef) -> str:
     """Return the operating system that an AMI names instead of Debian. Many name none; the host tells."""
     text = f"{image.get('Name', '')} {image.get('Description', '')}"
     billed = f"{image.get('PlatformDetails', '')} {image.get('Platform', '')}"
@@ -63,7 +76,7 @@ def other_system(image: Mapping[str, Any]) -> str:
     return found[0] if found else ""
 
 
-def volumes_gib(image: Mapping[str, Any]) -> dict[str, int]:
+def volumes_gib(image: ImageTypeDef) -> dict[str, int]:
     """Return the sizes of the AMI's volumes by device. Some AMIs map the root /dev/sda1 as /dev/sda."""
     root = image["RootDeviceName"]
     return {
@@ -79,14 +92,14 @@ def pattern(name: str, wanted: str) -> str:
 
 
 @functools.cache
-def newest(ec2: Any, owner: str, name: str) -> dict[str, str]:
+def newest(ec2: EC2Client, owner: str, name: str) -> dict[str, str]:
     """Return the ID of the newest matching AMI per architecture."""
-    filters = [{"Name": "name", "Values": [name]}, {"Name": "state", "Values": ["available"]}]
+    filters = [where("name", name), where("state", "available")]
     found = ec2.describe_images(Owners=[owner], Filters=filters)["Images"]
     return {one["Architecture"]: one["ImageId"] for one in sorted(found, key=lambda one: one["CreationDate"])}
 
 
-def choose(ec2: Any, owner: str, name: str, instance_type: str, image_id: str = "") -> str:
+def choose(ec2: EC2Client, owner: str, name: str, instance_type: str, image_id: str = "") -> str:
     """Return `image_id`, or else the ID of the newest AMI that the type can run. Raises Failure."""
     wanted = architecture(ec2, instance_type)
     if not wanted:

@@ -7,15 +7,28 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import Tags, tag_list
 from primacy.controller import aws, images, program
-from primacy.controller.aws import once_visible
+from primacy.controller.aws import once_visible, where
 from primacy.controller.read_cluster import DATA_DEVICE
 
-METADATA = {"HttpTokens": "required", "HttpPutResponseHopLimit": 1}
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.literals import ResourceTypeType
+    from mypy_boto3_ec2.type_defs import (
+        BlockDeviceMappingTypeDef,
+        EbsBlockDeviceTypeDef,
+        ImageTypeDef,
+        InstanceMetadataOptionsRequestTypeDef,
+        InstanceTypeDef,
+        RunInstancesRequestTypeDef,
+    )
+    from mypy_boto3_iam import IAMClient
+
+METADATA: InstanceMetadataOptionsRequestTypeDef = {"HttpTokens": "required", "HttpPutResponseHopLimit": 1}
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,23 +42,26 @@ class Launch:
     tags: Tags
     root_gib: int
     kms_key: str  # empty: the account's default EBS key
-    data_volume: Mapping[str, int] = field(default_factory=dict)  # VolumeSize, Iops, Throughput
+    data_volume: EbsBlockDeviceTypeDef | None = None  # VolumeSize, Iops, Throughput
     instance_tags: Tags = field(default_factory=dict)  # not for volumes and interface
-    options: Mapping[str, Any] = field(default_factory=dict)  # of RunInstances
+    options: Mapping[str, Any] = field(default_factory=dict)  # of RunInstances, from a playbook too
 
 
-def launch(ec2: Any, one: Launch) -> dict[str, Any]:
+def launch(ec2: EC2Client, one: Launch) -> InstanceTypeDef:
     """Return EC2's description of the new instance, which is still pending."""
     image_id = images.choose(ec2, one.image["owner"], one.image["name"], one.instance_type, one.image["id"])
-    tags = {"instance": {**one.tags, **one.instance_tags}, "volume": one.tags, "network-interface": one.tags}
-    answer = once_visible(
-        ec2.run_instances,
-        ImageId=image_id,
-        InstanceType=one.instance_type,
-        MinCount=1,
-        MaxCount=1,
-        KeyName=one.key_name,
-        NetworkInterfaces=[
+    tags: dict[ResourceTypeType, Tags] = {
+        "instance": {**one.tags, **one.instance_tags},
+        "volume": one.tags,
+        "network-interface": one.tags,
+    }
+    request: RunInstancesRequestTypeDef = {
+        "ImageId": image_id,
+        "InstanceType": images.as_type(one.instance_type),
+        "MinCount": 1,
+        "MaxCount": 1,
+        "KeyName": one.key_name,
+        "NetworkInterfaces": [
             {
                 "DeviceIndex": 0,
                 "SubnetId": one.subnet_id,
@@ -53,35 +69,38 @@ def launch(ec2: Any, one: Launch) -> dict[str, Any]:
                 "DeleteOnTermination": True,
             }
         ],
-        BlockDeviceMappings=_volumes(images.by_id(ec2, image_id), one),
-        MetadataOptions={**METADATA, "HttpEndpoint": "enabled"},
-        TagSpecifications=[{"ResourceType": kind, "Tags": tag_list(each)} for kind, each in tags.items()],
-        **({"IamInstanceProfile": {"Arn": one.profile_arn}} if one.profile_arn else {}),
-        **one.options,
-    )
-    return dict(answer["Instances"][0])
+        "BlockDeviceMappings": _volumes(images.by_id(ec2, image_id), one),
+        "MetadataOptions": {**METADATA, "HttpEndpoint": "enabled"},
+        "TagSpecifications": [{"ResourceType": kind, "Tags": tag_list(each)} for kind, each in tags.items()],
+    }
+    if one.profile_arn:
+        request["IamInstanceProfile"] = {"Arn": one.profile_arn}
+    return once_visible(ec2.run_instances, **request, **one.options)["Instances"][0]
 
 
-def _volumes(image: Mapping[str, Any], one: Launch) -> list[dict[str, Any]]:
+def _volumes(image: ImageTypeDef, one: Launch) -> list[BlockDeviceMappingTypeDef]:
     """All are encrypted gp3, the AMI's further ones too. Only the data volume outlives the instance."""
-    ebs = {"VolumeType": "gp3", "Encrypted": True, "DeleteOnTermination": True}
-    ebs |= {"KmsKeyId": one.kms_key} if one.kms_key else {}
-    volumes = {device: {**ebs, "VolumeSize": gib} for device, gib in images.volumes_gib(image).items()}
+    ebs: EbsBlockDeviceTypeDef = {"VolumeType": "gp3", "Encrypted": True, "DeleteOnTermination": True}
+    ebs |= {"Iops": 3000, "Throughput": 125}  # the slowest; or an AMI's own values would apply
+    if one.kms_key:
+        ebs["KmsKeyId"] = one.kms_key
+    volumes: dict[str, EbsBlockDeviceTypeDef] = {
+        device: {**ebs, "VolumeSize": gib} for device, gib in images.volumes_gib(image).items()
+    }
     volumes[image["RootDeviceName"]] = {**ebs, "VolumeSize": one.root_gib}
     if one.data_volume:
         volumes[DATA_DEVICE] = {**ebs, "DeleteOnTermination": False, **one.data_volume}
-    slowest = {"Iops": 3000, "Throughput": 125}  # or an AMI's own values would apply
-    return [{"DeviceName": device, "Ebs": slowest | each} for device, each in volumes.items()]
+    return [{"DeviceName": device, "Ebs": each} for device, each in volumes.items()]
 
 
-def profile_arn(iam: Any, name: str) -> str:
+def profile_arn(iam: IAMClient, name: str) -> str:
     return str(iam.get_instance_profile(InstanceProfileName=name)["InstanceProfile"]["Arn"])
 
 
-def launch_named(ec2: Any, iam: Any, request: dict[str, Any]) -> dict[str, str]:
+def launch_named(ec2: EC2Client, iam: IAMClient, request: dict[str, Any]) -> dict[str, str]:
     """Launch by the names of a `group` in `vpc_id` and a `profile`. The other fields are `Launch`'s."""
     named = {"group-name": request.pop("group"), "vpc-id": request.pop("vpc_id")}
-    filters = [{"Name": name, "Values": [value]} for name, value in named.items()]
+    filters = [where(name, value) for name, value in named.items()]
     groups = [one["GroupId"] for one in ec2.describe_security_groups(Filters=filters)["SecurityGroups"]]
     if not groups:
         raise Failure("NotLaunched", f"there is no security group {named['group-name']}.", "run site.yml.")

@@ -8,21 +8,38 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Literal, ParamSpec, TypeVar
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
 from primacy.common.wait import call_with_retry
 from primacy.controller import aws, program
-from primacy.controller.aws import Client, code_of, search, unless
+from primacy.controller.aws import Client, code_of, items, unless
 from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
+
+if TYPE_CHECKING:
+    from mypy_boto3_cloudformation import (
+        CloudFormationClient,
+        StackCreateCompleteWaiter,
+        StackDeleteCompleteWaiter,
+        StackUpdateCompleteWaiter,
+    )
+    from mypy_boto3_cloudformation.type_defs import (
+        ParameterTypeDef,
+        StackTypeDef,
+        UpdateStackInputTypeDef,
+        WaiterConfigTypeDef,
+    )
+    from mypy_boto3_dynamodb import DynamoDBClient
 
 MARK = {"primacy": "store"}  # on the stack of every release; CloudFormation copies it to the table
 WITHOUT_TABLE = ("CREATE_FAILED", "ROLLBACK_IN_PROGRESS", "ROLLBACK_FAILED", "ROLLBACK_COMPLETE")
 REMEDY = "choose another primacy_store_table."
 TAGS_MAX = 50
-EVERY_2_S = {"Delay": 2, "MaxAttempts": 300}
+P = ParamSpec("P")
+T = TypeVar("T")
+EVERY_2_S: WaiterConfigTypeDef = {"Delay": 2, "MaxAttempts": 300}
 BUSY = ("ResourceInUseException", "LimitExceededException")
 STEP_S, PATIENCE_S = 1.0, 60.0
 
@@ -31,19 +48,20 @@ def stack_name(table: str) -> str:
     return f"primacy-store-{table}"
 
 
-def table_tags(dynamodb: Any, name: str) -> tuple[str, Tags]:
+def table_tags(dynamodb: DynamoDBClient, name: str) -> tuple[str, Tags]:
     """Return a table's ARN, which is empty if it does not exist, and its tags."""
     found = unless(lambda: dynamodb.describe_table(TableName=name), "ResourceNotFoundException")
     if found is None:
         return "", {}
     arn = found["Table"]["TableArn"]
-    list_tags = partial(search, dynamodb, "list_tags_of_resource", "Tags[]", ResourceArn=arn)
-    return arn, tags_from(unless(list_tags, "ResourceNotFoundException"))
+    pages = dynamodb.get_paginator("list_tags_of_resource").paginate(ResourceArn=arn)
+    listed = unless(lambda: items(pages, lambda page: page.get("Tags")), "ResourceNotFoundException")
+    return arn, tags_from(listed)
 
 
-def once_idle(call: Callable[..., Any], **parameters: object) -> Any:
+def once_idle(call: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     """Repeat a change of a table's tags. DynamoDB refuses it while it applies an earlier change."""
-    change = partial(call, **parameters)
+    change = partial(call, *args, **kwargs)
     return call_with_retry(change, lambda error: code_of(error) in BUSY, PATIENCE_S, STEP_S)
 
 
@@ -57,7 +75,7 @@ def find(client: Client, name: str) -> tuple[Resource | None, Resource | None]:
         stack = Resource("CloudFormation stack", stack_name(name), tags, _by_update, REMEDY, True, implied)
     arn, tags = table_tags(dynamodb, name)
     if arn:
-        is_made = stack and stack.implied_tags and described["StackStatus"] not in WITHOUT_TABLE
+        is_made = stack and stack.implied_tags and described and described["StackStatus"] not in WITHOUT_TABLE
         implied = SOME_USER if is_made or MARK.items() <= tags.items() else {}
 
         def add_tags(missing: Tags) -> None:
@@ -71,7 +89,7 @@ def _by_update(_tags: Tags) -> None:
     raise AssertionError("a stack names no user, so only `settle` tags it")
 
 
-def _describe_stack(stacks: Any, table: str) -> Any:
+def _describe_stack(stacks: CloudFormationClient, table: str) -> StackTypeDef | None:
     found = unless(lambda: stacks.describe_stacks(StackName=stack_name(table)), "ValidationError")
     return found["Stacks"][0] if found else None
 
@@ -83,29 +101,38 @@ def settle(client: Client, owner: Owner, name: str, template: str, *, check: boo
     if check:
         yield from ["stack"] * (table is None)
         return
-    stacks, named = client("cloudformation"), {"StackName": stack_name(name)}
-    status = _describe_stack(stacks, name)["StackStatus"] if stack else ""
+    stacks = client("cloudformation")
+    described = _describe_stack(stacks, name) if stack else None
+    status = described["StackStatus"] if described else ""
     if status in ("CREATE_IN_PROGRESS", "UPDATE_IN_PROGRESS"):  # an interrupted run, or another cluster's
-        _wait(stacks, status.partition("_")[0].lower(), name)
+        _wait(stacks, "create" if status == "CREATE_IN_PROGRESS" else "update", name)
         table, stack = find(client, name)
-    parameters = [{"ParameterKey": "TableName", "ParameterValue": name}]
+    parameters: list[ParameterTypeDef] = [{"ParameterKey": "TableName", "ParameterValue": name}]
     # A tag keeps the value that another cluster gave it.
     tags = tag_list({**owner.custom_tags, **(stack.tags if stack else MARK)})
-    wanted = named | {"TemplateBody": template, "Parameters": parameters, "Tags": tags}
     if table is None:
         if stack:  # left by a failed creation or an interrupted teardown
             delete_stack(stacks, name)
-        stacks.create_stack(**wanted)
+        stacks.create_stack(
+            StackName=stack_name(name), TemplateBody=template, Parameters=parameters, Tags=tags
+        )
         _wait(stacks, "create", name)
         yield "stack"
-    elif stack and status not in WITHOUT_TABLE and _update(stacks, wanted):
-        _wait(stacks, "update", name)
-        yield "stack"
+    elif stack and status not in WITHOUT_TABLE:
+        wanted: UpdateStackInputTypeDef = {
+            "StackName": stack_name(name),
+            "TemplateBody": template,
+            "Parameters": parameters,
+            "Tags": tags,
+        }
+        if _update(stacks, wanted):
+            _wait(stacks, "update", name)
+            yield "stack"
     if _record_user(find(client, name)[0], owner):
         yield "tags"
 
 
-def _update(stacks: Any, wanted: dict[str, Any]) -> bool:
+def _update(stacks: CloudFormationClient, wanted: UpdateStackInputTypeDef) -> bool:
     try:
         stacks.update_stack(**wanted)
     except ClientError as error:
@@ -122,14 +149,19 @@ def _record_user(table: Resource | None, owner: Owner) -> bool:
     return complete_tags(replace(table, implied_tags=owner.user_tag()), owner)
 
 
-def delete_stack(stacks: Any, table: str) -> None:
+def delete_stack(stacks: CloudFormationClient, table: str) -> None:
     """The table outlives it."""
     stacks.delete_stack(StackName=stack_name(table))
     _wait(stacks, "delete", table)
 
 
-def _wait(stacks: Any, change: str, table: str) -> None:
-    stacks.get_waiter(f"stack_{change}_complete").wait(StackName=stack_name(table), WaiterConfig=EVERY_2_S)
+def _wait(stacks: CloudFormationClient, change: Literal["create", "update", "delete"], table: str) -> None:
+    waiters: dict[str, StackCreateCompleteWaiter | StackUpdateCompleteWaiter | StackDeleteCompleteWaiter] = {
+        "create": stacks.get_waiter("stack_create_complete"),
+        "update": stacks.get_waiter("stack_update_complete"),
+        "delete": stacks.get_waiter("stack_delete_complete"),
+    }
+    waiters[change].wait(StackName=stack_name(table), WaiterConfig=EVERY_2_S)
 
 
 def main(region: str, table: str, cluster: str, template: str, check: bool) -> dict[str, object]:

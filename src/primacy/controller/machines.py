@@ -9,18 +9,28 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Standing, Tags, tag_list, tag_of, tags_from
 from primacy.controller import aws, data_volumes, program, protection, read_cluster
-from primacy.controller.aws import once_visible
+from primacy.controller.aws import once_visible, where
 from primacy.controller.iam_roles import Change
 from primacy.controller.launch import METADATA, Launch, launch, profile_arn
 from primacy.controller.ownership import attached
 from primacy.controller.ownership.iam import REMEDY
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import (
+        EbsBlockDeviceTypeDef,
+        IamInstanceProfileSpecificationTypeDef,
+        InstanceTypeDef,
+        TagSpecificationTypeDef,
+    )
+    from mypy_boto3_iam import IAMClient
 
 ATTACHED = "primacy:security-groups"
 # NAT instances forward other hosts' packets, and nodes hold virtual IPs that their interfaces do not own.
@@ -42,7 +52,7 @@ class Request:
     groups: Mapping[str, str]  # by role
     subnets: Mapping[str, str]  # by `private-ZONE` or `public-ZONE`
     root_gib: int
-    data_volume: Mapping[str, int]  # VolumeSize is a minimum
+    data_volume: EbsBlockDeviceTypeDef  # VolumeSize is a minimum
     kms_key: str = ""
     source_cluster: str = ""  # whose backups the new nodes must hold
     node_tags: Tags = field(default_factory=dict)
@@ -54,8 +64,8 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Machines:
-    ec2: Any
-    iam: Any
+    ec2: EC2Client
+    iam: IAMClient
     owner: Owner
     request: Request
 
@@ -86,7 +96,7 @@ class Machines:
     def _key_pair(self) -> Iterator[Change]:
         """amazon.aws.ec2_key would compare keys by importing one without tags, which a tag policy denies."""
         name = self.request.prefix
-        by_name = [{"Name": "key-name", "Values": [name]}]
+        by_name = [where("key-name", name)]
         for key in self.ec2.describe_key_pairs(Filters=by_name, IncludePublicKey=True)["KeyPairs"]:
             if self.owner.standing(tags_from(key.get("Tags"))) is not Standing.OURS:
                 remedy = REMEDY.format(cluster=self.owner.cluster, region=self.owner.region)
@@ -96,7 +106,9 @@ class Machines:
             if key["PublicKey"].split()[:2] == self.request.public_key.split()[:2]:  # the rest is a comment
                 return
             yield "without the old key pair", partial(self.ec2.delete_key_pair, KeyName=name)
-        tags = [{"ResourceType": "key-pair", "Tags": tag_list(self.owner.tags())}]
+        tags: list[TagSpecificationTypeDef] = [
+            {"ResourceType": "key-pair", "Tags": tag_list(self.owner.tags())}
+        ]
         material = self.request.public_key.encode()
         yield (
             "key pair",
@@ -134,7 +146,7 @@ class Machines:
             tags=self._tags(machine),
             root_gib=request.root_gib,
             kms_key=request.kms_key,
-            data_volume=self._data_volume() if role == "db" else {},
+            data_volume=self._data_volume() if role == "db" else None,
             instance_tags={key: value for key, value in marks.items() if value},
             options={"DisableApiTermination": True} if is_protected else {},
         )
@@ -146,14 +158,19 @@ class Machines:
         if is_protected and not once_visible(protection.is_on, ec2=self.ec2, instance_id=instance_id):
             protection.switch(self.ec2, instance_id, on=True)
 
-    def _data_volume(self) -> dict[str, int]:
+    def _data_volume(self) -> EbsBlockDeviceTypeDef:
         """The volumes may have grown, and a new node must hold a copy of their data."""
         clusters = filter(None, (self.request.cluster, self.request.source_cluster))
         sizes = [volume["Size"] for _, volume in data_volumes.of_nodes(self.ec2, *clusters)]
-        wanted = {key: value for key, value in self.request.data_volume.items() if value}
-        return wanted | {"VolumeSize": max([wanted["VolumeSize"], *sizes])}
+        given = self.request.data_volume
+        wanted: EbsBlockDeviceTypeDef = {"VolumeSize": max([given["VolumeSize"], *sizes])}
+        if given.get("Iops"):
+            wanted["Iops"] = given["Iops"]
+        if given.get("Throughput"):
+            wanted["Throughput"] = given["Throughput"]
+        return wanted
 
-    def _differences(self, machine: Machine, instance: Mapping[str, Any]) -> Iterator[Change]:
+    def _differences(self, machine: Machine, instance: InstanceTypeDef) -> Iterator[Change]:
         name, instance_id, tags = machine["name"], instance["InstanceId"], tags_from(instance["Tags"])
         modify = partial(self.ec2.modify_instance_attribute, InstanceId=instance_id)
         if missing := {key: value for key, value in self._tags(machine).items() if tags.get(key) != value}:
@@ -173,7 +190,7 @@ class Machines:
                     partial(protection.switch, self.ec2, instance_id, on=on),
                 )
 
-    def _groups(self, machine: Machine, instance: Mapping[str, Any]) -> Iterator[Change]:
+    def _groups(self, machine: Machine, instance: InstanceTypeDef) -> Iterator[Change]:
         if len(instance["NetworkInterfaces"]) > 1:
             return  # EC2 would not know which interface is meant
         name, instance_id, own = machine["name"], instance["InstanceId"], self.request.groups[machine["role"]]
@@ -190,7 +207,7 @@ class Machines:
         if plan.after != (plan.during if plan.attach else record):
             yield f"{name}: tags", partial(self._tag, instance_id, {ATTACHED: plan.after})
 
-    def _association(self, machine: Machine, instance: Mapping[str, Any]) -> Iterator[Change]:
+    def _association(self, machine: Machine, instance: InstanceTypeDef) -> Iterator[Change]:
         """The prefix differs only if the user has allowed that with check_may_differ."""
         name, instance_id = machine["name"], instance["InstanceId"]
         has = instance.get("IamInstanceProfile", {}).get("Arn", "").rpartition("/")[2]
@@ -201,11 +218,13 @@ class Machines:
         if has_moved:
             yield f"{name}: tags", partial(self._tag, instance_id, {read_cluster.PREFIX: self.request.prefix})
 
-    def _associate(self, machine: Machine, instance: Mapping[str, Any]) -> None:
+    def _associate(self, machine: Machine, instance: InstanceTypeDef) -> None:
         """EC2 replaces the profile only of a running instance."""
         ec2, instance_id = self.ec2, instance["InstanceId"]
-        profile = {"Arn": profile_arn(self.iam, self._profile(machine, self.request.prefix))}
-        of_instance = [{"Name": "instance-id", "Values": [instance_id]}]
+        profile: IamInstanceProfileSpecificationTypeDef = {
+            "Arn": profile_arn(self.iam, self._profile(machine, self.request.prefix))
+        }
+        of_instance = [where("instance-id", instance_id)]
         found = ec2.describe_iam_instance_profile_associations(Filters=of_instance)
         for one in found["IamInstanceProfileAssociations"]:
             if one["InstanceId"] != instance_id or one["State"] not in ("associating", "associated"):

@@ -9,11 +9,14 @@ from __future__ import annotations
 import time
 from dataclasses import asdict, dataclass, fields
 from email.utils import parsedate_to_datetime
-from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.controller import processes
 from primacy.controller.aws import unless
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef, DeleteItemInputTypeDef
 
 TTL_S = 60
 
@@ -51,7 +54,7 @@ class Seen:
 class Lock:
     """Every method raises ClientError or BotoCoreError if DynamoDB refuses or does not answer."""
 
-    dynamodb: Any
+    dynamodb: DynamoDBClient
     table: str
     cluster: str
     run: Run
@@ -75,7 +78,7 @@ class Lock:
 
     def release(self) -> None:
         """Delete the lock if it is this run's."""
-        self._if_unchanged(self.dynamodb.delete_item, {"scope": self.run.scope, "process": self.run.process})
+        self._if_unchanged({"scope": self.run.scope, "process": self.run.process}, {})
 
     def read(self) -> Seen:
         answer = self.dynamodb.get_item(TableName=self.table, Key=self._key(), ConsistentRead=True)
@@ -92,23 +95,28 @@ class Lock:
         new = {**asdict(self.run), "since": str(since), "expires": str(seen.now + TTL_S)}
         old = seen.holder and {"process": seen.holder.process, "expires": str(seen.expires)}
         # Unlike PutItem, UpdateItem fails in a table that has only a part of our key.
-        return self._if_unchanged(self.dynamodb.update_item, old or {}, new)
+        return self._if_unchanged(old or {}, new)
 
-    def _if_unchanged(self, call: Any, old: dict[str, str], new: dict[str, str] | None = None) -> bool:
-        """Make the call if the item has the values `old`, or without any, if it does not exist."""
-        new = new or {}
+    def _if_unchanged(self, old: dict[str, str], new: dict[str, str]) -> bool:
+        """Write the values `new`, or without any, delete the item. It must have `old`, or not exist."""
         values = {f":old_{name}": text for name, text in old.items()}
         values |= {f":{name}": text for name, text in new.items()}
-        request = {
+        request: DeleteItemInputTypeDef = {
+            "TableName": self.table,
+            "Key": self._key(),
             "ConditionExpression": " AND ".join(f"#{name} = :old_{name}" for name in old)
             or "attribute_not_exists(#expires)",
             "ExpressionAttributeNames": {f"#{name}": name for name in old | new},
             "ExpressionAttributeValues": {name: {"S": text} for name, text in values.items()},
         }
-        if new:
-            request["UpdateExpression"] = "SET " + ", ".join(f"#{name} = :{name}" for name in new)
-        write = partial(call, TableName=self.table, Key=self._key(), **request)
+
+        def write() -> object:
+            if not new:
+                return self.dynamodb.delete_item(**request)
+            assignments = ", ".join(f"#{name} = :{name}" for name in new)
+            return self.dynamodb.update_item(**request, UpdateExpression=f"SET {assignments}")
+
         return unless(write, "ConditionalCheckFailedException") is not None
 
-    def _key(self) -> dict[str, dict[str, str]]:
+    def _key(self) -> dict[str, AttributeValueTypeDef]:
         return {"cluster": {"S": f"{self.cluster}#playbook"}, "item": {"S": "lock"}}

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection
 from dataclasses import asdict, dataclass
-from typing import Any
+from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 
@@ -20,6 +20,10 @@ from primacy.controller import aws, cloudwatch, read_cluster
 from primacy.controller.network import routes
 from primacy.controller.network.dependents import Dependents
 from primacy.controller.network.vpc import Vpc
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef
+    from mypy_boto3_ec2.type_defs import InstanceTypeDef
 
 CHANGE_S = 900.0
 STALE_S = 60.0  # for this long after a start, EC2 may still report the instance as stopped
@@ -49,19 +53,31 @@ class Power:
 
     def __init__(self, client: aws.Client, owner: Owner, table: str) -> None:
         self._client, self._owner, self._ec2 = client, owner, client("ec2")
-        key = {"cluster": {"S": f"{owner.cluster}#stop"}, "item": {"S": "stop"}}
-        self._item = {"TableName": table, "Key": key}
+        self._table = table
+        self._key: dict[str, AttributeValueTypeDef] = {
+            "cluster": {"S": f"{owner.cluster}#stop"},
+            "item": {"S": "stop"},
+        }
 
     def recorded(self) -> Stop | None:
-        item = self._client("dynamodb").get_item(**self._item, ConsistentRead=True).get("Item")
+        item = (
+            self._client("dynamodb")
+            .get_item(TableName=self._table, Key=self._key, ConsistentRead=True)
+            .get("Item")
+        )
         return Stop(**json.loads(item["stop_json"]["S"])) if item else None
 
     def record(self, stop: Stop) -> None:
-        values = {"ExpressionAttributeValues": {":text": {"S": json.dumps(asdict(stop))}}}
-        self._client("dynamodb").update_item(**self._item, UpdateExpression="SET stop_json = :text", **values)
+        text = json.dumps(asdict(stop))
+        self._client("dynamodb").update_item(
+            TableName=self._table,
+            Key=self._key,
+            UpdateExpression="SET stop_json = :text",
+            ExpressionAttributeValues={":text": {"S": text}},
+        )
 
     def forget(self) -> None:
-        self._client("dynamodb").delete_item(**self._item)
+        self._client("dynamodb").delete_item(TableName=self._table, Key=self._key)
 
     def running(self) -> dict[str, list[str]]:
         """Return the name and the role of each instance that runs, by ID."""
@@ -117,9 +133,9 @@ class Power:
         self._client("cloudwatch").enable_alarm_actions(AlarmNames=list(alarms))
         return firing()
 
-    def _instances(self) -> list[dict[str, Any]]:
+    def _instances(self) -> list[InstanceTypeDef]:
         return read_cluster.instances(self._ec2, self._owner.cluster)
 
-    def _alarms(self) -> dict[str, dict[str, Any]]:
+    def _alarms(self) -> dict[str, cloudwatch.Alarm]:
         request = cloudwatch.Request(self._owner.region, self._owner.cluster)
-        return cloudwatch.CloudWatch(request, self._client("cloudwatch"), None).own_alarms()
+        return cloudwatch.CloudWatch(request, self._client("cloudwatch"), self._client("logs")).own_alarms()

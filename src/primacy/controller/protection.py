@@ -6,21 +6,24 @@ A tag marks the protection that `primacy_deletion_protection` has set; any other
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.ownership import tag_of
 from primacy.controller import aws, program
 from primacy.controller.read_cluster import instances, prefix_of
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+
 TAG = "primacy:deletion-protection"
 
 
-def is_on(ec2: Any, instance_id: str) -> bool:
+def is_on(ec2: EC2Client, instance_id: str) -> bool:
     found = ec2.describe_instance_attribute(InstanceId=instance_id, Attribute="disableApiTermination")
     return bool(found["DisableApiTermination"].get("Value"))
 
 
-def switch(ec2: Any, instance_id: str, *, on: bool) -> None:
+def switch(ec2: EC2Client, instance_id: str, *, on: bool) -> None:
     """The tag is true whenever our protection is on, also after a crash between the two calls."""
     if on:
         ec2.create_tags(Resources=[instance_id], Tags=[{"Key": TAG, "Value": "true"}])
@@ -29,14 +32,14 @@ def switch(ec2: Any, instance_id: str, *, on: bool) -> None:
         ec2.create_tags(Resources=[instance_id], Tags=[{"Key": TAG, "Value": "false"}])
 
 
-def lift(ec2: Any, instance_ids: Sequence[str]) -> None:
+def lift(ec2: EC2Client, instance_ids: Sequence[str]) -> None:
     """Lift our protection of instances whose termination the user has confirmed."""
     for one in aws.instances(ec2, InstanceIds=instance_ids):
         if tag_of(one, TAG) == "true":
             switch(ec2, one["InstanceId"], on=False)
 
 
-def teardown_problems(ec2: Any, cluster: str, prefix: str) -> Iterator[str]:
+def teardown_problems(ec2: EC2Client, cluster: str, prefix: str) -> Iterator[str]:
     members = instances(ec2, cluster)
     protected = [one for one in members if is_on(ec2, one["InstanceId"])]
     if protected:

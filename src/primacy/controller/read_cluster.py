@@ -6,26 +6,31 @@ Instances that Primacy did not launch, such as pooler hosts, are left out.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from cryptography import x509
 
 from primacy.common.ownership import CLUSTER, tag_of
 from primacy.controller import aws, program
-from primacy.controller.aws import Client, code_of, search
+from primacy.controller.aws import Client, code_of, where
+
+if TYPE_CHECKING:
+    from boto3.session import Session
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import InstanceTypeDef
+    from mypy_boto3_kms import KMSClient
 
 DATA_DEVICE = "/dev/sdf"
 PREFIX = "primacy:iam-prefix"  # an instance's tag, unless primacy_iam_prefix is the cluster's name
 PLANNED = re.compile(r"db\d+|app1|quorum1|mon1|nat-[a-z]")  # the names in provision_machines
 
 
-def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
+def read(session: Session, cluster: str, secrets: Path) -> dict[str, Any]:
     """Raises ClientError or BotoCoreError if EC2 does not answer in the session's region."""
     ec2, brief = aws.clients(session)("ec2"), aws.clients(session, aws.BRIEF)
-    tagged = [{"Name": "tag:primacy:cluster", "Values": [cluster]}]
+    tagged = [where("tag:primacy:cluster", cluster)]
     members = instances(ec2, cluster)
     launched = {
         one["InstanceId"]: one
@@ -74,18 +79,18 @@ def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
     }
 
 
-def instances(ec2: Any, cluster: str) -> list[dict[str, Any]]:
+def instances(ec2: EC2Client, cluster: str) -> list[InstanceTypeDef]:
     found = aws.instances(ec2, Filters=[{"Name": f"tag:{CLUSTER}", "Values": [cluster]}, aws.NOT_TERMINATED])
     return sorted(found, key=lambda one: tag_of(one, "Name"))
 
 
-def prefix_of(instance: Mapping[str, Any], cluster: str) -> str:
+def prefix_of(instance: InstanceTypeDef, cluster: str) -> str:
     """Return the instance's primacy_iam_prefix, or an empty string if Primacy did not launch it."""
     return tag_of(instance, PREFIX) or (cluster if instance.get("KeyName") == cluster else "")
 
 
-def _volumes(ec2: Any, launched: dict[str, Any]) -> list[dict[str, Any]]:
-    filters = [{"Name": "attachment.instance-id", "Values": list(launched)}]
+def _volumes(ec2: EC2Client, launched: dict[str, InstanceTypeDef]) -> list[dict[str, Any]]:
+    filters = [where("attachment.instance-id", *launched)]
     return [
         {
             "name": f"the volume {volume['VolumeId']} of {tag_of(launched[attached['InstanceId']], 'Name')}",
@@ -93,14 +98,14 @@ def _volumes(ec2: Any, launched: dict[str, Any]) -> list[dict[str, Any]]:
             "gib": volume["Size"],
             "key": volume.get("KmsKeyId", ""),
         }
-        for volume in search(ec2, "describe_volumes", "Volumes", Filters=filters)
+        for volume in aws.volumes(ec2, *filters)
         for attached in volume["Attachments"]
         if attached["InstanceId"] in launched
         and attached["Device"] in (launched[attached["InstanceId"]]["RootDeviceName"], DATA_DEVICE)
     ]
 
 
-def own_key(kms: Any, cluster: str) -> str | None:
+def own_key(kms: KMSClient, cluster: str) -> str | None:
     """Return the ARN of the key that `primacy_kms_key: create` made. Empty: there is none. None: unknown."""
     try:
         return str(kms.describe_key(KeyId=f"alias/primacy-{cluster}")["KeyMetadata"]["Arn"])
@@ -119,10 +124,10 @@ def _recorded_name(secrets: Path) -> str:
     return next((name.split()[0] for name in names if name.endswith(" cluster authority")), "")
 
 
-def _other_regions(brief: Client, ec2: Any, cluster: str) -> list[str]:
+def _other_regions(brief: Client, ec2: EC2Client, cluster: str) -> list[str]:
     """Return the regions with instances of this cluster, among those that the account may use."""
 
-    def has_cluster(client: Any) -> bool:
+    def has_cluster(client: EC2Client) -> bool:
         try:
             return bool(instances(client, cluster))
         except aws.ERRORS:

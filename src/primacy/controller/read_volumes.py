@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.controller import aws, program
+from primacy.controller.aws import where
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
 
 
-def read(client: Any, instance_ids: list[str]) -> list[dict[str, object]]:
+def read(client: EC2Client, instance_ids: list[str]) -> list[dict[str, object]]:
     """Return one entry per attachment, sorted by instance and device."""
-    attached = [{"Name": "attachment.instance-id", "Values": instance_ids}]
+    attached = [where("attachment.instance-id", *instance_ids)]
     found = [
         {
             "id": volume["VolumeId"],
@@ -18,7 +22,7 @@ def read(client: Any, instance_ids: list[str]) -> list[dict[str, object]]:
             "encrypted": volume["Encrypted"],
             "key": volume.get("KmsKeyId", ""),
         }
-        for volume in aws.search(client, "describe_volumes", "Volumes", Filters=attached)
+        for volume in aws.volumes(client, *attached)
         for attachment in volume["Attachments"]
     ]
     return sorted(found, key=lambda line: (line["instance"], line["device"]))

@@ -11,23 +11,30 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Literal, ParamSpec, TypedDict, TypeVar
 
 from primacy.common.errors import Failure
 from primacy.common.files import write_durably
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.common.wait import poll
 from primacy.controller import aws, program
-from primacy.controller.aws import unless
+from primacy.controller.aws import unless, where
 from primacy.controller.ownership.guard import is_foreign, is_ours, objection
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_elbv2 import ElasticLoadBalancingv2Client
+    from mypy_boto3_elbv2.type_defs import (
+        LoadBalancerAttributeTypeDef,
+        LoadBalancerTypeDef,
+        RegisterTargetsInputTypeDef,
+        TargetGroupAttributeTypeDef,
+        TargetGroupTypeDef,
+    )
+
 STEP_S, PATIENCE_S = 2.0, 600.0
-HEALTH_CHECK = {  # the shortest that AWS allows
-    "HealthCheckProtocol": "HTTP",
-    "HealthCheckIntervalSeconds": 5,
-    "HealthCheckTimeoutSeconds": 4,
-    "HealthyThresholdCount": 2,
-}
+P = ParamSpec("P")
+T = TypeVar("T")
 # Otherwise pg_hba.conf and the security group would see every client as the balancer.
 GROUP_ATTRIBUTES = {"preserve_client_ip.enabled": "true"}
 TERMINATES = "target_health_state.unhealthy.connection_termination.enabled"
@@ -37,7 +44,6 @@ BALANCER_ATTRIBUTES = {
     # A client then uses one address. Through two, sessions with the same source port could meet on a node.
     "dns_record.client_routing_policy": "availability_zone_affinity",
 }
-KINDS = {"TargetGroup": "target group", "LoadBalancer": "load balancer"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,31 +65,67 @@ POLICIES = {
 }
 
 
+class HealthCheck(TypedDict):
+    """The fields that CreateTargetGroup and ModifyTargetGroup both take."""
+
+    HealthCheckProtocol: Literal["HTTP"]
+    HealthCheckPort: str
+    HealthCheckPath: str
+    HealthCheckIntervalSeconds: int
+    HealthCheckTimeoutSeconds: int
+    HealthyThresholdCount: int
+    UnhealthyThresholdCount: int
+
+
+def health_check(policy: Policy, port: str) -> HealthCheck:
+    """Return the fastest check that AWS allows."""
+    return {
+        "HealthCheckProtocol": "HTTP",
+        "HealthCheckPort": port,
+        "HealthCheckPath": policy.path,
+        "HealthCheckIntervalSeconds": 5,
+        "HealthCheckTimeoutSeconds": 4,
+        "HealthyThresholdCount": 2,
+        "UnhealthyThresholdCount": policy.unhealthy_after,
+    }
+
+
 def name_of(cluster: str, side: str = "reader") -> str:
     """Return the name of the balancer and its target group, which may have only 32 characters."""
     digest = hashlib.sha256(cluster.encode()).hexdigest()[:8]
     return re.sub(r"[^A-Za-z0-9]+", "-", f"{side}-{cluster[:16]}-{digest}")
 
 
-def resources(elb: Any, owner: Owner, side: str = "reader") -> Iterator[Resource]:
+def resources(elb: ElasticLoadBalancingv2Client, owner: Owner, side: str = "reader") -> Iterator[Resource]:
     """Yield the target group, the balancer and its listeners. Those of a release have no tags."""
-    for kind in KINDS:
-        found, resource = _look_up(elb, kind, owner.cluster, side)
-        yield from [resource] if resource else []
-        if found and kind == "LoadBalancer" and is_ours(resource, owner):
-            for listener in elb.describe_listeners(LoadBalancerArn=found["LoadBalancerArn"])["Listeners"]:
-                one = _resource(elb, "listener", listener["ListenerArn"], side)
-                yield replace(one, implied_tags=owner.tags())
+    _, of_group = _look_up_group(elb, owner.cluster, side)
+    balancer, of_balancer = _look_up_balancer(elb, owner.cluster, side)
+    yield from filter(None, (of_group, of_balancer))
+    if balancer and is_ours(of_balancer, owner):
+        for listener in elb.describe_listeners(LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]:
+            one = _resource(elb, "listener", listener["ListenerArn"], side)
+            yield replace(one, implied_tags=owner.tags())
 
 
-def _look_up(elb: Any, kind: str, cluster: str, side: str) -> tuple[dict[str, Any] | None, Resource | None]:
-    describe = elb.describe_target_groups if kind == "TargetGroup" else elb.describe_load_balancers
-    listed = unless(lambda: describe(Names=[name_of(cluster, side)]), f"{kind}NotFound")
-    found = listed[f"{kind}s"][0] if listed else None
-    return found, _resource(elb, KINDS[kind], found[f"{kind}Arn"], side) if found else None
+def _look_up_group(
+    elb: ElasticLoadBalancingv2Client, cluster: str, side: str
+) -> tuple[TargetGroupTypeDef | None, Resource | None]:
+    names = [name_of(cluster, side)]
+    found = unless(lambda: elb.describe_target_groups(Names=names)["TargetGroups"][0], "TargetGroupNotFound")
+    return found, _resource(elb, "target group", found["TargetGroupArn"], side) if found else None
 
 
-def _resource(elb: Any, kind: str, arn: str, side: str) -> Resource:
+def _look_up_balancer(
+    elb: ElasticLoadBalancingv2Client, cluster: str, side: str
+) -> tuple[LoadBalancerTypeDef | None, Resource | None]:
+    names = [name_of(cluster, side)]
+    found = unless(
+        lambda: elb.describe_load_balancers(Names=names)["LoadBalancers"][0], "LoadBalancerNotFound"
+    )
+    return found, _resource(elb, "load balancer", found["LoadBalancerArn"], side) if found else None
+
+
+def _resource(elb: ElasticLoadBalancingv2Client, kind: str, arn: str, side: str) -> Resource:
     return Resource(
         kind,
         arn,
@@ -96,7 +138,14 @@ def _resource(elb: Any, kind: str, arn: str, side: str) -> Resource:
 class Balancer:
     """One of a cluster's balancers. Every method can be repeated after an interruption."""
 
-    def __init__(self, elb: Any, ec2: Any, cluster: str, secrets_dir: Path, side: str = "reader") -> None:
+    def __init__(
+        self,
+        elb: ElasticLoadBalancingv2Client,
+        ec2: EC2Client,
+        cluster: str,
+        secrets_dir: Path,
+        side: str = "reader",
+    ) -> None:
         self._elb, self._ec2, self._name = elb, ec2, name_of(cluster, side)
         self._side, self._policy = side, POLICIES[side]
         self._owner = Owner.from_environment(cluster, elb.meta.region_name)
@@ -105,58 +154,75 @@ class Balancer:
 
     def create(self, vpc_id: str, port: str, check_port: str, *subnets: str) -> None:
         """Start to create the balancer, without targets. AWS takes a few minutes to activate it."""
-        elb, named = self._elb, {"Name": self._name, "Tags": tag_list(self._owner.tags())}
-        group, balancer = self._find("TargetGroup"), self._find("LoadBalancer")
+        elb = self._elb
+        tags = tag_list(self._owner.tags())
+        group = self._group()
+        balancer = self._balancer()
         if not self._record.exists():
             write_durably(self._record, b"")
-        check = HEALTH_CHECK | {
-            "HealthCheckPort": check_port,
-            "HealthCheckPath": self._policy.path,
-            "UnhealthyThresholdCount": self._policy.unhealthy_after,
-        }
+
+        check = health_check(self._policy, check_port)
         if group is None:
             # Not `ip`: AWS skips stopped instances, even when no target is healthy and all get connections.
-            traffic = {"Protocol": "TCP", "Port": int(port), "VpcId": vpc_id, "TargetType": "instance"}
-            created = self._change(
-                elb.create_target_group, **named, **traffic, **check, Matcher={"HttpCode": "200"}
-            )
-            group = created["TargetGroups"][0]
-        of_group = {"TargetGroupArn": group["TargetGroupArn"]}
+            group = self._change(
+                elb.create_target_group,
+                Name=self._name,
+                Tags=tags,
+                Protocol="TCP",
+                Port=int(port),
+                VpcId=vpc_id,
+                TargetType="instance",
+                Matcher={"HttpCode": "200"},
+                **check,
+            )["TargetGroups"][0]
+        group_arn = group["TargetGroupArn"]
         if any(group.get(key) != value for key, value in check.items()):
-            self._change(elb.modify_target_group, **of_group, **check)
-        self._set_attributes("target_group", of_group, {**GROUP_ATTRIBUTES, **self._policy.attributes})
+            self._change(elb.modify_target_group, TargetGroupArn=group_arn, **check)
+        self._set_group_attributes(group_arn)
+
         if balancer is None:
-            kind = {"Type": "network", "Scheme": "internal"}
-            balancer = self._change(elb.create_load_balancer, **named, **kind, Subnets=subnets)[
-                "LoadBalancers"
-            ][0]
-        of_balancer = {"LoadBalancerArn": balancer["LoadBalancerArn"]}
+            balancer = self._change(
+                elb.create_load_balancer,
+                Name=self._name,
+                Tags=tags,
+                Type="network",
+                Scheme="internal",
+                Subnets=subnets,
+            )["LoadBalancers"][0]
+        arn = balancer["LoadBalancerArn"]
         if set(subnets) - (present := {zone["SubnetId"] for zone in balancer["AvailabilityZones"]}):
-            self._change(elb.set_subnets, **of_balancer, Subnets=sorted({*subnets, *present}))
-        self._set_attributes("load_balancer", of_balancer, BALANCER_ATTRIBUTES)
-        listeners = aws.once_visible(elb.describe_listeners, **of_balancer)["Listeners"]
+            self._change(elb.set_subnets, LoadBalancerArn=arn, Subnets=sorted({*subnets, *present}))
+        self._set_balancer_attributes(arn)
+
+        listeners = aws.once_visible(elb.describe_listeners, LoadBalancerArn=arn)["Listeners"]
         if all(one["Port"] != int(port) for one in listeners):
-            forward = [{"Type": "forward", **of_group}]
-            listener = {"Protocol": "TCP", "Port": int(port), "DefaultActions": forward}
-            self._change(elb.create_listener, **of_balancer, **listener, Tags=named["Tags"])
+            self._change(
+                elb.create_listener,
+                LoadBalancerArn=arn,
+                Protocol="TCP",
+                Port=int(port),
+                DefaultActions=[{"Type": "forward", "TargetGroupArn": group_arn}],
+                Tags=tags,
+            )
         if self._record.read_text() != balancer["DNSName"]:
             write_durably(self._record, balancer["DNSName"].encode())
             self.changed.append("record")
 
     def register(self, *instances: str, needs_healthy: bool = True) -> None:
         """Make these instances the targets. A stopped one stays registered, but AWS cannot add it."""
-        group = self._find("TargetGroup")
+        group = self._group()
         if group is None:
             raise Failure("BalancerMissing", f"there is no target group {self._name}.", "run site.yml.")
         self.deregister(*(self._states(group).keys() - set(instances)))
-        running = [{"Name": "instance-state-name", "Values": ["running"]}]
+        running = [where("instance-state-name", "running")]
         found = self._ec2.describe_instances(InstanceIds=instances, Filters=running)["Reservations"]
         new = {one["InstanceId"] for each in found for one in each["Instances"]} - self._states(group).keys()
         if new:
             self._change(self._elb.register_targets, **_targets(group, new))
 
         def awaited() -> str:
-            state = (self._find("LoadBalancer") or {}).get("State", {}).get("Code", "missing")
+            balancer = self._balancer()
+            state = balancer["State"]["Code"] if balancer else "missing"
             if state != "active":
                 return f"it is {state}"
             states = self._states(group)
@@ -172,20 +238,21 @@ class Balancer:
         self.register(*instances, needs_healthy=False)
 
     def deregister(self, *instances: str) -> None:
-        group = self._find("TargetGroup")
+        group = self._group()
         if group and (leaving := self._states(group).keys() & set(instances)):
             self._change(self._elb.deregister_targets, **_targets(group, leaving))
 
     def delete(self) -> None:
         """Delete the balancer, and wait until its interfaces no longer block the subnets' deletion."""
-        (group, of_group), (balancer, of_balancer) = map(self._look_up, KINDS)
+        group, of_group = _look_up_group(self._elb, self._owner.cluster, self._side)
+        balancer, of_balancer = _look_up_balancer(self._elb, self._owner.cluster, self._side)
         self._record.with_suffix(".verified").unlink(missing_ok=True)  # playbooks/internal/balancer.yml
         has_namesake = is_foreign(of_balancer, self._owner)
         if balancer and not has_namesake:
             self._change(self._elb.delete_load_balancer, LoadBalancerArn=balancer["LoadBalancerArn"])
 
         def interfaces() -> str:
-            ours = [{"Name": "description", "Values": [f"ELB net/{self._name}/*"]}]
+            ours = [where("description", f"ELB net/{self._name}/*")]
             found = self._ec2.describe_network_interfaces(Filters=ours)["NetworkInterfaces"]
             return ", ".join(f"its interface {one['NetworkInterfaceId']} remains" for one in found)
 
@@ -195,31 +262,41 @@ class Balancer:
             self._change(self._elb.delete_target_group, TargetGroupArn=group["TargetGroupArn"])
         self._record.unlink(missing_ok=True)
 
-    def _look_up(self, kind: str) -> tuple[dict[str, Any] | None, Resource | None]:
-        return _look_up(self._elb, kind, self._owner.cluster, self._side)
+    def _group(self) -> TargetGroupTypeDef | None:
+        return self._unless_foreign(*_look_up_group(self._elb, self._owner.cluster, self._side))
 
-    def _find(self, kind: str) -> dict[str, Any] | None:
-        """Return the LoadBalancer or TargetGroup, if it exists. Raises Failure if it is foreign."""
-        found, resource = self._look_up(kind)
+    def _balancer(self) -> LoadBalancerTypeDef | None:
+        return self._unless_foreign(*_look_up_balancer(self._elb, self._owner.cluster, self._side))
+
+    def _unless_foreign(self, found: T, resource: Resource | None) -> T:
         if resource and is_foreign(resource, self._owner):
             raise Failure("BalancerNameTaken", *objection(resource, self._owner))
         return found
 
-    def _states(self, group: Mapping[str, Any]) -> dict[str, str]:
+    def _states(self, group: TargetGroupTypeDef) -> dict[str, str]:
         """Return the health of each registered instance. `draining` means that it has been deregistered."""
         found = self._elb.describe_target_health(TargetGroupArn=group["TargetGroupArn"])
         states = {t["Target"]["Id"]: t["TargetHealth"]["State"] for t in found["TargetHealthDescriptions"]}
         return {instance: state for instance, state in states.items() if state != "draining"}
 
-    def _set_attributes(self, kind: str, named: Mapping[str, str], wanted: Mapping[str, str]) -> None:
-        found = aws.once_visible(getattr(self._elb, f"describe_{kind}_attributes"), **named)["Attributes"]
-        attributes = [{"Key": key, "Value": value} for key, value in wanted.items()]
-        if any(one not in found for one in attributes):
-            self._change(getattr(self._elb, f"modify_{kind}_attributes"), **named, Attributes=attributes)
+    def _set_group_attributes(self, arn: str) -> None:
+        found = aws.once_visible(self._elb.describe_target_group_attributes, TargetGroupArn=arn)
+        values = {**GROUP_ATTRIBUTES, **self._policy.attributes}
+        wanted: list[TargetGroupAttributeTypeDef] = [{"Key": key, "Value": values[key]} for key in values]
+        if any(one not in found["Attributes"] for one in wanted):
+            self._change(self._elb.modify_target_group_attributes, TargetGroupArn=arn, Attributes=wanted)
 
-    def _change(self, call: Callable[..., Any], **parameters: object) -> Any:
+    def _set_balancer_attributes(self, arn: str) -> None:
+        found = aws.once_visible(self._elb.describe_load_balancer_attributes, LoadBalancerArn=arn)
+        wanted: list[LoadBalancerAttributeTypeDef] = [
+            {"Key": key, "Value": value} for key, value in BALANCER_ATTRIBUTES.items()
+        ]
+        if any(one not in found["Attributes"] for one in wanted):
+            self._change(self._elb.modify_load_balancer_attributes, LoadBalancerArn=arn, Attributes=wanted)
+
+    def _change(self, call: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         self.changed.append(call.__name__)
-        return aws.once_visible(call, **parameters)
+        return aws.once_visible(call, *args, **kwargs)
 
     def _wait(self, awaited: Callable[[], str], remedy: str) -> None:
         for _ in poll(PATIENCE_S, STEP_S):
@@ -229,7 +306,7 @@ class Balancer:
         raise Failure("BalancerNotReady", message, f"{remedy} this playbook again.")
 
 
-def _targets(group: Mapping[str, Any], instances: set[str]) -> dict[str, object]:
+def _targets(group: TargetGroupTypeDef, instances: set[str]) -> RegisterTargetsInputTypeDef:
     return {"TargetGroupArn": group["TargetGroupArn"], "Targets": [{"Id": one} for one in sorted(instances)]}
 
 

@@ -9,11 +9,16 @@ import json
 import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
 from primacy.controller import aws, program
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef
+    from mypy_boto3_ec2 import EC2Client
 
 KEY = "replicas"
 HOLD_S = 6 * 3600  # ends the hold of a playbook that failed
@@ -25,21 +30,24 @@ POLL_S = 2
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    dynamodb: Any
+    dynamodb: DynamoDBClient
     table: str
     cluster: str
 
     def update(self, **values: str) -> dict[str, str]:
         """Change these values, which fails the autoscaler's next conditional write. Returns all values."""
-        key = {"cluster": {"S": self.cluster}, "item": {"S": KEY}}
-        request = {"TableName": self.table, "Key": key, "ExpressionAttributeNames": {"#v": "value"}}
+        key: dict[str, AttributeValueTypeDef] = {"cluster": {"S": self.cluster}, "item": {"S": KEY}}
         self.dynamodb.update_item(
-            **request,
+            TableName=self.table,
+            Key=key,
+            ExpressionAttributeNames={"#v": "value"},
             UpdateExpression="SET #v = if_not_exists(#v, :empty)",
             ExpressionAttributeValues={":empty": {"M": {}}},
         )
         answer = self.dynamodb.update_item(
-            **request,
+            TableName=self.table,
+            Key=key,
+            ExpressionAttributeNames={"#v": "value"},
             UpdateExpression="SET " + ", ".join(f"#v.{name} = :{name}" for name in values),
             ExpressionAttributeValues={f":{name}": {"S": text} for name, text in values.items()},
             ReturnValues="ALL_NEW",
@@ -48,7 +56,7 @@ class Item:
 
 
 def hold(
-    item: Item, ec2: Any, instances: Mapping[str, str], sleep: Callable[[float], None] = time.sleep
+    item: Item, ec2: EC2Client, instances: Mapping[str, str], sleep: Callable[[float], None] = time.sleep
 ) -> dict[str, str]:
     """Start the replicas that the autoscaler has stopped. Returns those that do not run, with the reason."""
     note = item.update(held_until=str(int(time.time()) + HOLD_S))
@@ -86,7 +94,7 @@ def release(item: Item, configured: Collection[str]) -> None:
     item.update(skipped=" ".join(name for name in skipped if name not in configured))
 
 
-def _start(ec2: Any, name: str, instance_id: str) -> dict[str, str]:
+def _start(ec2: EC2Client, name: str, instance_id: str) -> dict[str, str]:
     try:
         ec2.start_instances(InstanceIds=[instance_id])
     except ClientError as error:
@@ -94,7 +102,7 @@ def _start(ec2: Any, name: str, instance_id: str) -> dict[str, str]:
     return {}
 
 
-def _states(ec2: Any, instances: Mapping[str, str]) -> dict[str, str]:
+def _states(ec2: EC2Client, instances: Mapping[str, str]) -> dict[str, str]:
     names = {instance_id: name for name, instance_id in instances.items()}
     found = ec2.describe_instances(Filters=[{"Name": "instance-id", "Values": list(names)}])["Reservations"]
     return {names[one["InstanceId"]]: one["State"]["Name"] for r in found for one in r["Instances"]}

@@ -6,15 +6,19 @@ lease.
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.errors import Failure
 from primacy.controller import aws, program
 
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef
+
 LEASE, REMOVED = "lease", "removed"
 
 
-def read(client: Any, table: str, cluster: str) -> dict[str, object]:
+def read(client: DynamoDBClient, table: str, cluster: str) -> dict[str, object]:
     """Return the current state, using consistent reads."""
     lease = _item(client, table, cluster, LEASE)
     removed = _item(client, table, cluster, REMOVED)
@@ -26,7 +30,7 @@ def read(client: Any, table: str, cluster: str) -> dict[str, object]:
     }
 
 
-def retire(client: Any, table: str, cluster: str, node: str) -> dict[str, object]:
+def retire(client: DynamoDBClient, table: str, cluster: str, node: str) -> dict[str, object]:
     """Delete the lease, if unchanged since it was read, and record the node, atomically. Raises Failure."""
     lease = _item(client, table, cluster, LEASE)
     state = read(client, table, cluster)
@@ -39,7 +43,11 @@ def retire(client: Any, table: str, cluster: str, node: str) -> dict[str, object
         raise Failure(
             "LeaseMovedOn", f"the lease of {cluster} is held by {state['holder'] or 'no node'}, not by {node}"
         )
-    note = {"node": {"S": node}, "system_identifier": lease["system_identifier"], "epoch": lease["epoch"]}
+    note: dict[str, AttributeValueTypeDef] = {
+        "node": {"S": node},
+        "system_identifier": lease["system_identifier"],
+        "epoch": lease["epoch"],
+    }
     client.transact_write_items(
         TransactItems=[
             {
@@ -57,11 +65,11 @@ def retire(client: Any, table: str, cluster: str, node: str) -> dict[str, object
     return {**read(client, table, cluster), "changed": True}
 
 
-def _key(cluster: str, item: str) -> dict[str, dict[str, str]]:
+def _key(cluster: str, item: str) -> dict[str, AttributeValueTypeDef]:
     return {"cluster": {"S": cluster}, "item": {"S": item}}
 
 
-def _item(client: Any, table: str, cluster: str, item: str) -> dict[str, Any]:
+def _item(client: DynamoDBClient, table: str, cluster: str, item: str) -> dict[str, AttributeValueTypeDef]:
     found = client.get_item(TableName=table, Key=_key(cluster, item), ConsistentRead=True)
     return dict(found.get("Item", {}))
 

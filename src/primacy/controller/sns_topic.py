@@ -31,13 +31,19 @@ class Topic:
         self.arn = self._arn("sns", name_of(owner.cluster))
 
     def find(self) -> Resource | None:
-        sns, named = self._sns, {"ResourceArn": self.arn}
-        found = aws.unless(partial(sns.list_tags_for_resource, **named), "ResourceNotFound", "NotFound")
+        sns = self._sns
+        found = aws.unless(
+            partial(sns.list_tags_for_resource, ResourceArn=self.arn), "ResourceNotFound", "NotFound"
+        )
         if found is None:
             return None
         name, tags = name_of(self._owner.cluster), tags_from(found.get("Tags"))
         return Resource(
-            "SNS topic", name, tags, lambda t: sns.tag_resource(**named, Tags=tag_list(t)), REMEDY
+            "SNS topic",
+            name,
+            tags,
+            lambda t: sns.tag_resource(ResourceArn=self.arn, Tags=tag_list(t)),
+            REMEDY,
         )
 
     def additions(self, endpoints: Sequence[str]) -> Iterator[Change]:
@@ -50,8 +56,13 @@ class Topic:
         present = self.subscriptions() if found else {}
         for endpoint in dict.fromkeys(endpoints):
             if endpoint not in present:
-                named = {"TopicArn": self.arn, "Protocol": events.protocol(endpoint), "Endpoint": endpoint}
-                yield f"subscribe {events.shown(endpoint)}", partial(self._sns.subscribe, **named)
+                subscribe = partial(
+                    self._sns.subscribe,
+                    TopicArn=self.arn,
+                    Protocol=events.protocol(endpoint),
+                    Endpoint=endpoint,
+                )
+                yield f"subscribe {events.shown(endpoint)}", subscribe
 
     def removals(self) -> Iterator[Change]:
         if is_ours(self.find(), self._owner):
@@ -59,8 +70,8 @@ class Topic:
 
     def subscriptions(self) -> dict[str, bool]:
         """Return whether each endpoint has confirmed its subscription. SNS lists cancelled ones too."""
-        search = partial(aws.search, self._sns, "list_subscriptions_by_topic", "Subscriptions")
-        found = aws.unless(partial(search, TopicArn=self.arn), "NotFound") or []
+        pages = self._sns.get_paginator("list_subscriptions_by_topic").paginate(TopicArn=self.arn)
+        found = aws.unless(lambda: aws.items(pages, lambda page: page.get("Subscriptions")), "NotFound") or []
         listed = sorted(found, key=lambda one: one["SubscriptionArn"].startswith("arn:"))  # confirmed last
         return {
             one["Endpoint"]: one["SubscriptionArn"].startswith("arn:")

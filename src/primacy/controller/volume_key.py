@@ -2,27 +2,32 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.ownership import Owner
 from primacy.controller import aws, program
 from primacy.controller.ownership import keys
 
+if TYPE_CHECKING:
+    from mypy_boto3_kms import KMSClient
 
-def settle(kms: Any, owner: Owner, policy: str, *, check: bool = False) -> dict[str, object]:
+
+def settle(kms: KMSClient, owner: Owner, policy: str, *, check: bool = False) -> dict[str, object]:
     """Raises Taken."""
     key = keys.for_volumes(owner.cluster)
     found = keys.look_up(kms, owner, key)
     if found is None:
         return {"changed": True, "key_arn": "" if check else keys.create(kms, owner, key, policy)["Arn"]}
-    named, state = {"KeyId": found["KeyId"]}, found["KeyState"]
-    repairs = [kms.cancel_key_deletion] * (state == "PendingDeletion")
-    repairs += [kms.enable_key] * (state != "Enabled")
-    if repairs or not kms.get_key_rotation_status(**named)["KeyRotationEnabled"]:
-        repairs.append(kms.enable_key_rotation)
-    for repair in () if check else repairs:
-        repair(**named)
-    return {"changed": bool(repairs), "key_arn": found["Arn"]}
+    key_id = found["KeyId"]
+    is_enabled = found["KeyState"] == "Enabled"
+    needs_repair = not is_enabled or not kms.get_key_rotation_status(KeyId=key_id)["KeyRotationEnabled"]
+    if needs_repair and not check:
+        if found["KeyState"] == "PendingDeletion":
+            kms.cancel_key_deletion(KeyId=key_id)
+        if not is_enabled:
+            kms.enable_key(KeyId=key_id)
+        kms.enable_key_rotation(KeyId=key_id)
+    return {"changed": needs_repair, "key_arn": found["Arn"]}
 
 
 def main(region: str, cluster: str, policy: str, check: bool) -> dict[str, object]:

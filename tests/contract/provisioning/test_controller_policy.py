@@ -69,9 +69,9 @@ def operator(lab: Lab) -> Node:
 
 
 def preflight(operator: Node, **changes: Any) -> list[Finding]:
-    clients, wish = {name: operator.client(name) for name in ("ec2", "iam", "sts")}, WISH | changes
+    wish = WISH | changes
     wanted = permissions.wanted(wish, cluster=True, bucket=True, connect_endpoint=True)
-    return caller.rights(clients, wish, wanted)
+    return caller.rights(operator.client, wish, wanted)
 
 
 def refused(findings: list[Finding]) -> dict[str, str]:

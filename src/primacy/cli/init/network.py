@@ -6,11 +6,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Network
 from itertools import islice
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.cli.errors import Failure
 from primacy.cli.text import note
 from primacy.controller import aws, read_cluster
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2.type_defs import RouteTableTypeDef, SubnetTypeDef, VpcTypeDef
 
 Json = dict[str, Any]
 ZONES = 3
@@ -23,9 +26,9 @@ class Region:
     """The zones and networks of a region. Empty if AWS was not asked."""
 
     zones: Sequence[str] = ()  # those that offer all of the cluster's instance types
-    vpcs: Sequence[Json] = ()
-    subnets: Sequence[Json] = ()
-    tables: Sequence[Json] = ()
+    vpcs: Sequence[VpcTypeDef] = ()
+    subnets: Sequence[SubnetTypeDef] = ()
+    tables: Sequence[RouteTableTypeDef] = ()
 
     def taken(self) -> list[IPv4Network]:
         """Return the networks of the VPCs, and all that they have routes to."""
@@ -33,7 +36,7 @@ class Region:
         reached = [network for network in map(IPv4Network, filter(None, routed)) if network.prefixlen >= 8]
         return [*(block for vpc in self.vpcs for block in _blocks(vpc)), *reached]
 
-    def table_of(self, subnet: Json) -> Json:
+    def table_of(self, subnet: SubnetTypeDef) -> RouteTableTypeDef:
         links = [(a, t) for t in self.tables if t["VpcId"] == subnet["VpcId"] for a in t["Associations"]]
         own = [table for link, table in links if link.get("SubnetId") == subnet["SubnetId"]]
         return (own or [table for link, table in links if link.get("Main")])[0]
@@ -46,11 +49,13 @@ def read(region: str, cluster: str, types: Sequence[str]) -> Region:
         if read_cluster.instances(ec2, cluster):
             hint = "Choose another name, or use that cluster's inventory."
             raise Failure("BadArgument", f"the cluster '{cluster}' already has instances in {region}", hint)
-        where = {"LocationType": "availability-zone", "Filters": [{"Name": "instance-type", "Values": types}]}
-        offers = aws.search(ec2, "describe_instance_type_offerings", "InstanceTypeOfferings", **where)
-        vpcs = aws.search(ec2, "describe_vpcs", "Vpcs")
-        subnets = aws.search(ec2, "describe_subnets", "Subnets")
-        tables = aws.search(ec2, "describe_route_tables", "RouteTables")
+        pages = ec2.get_paginator("describe_instance_type_offerings").paginate(
+            LocationType="availability-zone", Filters=[aws.where("instance-type", *types)]
+        )
+        offers = aws.items(pages, lambda page: page.get("InstanceTypeOfferings"))
+        vpcs = aws.vpcs(ec2)
+        subnets = aws.subnets(ec2)
+        tables = aws.route_tables(ec2)
     except aws.ERRORS as error:
         hint = "Check the region and your credentials. For a new VPC, --zones does without AWS."
         raise Failure("AwsCallFailed", f"cannot read the networks of {region}: {error}", hint) from None
@@ -116,7 +121,7 @@ def _new_subnets(zones: Sequence[str], cidr: IPv4Network, taken: Sequence[IPv4Ne
     raise Failure("BadArgument", f"{cidr} has no room for {2 * count} more subnets", hint)
 
 
-def _named_subnets(region: Region, subnets: Sequence[Json]) -> Json:
+def _named_subnets(region: Region, subnets: Sequence[SubnetTypeDef]) -> Json:
     zones = [one["AvailabilityZone"] for one in subnets]
     for one, zone in zip(subnets, zones, strict=True):
         routes = [r for r in region.table_of(one)["Routes"] if r.get("DestinationCidrBlock") == "0.0.0.0/0"]
@@ -137,6 +142,6 @@ def _free(candidates: Iterable[IPv4Network], taken: Sequence[IPv4Network]) -> It
     return (one for one in candidates if not any(map(one.overlaps, taken)))
 
 
-def _blocks(vpc: Json) -> list[IPv4Network]:
+def _blocks(vpc: VpcTypeDef) -> list[IPv4Network]:
     further = [b for b in vpc["CidrBlockAssociationSet"] if b["CidrBlockState"]["State"] == "associated"]
-    return [IPv4Network(one["CidrBlock"]) for one in (vpc, *further)]
+    return [IPv4Network(vpc["CidrBlock"]), *(IPv4Network(one["CidrBlock"]) for one in further)]

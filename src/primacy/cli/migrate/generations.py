@@ -11,7 +11,7 @@ import contextlib
 import json
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.cli.choose import STATUS, choose, require_primary
 from primacy.cli.connection import Cluster, Host
@@ -22,6 +22,10 @@ from primacy.cli.text import progress
 from primacy.common import errors, session_options
 from primacy.common.scram import scram_verifier
 from primacy.common.wait import wait_until
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import FilterTypeDef
 
 ROLE = "primacy_migration"
 CURRENT, NEXT, RETIRED = "db", "db_next", "db_retired"
@@ -152,13 +156,14 @@ def remove_old(cluster: Cluster, yes: bool) -> None:
         return
     if not yes:
         raise Failure("NotConfirmed", f"{_names(retired)} would be terminated", "Confirm that with --yes.")
-    from primacy.controller import protection  # slow to import
+    from primacy.controller import aws, protection, read_cluster  # slow to import
 
     ids = [node.instance_id for node in retired]
     with _ec2(cluster, f"terminate {_names(retired)}") as ec2:
-        found = ec2.get_paginator("describe_instances").paginate(InstanceIds=ids)
-        query = "Reservations[].Instances[].BlockDeviceMappings[] | [?DeviceName=='/dev/sdf'].Ebs.VolumeId"
-        volumes = sorted(found.search(query))
+        disks = [disk for one in aws.instances(ec2, InstanceIds=ids) for disk in one["BlockDeviceMappings"]]
+        volumes = sorted(
+            disk["Ebs"]["VolumeId"] for disk in disks if disk["DeviceName"] == read_cluster.DATA_DEVICE
+        )
         protection.lift(ec2, ids)
         ec2.terminate_instances(InstanceIds=ids)
         ec2.get_waiter("instance_terminated").wait(
@@ -188,7 +193,7 @@ def _retire(cluster: Cluster, nodes: Sequence[Host], version: int) -> None:
         _retag(cluster, nodes, RETIRED)
         ids = [node.instance_id for node in nodes]
         # A replica may be starting, and EC2 cannot stop it yet.
-        pending = [{"Name": "instance-state-name", "Values": ["pending"]}]
+        pending: list[FilterTypeDef] = [{"Name": "instance-state-name", "Values": ["pending"]}]
         wait_until(
             lambda: not ec2.describe_instances(InstanceIds=ids, Filters=pending)["Reservations"], 300, 2
         )
@@ -217,7 +222,7 @@ def _retag(cluster: Cluster, nodes: Sequence[Host], role: str) -> None:
     with _ec2(cluster, f"tag {_names(nodes)}") as ec2:
         ec2.create_tags(Resources=ids, Tags=[{"Key": "primacy:role", "Value": role}])
         for one in ids:  # EC2 is eventually consistent, and the inventory is read next
-            tagged = [
+            tagged: list[FilterTypeDef] = [
                 {"Name": "instance-id", "Values": [one]},
                 {"Name": "tag:primacy:role", "Values": [role]},
             ]
@@ -225,7 +230,7 @@ def _retag(cluster: Cluster, nodes: Sequence[Host], role: str) -> None:
 
 
 @contextlib.contextmanager
-def _ec2(cluster: Cluster, purpose: str) -> Iterator[Any]:
+def _ec2(cluster: Cluster, purpose: str) -> Iterator[EC2Client]:
     """Yield a client for calls that change the inventory."""
     from primacy.controller import aws  # slow to import
 

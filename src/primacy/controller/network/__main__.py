@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 from primacy.common.ownership import Owner
 from primacy.controller import aws, program
+from primacy.controller.aws import Client
 from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
 from primacy.controller.network.dependents import Dependents
 from primacy.controller.network.vpc import GATEWAY, INSTANCE, SUBNET, VPC, Vpc
@@ -14,7 +15,7 @@ from primacy.controller.network.vpc import GATEWAY, INSTANCE, SUBNET, VPC, Vpc
 STEPS = ("list", "groups", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
 
 
-def run(client: Callable[[str], Any], owner: Owner, step: str, request: dict[str, Any]) -> dict[str, Any]:
+def run(client: Client, owner: Owner, step: str, request: dict[str, Any]) -> dict[str, Any]:
     vpc, check = Vpc(client("ec2"), request["vpc_id"]), request.get("check", False)
     if step not in STEPS:
         raise ValueError(step)

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.ownership import Owner
 from primacy.controller.aws import once_visible
 from primacy.controller.network.vpc import SUBNET, Part, Vpc, tagged
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2.type_defs import CreateVpcEndpointRequestTypeDef
 
 GATEWAY_SERVICES = ("dynamodb", "s3")
 USABLE = ("pending", "available")
@@ -27,24 +30,38 @@ def gateway_changes(vpc: Vpc, owner: Owner, tables: Sequence[str]) -> Iterator[C
         missing = sorted(set(tables) - {table for one in found for table in one["RouteTableIds"]})
         ours = [one.id for one in found if one.is_from(owner)]
         if missing and ours:
-            add = vpc.ec2.modify_vpc_endpoint
-            yield service, partial(once_visible, add, VpcEndpointId=ours[0], AddRouteTableIds=missing)
+            add = partial(vpc.ec2.modify_vpc_endpoint, VpcEndpointId=ours[0], AddRouteTableIds=missing)
+            yield service, partial(once_visible, add)
         elif missing:
-            yield service, _creation(vpc, owner, service, VpcEndpointType="Gateway", RouteTableIds=missing)
+            yield (
+                service,
+                _creation(
+                    vpc,
+                    owner,
+                    service,
+                    {"VpcId": vpc.id, "VpcEndpointType": "Gateway", "RouteTableIds": missing},
+                ),
+            )
 
 
 def interface_changes(
     vpc: Vpc, owner: Owner, services: Sequence[str], subnets: Sequence[str], group: str
 ) -> Iterator[Change]:
     """Private DNS serves the whole VPC, so one endpoint per service is enough. Ours grows into new zones."""
-    placed = {"SubnetIds": subnets, "SecurityGroupIds": [group], "PrivateDnsEnabled": True}
+    placed: CreateVpcEndpointRequestTypeDef = {
+        "VpcId": vpc.id,
+        "VpcEndpointType": "Interface",
+        "SubnetIds": subnets,
+        "SecurityGroupIds": [group],
+        "PrivateDnsEnabled": True,
+    }
     for service in services:
         if not (found := usable(vpc, "Interface", service)):
-            yield service, _creation(vpc, owner, service, VpcEndpointType="Interface", **placed)
+            yield service, _creation(vpc, owner, service, placed)
         for ours in (one for one in found if one.is_from(owner) and one.state == "available"):
             if missing := _in_other_zones(vpc, subnets, ours["SubnetIds"]):
-                add = vpc.ec2.modify_vpc_endpoint
-                yield service, partial(once_visible, add, VpcEndpointId=ours.id, AddSubnetIds=missing)
+                add = partial(vpc.ec2.modify_vpc_endpoint, VpcEndpointId=ours.id, AddSubnetIds=missing)
+                yield service, partial(once_visible, add)
 
 
 def _in_other_zones(vpc: Vpc, wanted: Sequence[str], present: Sequence[str]) -> list[str]:
@@ -53,12 +70,10 @@ def _in_other_zones(vpc: Vpc, wanted: Sequence[str], present: Sequence[str]) -> 
     return [one for one in wanted if zones.get(one) not in map(zones.get, present)]
 
 
-def _creation(vpc: Vpc, owner: Owner, service: str, **parameters: Any) -> Callable[[], object]:
-    return partial(
-        once_visible,
-        vpc.ec2.create_vpc_endpoint,
-        VpcId=vpc.id,
-        ServiceName=vpc.service_name(service),
-        TagSpecifications=tagged("vpc-endpoint", owner, f"{owner.cluster}-{service}"),
-        **parameters,
-    )
+def _creation(
+    vpc: Vpc, owner: Owner, service: str, placed: CreateVpcEndpointRequestTypeDef
+) -> Callable[[], object]:
+    request = placed.copy()
+    request["ServiceName"] = vpc.service_name(service)
+    request["TagSpecifications"] = tagged("vpc-endpoint", owner, f"{owner.cluster}-{service}")
+    return lambda: once_visible(vpc.ec2.create_vpc_endpoint, **request)

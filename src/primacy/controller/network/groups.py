@@ -7,15 +7,19 @@ Releases tagged no rules, so theirs stay as well.
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
-from primacy.controller.aws import code_of, once_visible, search
+from primacy.controller.aws import code_of, items, once_visible, where
 from primacy.controller.network.vpc import GROUP, Part, Vpc, contains, tagged
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import IpPermissionTypeDef
 
 WHOLE_VPC = "vpc"  # in place of a network: every CIDR block of the VPC
 ITSELF = "self"  # in place of a network: the group's own members
@@ -84,10 +88,11 @@ def _is_stale(rule: Rule, wanted: set[Rule]) -> bool:
     return "/" in rule.source and (is_port_wanted or all(other.source != rule.source for other in wanted))
 
 
-def _existing(ec2: Any, group_id: str) -> dict[Rule, Part]:
+def _existing(ec2: EC2Client, group_id: str) -> dict[Rule, Part]:
     """Return the inbound rules, except those for IPv6, which have a separate quota."""
-    of_group = [{"Name": "group-id", "Values": [group_id]}]
-    rules = search(ec2, "describe_security_group_rules", "SecurityGroupRules", Filters=of_group)
+    of_group = [where("group-id", group_id)]
+    pages = ec2.get_paginator("describe_security_group_rules").paginate(Filters=of_group)
+    rules = items(pages, lambda page: page.get("SecurityGroupRules"))
     found = {}
     for one in (rule for rule in rules if not rule["IsEgress"]):
         source = (
@@ -126,7 +131,7 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
     return {"changed": changed, "ids": ids, "revoked": revoked}
 
 
-def _change_rules(ec2: Any, owner: Owner, group_id: str, planned: Plan) -> None:
+def _change_rules(ec2: EC2Client, owner: Owner, group_id: str, planned: Plan) -> None:
     """Add first if the quota allows it, so that a network that moves to a wider rule is never shut out."""
 
     def authorize() -> None:
@@ -134,7 +139,7 @@ def _change_rules(ec2: Any, owner: Owner, group_id: str, planned: Plan) -> None:
             once_visible(
                 ec2.authorize_security_group_ingress,
                 GroupId=group_id,
-                IpPermissions=_permissions(group_id, planned.missing),
+                IpPermissions=[_permission(group_id, rule) for rule in sorted(planned.missing)],
                 TagSpecifications=tagged("security-group-rule", owner),
             )
 
@@ -155,14 +160,12 @@ def _change_rules(ec2: Any, owner: Owner, group_id: str, planned: Plan) -> None:
         revoke()
 
 
-def _permissions(group_id: str, rules: Iterable[Rule]) -> list[dict[str, Any]]:
-    return [
-        {"IpProtocol": rule.protocol}
-        | ({} if rule.protocol == "-1" else {"FromPort": rule.ports[0], "ToPort": rule.ports[1]})
-        | (
-            {"UserIdGroupPairs": [{"GroupId": group_id}]}
-            if rule.source == ITSELF
-            else {"IpRanges": [{"CidrIp": rule.source}]}
-        )
-        for rule in sorted(rules)
-    ]
+def _permission(group_id: str, rule: Rule) -> IpPermissionTypeDef:
+    permission: IpPermissionTypeDef = {"IpProtocol": rule.protocol}
+    if rule.protocol != "-1":
+        permission["FromPort"], permission["ToPort"] = rule.ports
+    if rule.source == ITSELF:
+        permission["UserIdGroupPairs"] = [{"GroupId": group_id}]
+    else:
+        permission["IpRanges"] = [{"CidrIp": rule.source}]
+    return permission

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from primacy.common.errors import Failure
@@ -20,15 +20,32 @@ from primacy.controller.aws import unless
 from primacy.controller.network.endpoints import usable
 from primacy.controller.network.vpc import Vpc
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2.type_defs import DnsEntryTypeDef
+    from mypy_boto3_route53 import Route53Client
+    from mypy_boto3_route53.literals import ChangeActionType
+    from mypy_boto3_route53.type_defs import (
+        AliasTargetTypeDef,
+        ChangeBatchTypeDef,
+        GetHostedZoneResponseTypeDef,
+        HostedZoneTypeDef,
+        ListTagsForResourceRequestTypeDef,
+        ResourceRecordSetOutputTypeDef,
+        VPCTypeDef,
+    )
+
 SERVICE = "sts-oidc"
 REFERENCE = "primacy-issuer-"
 
 
-def apply(route53: Any, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check: bool) -> list[str]:
+def apply(
+    route53: Route53Client, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check: bool
+) -> list[str]:
     """Point each issuer's name to the endpoint, and return the names that changed. Others' zones stay."""
     zones, changed = {f"{name}.": zone for name, zone in aws.zones_of(route53, _reference_to(vpc))}, []
     for name in sorted({f"{urlsplit(issuer).hostname}." for issuer in issuers}):
-        zone = _if_primacys(route53, zones[name]).get("HostedZone") if name in zones else None
+        found = _if_primacys(route53, zones[name]) if name in zones else None
+        zone = found["HostedZone"] if found else None
         if name in zones and not zone:
             continue
         if check:
@@ -47,14 +64,17 @@ def apply(route53: Any, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check
                 },
             )["HostedZone"]
         )
-        is_current = _record(route53, zone).get("AliasTarget", {}).get("DNSName") == alias["DNSName"]
+        record = _record(route53, zone)
+        is_current = (
+            record and "AliasTarget" in record and record["AliasTarget"]["DNSName"] == alias["DNSName"]
+        )
         if not is_current:
             _change(route53, zone, "UPSERT", {"Name": name, "Type": "A", "AliasTarget": alias})
         changed += [name] if _tag(route53, owner, zone) or not is_current else []
     return changed
 
 
-def remove(route53: Any, vpc: Vpc) -> Iterator[tuple[str, bool]]:
+def remove(route53: Route53Client, vpc: Vpc) -> Iterator[tuple[str, bool]]:
     """Delete the zones. Yield each one's ID, and whether it is kept for others' records or VPCs."""
     # A controller that may not list the zones has created none.
     zones = unless(lambda: list(aws.zones_of(route53, _reference_to(vpc))), "AccessDenied") or ()
@@ -74,20 +94,20 @@ def remove(route53: Any, vpc: Vpc) -> Iterator[tuple[str, bool]]:
         yield zone_id, is_used
 
 
-def _if_primacys(route53: Any, zone_id: str) -> dict[str, Any]:
+def _if_primacys(route53: Route53Client, zone_id: str) -> GetHostedZoneResponseTypeDef | None:
     """Describe a zone, unless it is foreign. One of another account or of an AWS service cannot be read."""
     found = unless(lambda: route53.get_hosted_zone(Id=zone_id), "AccessDenied", "NoSuchHostedZone")
-    return found if found and found["HostedZone"]["CallerReference"].startswith(REFERENCE) else {}
+    return found if found and found["HostedZone"]["CallerReference"].startswith(REFERENCE) else None
 
 
-def _reference_to(vpc: Vpc) -> dict[str, str]:
-    return {"VPCId": vpc.id, "VPCRegion": vpc.ec2.meta.region_name}
+def _reference_to(vpc: Vpc) -> VPCTypeDef:
+    return aws.zone_vpc(vpc.ec2.meta.region_name, vpc.id)
 
 
-def _alias(vpc: Vpc) -> dict[str, Any]:
+def _alias(vpc: Vpc) -> AliasTargetTypeDef:
     """Return the endpoint's regional name, which EC2 lists first. A new endpoint may not have it yet."""
 
-    def dns_entries() -> list[dict[str, str]]:
+    def dns_entries() -> list[DnsEntryTypeDef]:
         found = usable(Vpc(vpc.ec2, vpc.id), "Interface", SERVICE)
         return [entry for one in found for entry in one.fields.get("DnsEntries", ())]
 
@@ -98,19 +118,27 @@ def _alias(vpc: Vpc) -> dict[str, Any]:
     return {"DNSName": name, "HostedZoneId": entries[0]["HostedZoneId"], "EvaluateTargetHealth": False}
 
 
-def _record(route53: Any, zone: dict[str, Any]) -> dict[str, Any]:
+def _record(route53: Route53Client, zone: HostedZoneTypeDef) -> ResourceRecordSetOutputTypeDef | None:
     records = route53.list_resource_record_sets(HostedZoneId=zone["Id"])["ResourceRecordSets"]
-    return next((one for one in records if (one["Name"], one["Type"]) == (zone["Name"], "A")), {})
+    return next((one for one in records if (one["Name"], one["Type"]) == (zone["Name"], "A")), None)
 
 
-def _change(route53: Any, zone: dict[str, Any], action: str, record: dict[str, Any]) -> None:
-    batch = {"Changes": [{"Action": action, "ResourceRecordSet": record}]}
+def _change(
+    route53: Route53Client,
+    zone: HostedZoneTypeDef,
+    action: ChangeActionType,
+    record: ResourceRecordSetOutputTypeDef,
+) -> None:
+    batch: ChangeBatchTypeDef = {"Changes": [{"Action": action, "ResourceRecordSet": record}]}
     route53.change_resource_record_sets(HostedZoneId=zone["Id"], ChangeBatch=batch)
 
 
-def _tag(route53: Any, owner: Owner, zone: dict[str, Any]) -> bool:
+def _tag(route53: Route53Client, owner: Owner, zone: HostedZoneTypeDef) -> bool:
     """Give a zone that is ours, or that an interrupted run left without tags, the missing ones."""
-    named = {"ResourceType": "hostedzone", "ResourceId": zone["Id"].rpartition("/")[2]}
+    named: ListTagsForResourceRequestTypeDef = {
+        "ResourceType": "hostedzone",
+        "ResourceId": zone["Id"].rpartition("/")[2],
+    }
     tags = tags_from(route53.list_tags_for_resource(**named)["ResourceTagSet"].get("Tags"))
     if owner.standing({**owner.tags(), **tags}) is not Standing.OURS:
         return False

@@ -6,9 +6,9 @@ resource are written first, and the record of its use is removed last.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
@@ -16,7 +16,7 @@ from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, tag_list
 from primacy.common.wait import poll
 from primacy.controller import aws, connect_endpoint
-from primacy.controller.aws import code_of, unless
+from primacy.controller.aws import Client, code_of, unless
 from primacy.controller.network import issuer_zones
 from primacy.controller.network.dependents import Dependents
 from primacy.controller.network.vpc import (
@@ -38,6 +38,9 @@ from primacy.controller.network.vpc import (
     targets,
 )
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+
 ZONE = "hosted zone"
 ORDER = (ZONE, CONNECT, ENDPOINT, NAT, INTERFACE, ADDRESS, SUBNET, TABLE, GATEWAY, ACL, GROUP, VPC)
 DELETED_WITHIN_S = 900.0  # gateways and endpoints take minutes
@@ -45,7 +48,7 @@ RELEASED_WITHIN_S = 120.0  # their interfaces and addresses may outlast them
 _IN_USE = ("DependencyViolation", "InvalidIPAddress.InUse", "InvalidNetworkInterface.InUse", "AuthFailure")
 
 
-def remove(found: Dependents, client: Callable[[str], Any], *, check: bool) -> dict[str, Any]:
+def remove(found: Dependents, client: Client, *, check: bool) -> dict[str, Any]:
     """Return {"changed", "deleted", "kept"}. With `check`, change nothing."""
     ec2, kept = found.vpc.ec2, dict(found.kept)
     for address in (part for part in found.held if part.kind == ADDRESS):
@@ -143,7 +146,7 @@ def _is_orphan(route: dict[str, Any]) -> bool:
     return bool(route.get("NetworkInterfaceId")) and not route.get("InstanceId")
 
 
-def _delete_all(ec2: Any, doomed: list[Part]) -> dict[Part, list[str]]:
+def _delete_all(ec2: EC2Client, doomed: list[Part]) -> dict[Part, list[str]]:
     """Delete the resources, and return those that EC2 finds in use for a reason that no listing shows."""
     slow = [part for part in doomed if part.kind in (CONNECT, ENDPOINT, NAT)]
     for part in slow:
@@ -165,12 +168,15 @@ def _delete_all(ec2: Any, doomed: list[Part]) -> dict[Part, list[str]]:
     return refused
 
 
-def _delete(ec2: Any, part: Part) -> None:
+def _delete(ec2: EC2Client, part: Part) -> None:
     if part.kind == CONNECT:
         connect_endpoint.delete(ec2, part.id)
     elif part.kind == ENDPOINT and part.state != "deleting":
         for failure in ec2.delete_vpc_endpoints(VpcEndpointIds=[part.id]).get("Unsuccessful", ()):
-            raise ClientError({"Error": failure["Error"]}, "DeleteVpcEndpoints")
+            error = failure["Error"]
+            raise ClientError(
+                {"Error": {"Code": error["Code"], "Message": error["Message"]}}, "DeleteVpcEndpoints"
+            )
     elif part.kind == NAT and part.state not in ("deleting", "failed"):  # EC2 deletes a failed one
         ec2.delete_nat_gateway(NatGatewayId=part.id)
     elif part.kind == GATEWAY:
@@ -183,22 +189,21 @@ def _delete(ec2: Any, part: Part) -> None:
             detach = partial(ec2.disassociate_route_table, AssociationId=link["RouteTableAssociationId"])
             unless(detach, "InvalidAssociationID.NotFound")
         ec2.delete_route_table(RouteTableId=part.id)
-    elif part.kind in _CALLS:
-        call, parameter = _CALLS[part.kind]
-        getattr(ec2, call)(**{parameter: part.id})
+    elif part.kind == INTERFACE:
+        ec2.delete_network_interface(NetworkInterfaceId=part.id)
+    elif part.kind == ADDRESS:
+        ec2.release_address(AllocationId=part.id)
+    elif part.kind == SUBNET:
+        ec2.delete_subnet(SubnetId=part.id)
+    elif part.kind == ACL:
+        ec2.delete_network_acl(NetworkAclId=part.id)
+    elif part.kind == GROUP:
+        ec2.delete_security_group(GroupId=part.id)
+    elif part.kind == VPC:
+        ec2.delete_vpc(VpcId=part.id)
 
 
-_CALLS = {
-    INTERFACE: ("delete_network_interface", "NetworkInterfaceId"),
-    ADDRESS: ("release_address", "AllocationId"),
-    SUBNET: ("delete_subnet", "SubnetId"),
-    ACL: ("delete_network_acl", "NetworkAclId"),
-    GROUP: ("delete_security_group", "GroupId"),
-    VPC: ("delete_vpc", "VpcId"),
-}
-
-
-def _await_deletion(ec2: Any, parts: Iterable[Part]) -> None:
+def _await_deletion(ec2: EC2Client, parts: Iterable[Part]) -> None:
     for part in parts:
         here = {"vpc-id": [part["VpcId"]]}
         for left_s in poll(DELETED_WITHIN_S, aws.STEP_S):

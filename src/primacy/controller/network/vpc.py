@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from primacy.common.ownership import CLUSTER, REGION, USER, Owner, Standing, Tags, tag_list, tags_from
+from primacy.controller import aws
+from primacy.controller.aws import items, where
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.literals import ResourceTypeType
+    from mypy_boto3_ec2.type_defs import FilterTypeDef, TagSpecificationTypeDef
 
 EVERYWHERE = "0.0.0.0/0"
 # On a resource that its creator's teardown had to keep. The last cluster that uses it may delete it.
@@ -19,21 +26,23 @@ GATEWAY, NAT, ADDRESS = "internet gateway", "NAT gateway", "Elastic IP address"
 ENDPOINT, CONNECT = "VPC endpoint", "Instance Connect Endpoint"
 INSTANCE, INTERFACE, PEERING = "instance", "network interface", "peering connection"
 
-# By kind: EC2's name for it, and the field with its ID.
-_NAMES = {
-    VPC: ("vpcs", "VpcId"),
-    SUBNET: ("subnets", "SubnetId"),
-    TABLE: ("route_tables", "RouteTableId"),
-    ACL: ("network_acls", "NetworkAclId"),
-    GROUP: ("security_groups", "GroupId"),
-    GATEWAY: ("internet_gateways", "InternetGatewayId"),
-    NAT: ("nat_gateways", "NatGatewayId"),
-    ADDRESS: ("addresses", "AllocationId"),
-    ENDPOINT: ("vpc_endpoints", "VpcEndpointId"),
-    CONNECT: ("instance_connect_endpoints", "InstanceConnectEndpointId"),
-    INSTANCE: ("instances", "InstanceId"),
-    INTERFACE: ("network_interfaces", "NetworkInterfaceId"),
-    PEERING: ("vpc_peering_connections", "VpcPeeringConnectionId"),
+DnsAttribute = Literal["enableDnsSupport", "enableDnsHostnames"]
+
+# By kind: the field with its ID.
+_IDS = {
+    VPC: "VpcId",
+    SUBNET: "SubnetId",
+    TABLE: "RouteTableId",
+    ACL: "NetworkAclId",
+    GROUP: "GroupId",
+    GATEWAY: "InternetGatewayId",
+    NAT: "NatGatewayId",
+    ADDRESS: "AllocationId",
+    ENDPOINT: "VpcEndpointId",
+    CONNECT: "InstanceConnectEndpointId",
+    INSTANCE: "InstanceId",
+    INTERFACE: "NetworkInterfaceId",
+    PEERING: "VpcPeeringConnectionId",
 }
 _GONE = ("deleted", "delete-complete", "terminated")
 _PEERED = ["initiating-request", "pending-acceptance", "provisioning", "active"]
@@ -82,23 +91,55 @@ class Part:
         return owner.standing(self.creator_tags) is Standing.OURS
 
 
-def listed(ec2: Any, kind: str, filters: Mapping[str, Iterable[str]]) -> list[Part]:
+def listed(ec2: EC2Client, kind: str, filters: Mapping[str, Iterable[str]]) -> list[Part]:
     """Return the resources of a kind that match the filters, without deleted ones."""
-    name, id_field = _NAMES[kind]
-    call, key = f"describe_{name}", "Reservations" if kind == INSTANCE else name.title().replace("_", "")
-    narrowed = [{"Name": by, "Values": list(values)} for by, values in filters.items()]
-    parameters = {"Filter" if kind == NAT else "Filters": narrowed} if narrowed else {}
-    pages = (
-        ec2.get_paginator(call).paginate(**parameters) if ec2.can_paginate(call) else [getattr(ec2, call)()]
-    )
-    found = [one for page in pages for one in page[key]]
-    if kind == INSTANCE:
-        found = [one for reservation in found for one in reservation["Instances"]]
+    id_field = _IDS[kind]
+    found = _describe(ec2, kind, [where(by, *values) for by, values in filters.items()])
     parts = [Part(kind, one[id_field], one) for one in found if id_field in one]
     return [part for part in parts if part.state not in _GONE]
 
 
-def created_by(ec2: Any, kind: str, owner: Owner) -> list[Part]:
+def _describe(ec2: EC2Client, kind: str, filters: list[FilterTypeDef]) -> Sequence[Mapping[str, Any]]:
+    paginator = ec2.get_paginator
+    calls: dict[str, Callable[[], Sequence[Mapping[str, Any]]]] = {
+        VPC: lambda: aws.vpcs(ec2, *filters),
+        SUBNET: lambda: aws.subnets(ec2, *filters),
+        TABLE: lambda: aws.route_tables(ec2, *filters),
+        GROUP: lambda: aws.security_groups(ec2, *filters),
+        INSTANCE: lambda: aws.instances(ec2, Filters=filters),
+        INTERFACE: lambda: aws.network_interfaces(ec2, *filters),
+        ADDRESS: lambda: ec2.describe_addresses(Filters=filters)["Addresses"],
+        ACL: lambda: items(
+            paginator("describe_network_acls").paginate(Filters=filters), lambda page: page["NetworkAcls"]
+        ),
+        GATEWAY: lambda: items(
+            paginator("describe_internet_gateways").paginate(Filters=filters),
+            lambda page: page["InternetGateways"],
+        ),
+        NAT: lambda: items(
+            paginator("describe_nat_gateways").paginate(Filters=filters), lambda page: page["NatGateways"]
+        ),
+        ENDPOINT: lambda: items(
+            paginator("describe_vpc_endpoints").paginate(Filters=filters), lambda page: page["VpcEndpoints"]
+        ),
+        CONNECT: lambda: items(
+            paginator("describe_instance_connect_endpoints").paginate(Filters=filters),
+            lambda page: page["InstanceConnectEndpoints"],
+        ),
+        PEERING: lambda: items(
+            paginator("describe_vpc_peering_connections").paginate(Filters=filters),
+            lambda page: page["VpcPeeringConnections"],
+        ),
+    }
+    return calls[kind]()
+
+
+def is_dns_on(ec2: EC2Client, vpc_id: str, attribute: DnsAttribute) -> bool:
+    found = ec2.describe_vpc_attribute(VpcId=vpc_id, Attribute=attribute)
+    return found["EnableDnsSupport" if attribute == "enableDnsSupport" else "EnableDnsHostnames"]["Value"]
+
+
+def created_by(ec2: EC2Client, kind: str, owner: Owner) -> list[Part]:
     """Return the cluster's resources of a kind in the whole region."""
     return [part for part in listed(ec2, kind, {f"tag:{CLUSTER}": [owner.cluster]}) if part.is_from(owner)]
 
@@ -106,22 +147,22 @@ def created_by(ec2: Any, kind: str, owner: Owner) -> list[Part]:
 class Vpc:
     """The contents of a VPC. Each kind is listed once, when it is first needed."""
 
-    def __init__(self, ec2: Any, vpc_id: str) -> None:
+    def __init__(self, ec2: EC2Client, vpc_id: str) -> None:
         self.ec2, self.id = ec2, vpc_id
         self._parts: dict[str, list[Part]] = {}
 
     @classmethod
-    def of_cluster(cls, ec2: Any, owner: Owner, named_id: str) -> Vpc | None:
+    def of_cluster(cls, ec2: EC2Client, owner: Owner, named_id: str) -> Vpc | None:
         """Return the VPC that the inventory names, or else the cluster's own, if it exists."""
         ids = [named_id] if named_id else [vpc.id for vpc in created_by(ec2, VPC, owner)]
         return cls(ec2, ids[0]) if ids else None
 
     def all(self, *kinds: str) -> list[Part]:
         """Return the resources of these kinds, or of every kind. Addresses are those of the region."""
-        for kind in kinds or _NAMES:
+        for kind in kinds or _IDS:
             if kind not in self._parts:
                 self._parts[kind] = self._list(kind)
-        return [part for kind in kinds or _NAMES for part in self._parts[kind]]
+        return [part for kind in kinds or _IDS for part in self._parts[kind]]
 
     def _list(self, kind: str) -> list[Part]:
         if kind == PEERING:
@@ -170,7 +211,7 @@ def contains(outer: str, inner: str) -> bool:
     return ipaddress.IPv4Network(inner).subnet_of(ipaddress.IPv4Network(outer))
 
 
-def tagged(resource_type: str, owner: Owner, name: str = "") -> list[dict[str, Any]]:
+def tagged(resource_type: ResourceTypeType, owner: Owner, name: str = "") -> list[TagSpecificationTypeDef]:
     """Return the TagSpecifications with which a cluster creates a resource."""
     tags = {**owner.tags(), **({"Name": name} if name else {})}
     return [{"ResourceType": resource_type, "Tags": tag_list(tags)}]

@@ -4,46 +4,61 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, Standing, Tags, tag_list, tags_from
 from primacy.controller import aws
-from primacy.controller.aws import code_of, search, unless
+from primacy.controller.aws import Client, code_of, unless, where
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import TagTypeDef
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_iam.type_defs import InstanceProfileTypeDef, RoleTypeDef
 
 ROLES = ("db", "mon", "host")  # the names' suffixes; `host` serves NAT, application and quorum hosts
+MISSING = "NoSuchEntity"
 REMEDY = "set primacy_iam_prefix to a name that is unique in the account, such as {cluster}-{region}."
 # Per released role: an inline policy, and the service whose ARN in it has the cluster's region.
 RELEASED_POLICIES = {"db": ("failover-agent", "dynamodb"), "mon": ("alertmanager", "sns")}
 
 
-def resources(client: Callable[..., Any], owner: Owner, request: dict[str, Any]) -> Iterator[Resource]:
+def resources(client: Client, owner: Owner, request: dict[str, Any]) -> Iterator[Resource]:
     """`request` has the `prefix` of the names, and the suffixes of the `roles` that the inventory needs."""
     remedy = REMEDY.format(cluster=owner.cluster, region=owner.region)
     yield from _roles(client("iam"), owner, request, remedy)
     ec2 = client("ec2")
-    by_name = [{"Name": "key-name", "Values": [request["prefix"]]}]
+    by_name = [where("key-name", request["prefix"])]
     for key in ec2.describe_key_pairs(Filters=by_name)["KeyPairs"]:
         yield _in_ec2(ec2, "key pair", key["KeyName"], key["KeyPairId"], key.get("Tags"), remedy=remedy)
     yield from _instances(ec2, owner)
 
 
-def existing(get: Callable[..., Any], **name: str) -> dict[str, Any]:
-    """Return IAM's answer, which is empty if there is no such entity."""
-    return dict(unless(lambda: get(**name), "NoSuchEntity") or {})
+def find_role(iam: IAMClient, name: str) -> RoleTypeDef | None:
+    return unless(lambda: iam.get_role(RoleName=name)["Role"], MISSING)
 
 
-def _roles(iam: Any, owner: Owner, request: dict[str, Any], remedy: str) -> Iterator[Resource]:
+def find_profile(iam: IAMClient, name: str) -> InstanceProfileTypeDef | None:
+    return unless(lambda: iam.get_instance_profile(InstanceProfileName=name)["InstanceProfile"], MISSING)
+
+
+def inline_policy(iam: IAMClient, role: str, name: str) -> object:
+    """Return the document, which botocore has parsed, or None if there is no such policy."""
+    return unless(lambda: iam.get_role_policy(RoleName=role, PolicyName=name)["PolicyDocument"], MISSING)
+
+
+def _roles(iam: IAMClient, owner: Owner, request: dict[str, Any], remedy: str) -> Iterator[Resource]:
     """A role that the inventory no longer needs is found too, if it is ours and the caller may read it."""
     region = ""  # of the nodes' role, which releases created first and deleted last
     for suffix in ROLES:
         name, is_needed = f"{request['prefix']}-{suffix}", suffix in request["roles"]
         try:
-            role = existing(iam.get_role, RoleName=name).get("Role")
-            profile = existing(iam.get_instance_profile, InstanceProfileName=name).get("InstanceProfile")
+            role = find_role(iam, name)
+            profile = find_profile(iam, name)
             tags = tags_from(role.get("Tags")) if role else {}
             is_named = tags.get(CLUSTER) == owner.cluster
             its = (tags.get(REGION) or region or _region_in_policy(iam, name, suffix)) if is_named else ""
@@ -54,27 +69,27 @@ def _roles(iam: Any, owner: Owner, request: dict[str, Any], remedy: str) -> Iter
         region, found = region or its, []
         implied = {REGION: region} if region else {}
         if role:
-            add = partial(_tag, iam.tag_role, {"RoleName": name})
+            add = partial(_tag_role, iam, name)
             found.append(Resource("IAM role", name, tags, add, remedy, implied_tags=implied))
         if profile:
-            add = partial(_tag, iam.tag_instance_profile, {"InstanceProfileName": name})
+            add = partial(_tag_profile, iam, name)
             tags, implied = tags_from(profile.get("Tags")), {REGION: its} if its else implied
             found.append(Resource("instance profile", name, tags, add, remedy, implied_tags=implied))
         yield from (one for one in found if is_needed or one.standing(owner) is Standing.OURS)
 
 
-def _region_in_policy(iam: Any, role: str, suffix: str) -> str:
+def _region_in_policy(iam: IAMClient, role: str, suffix: str) -> str:
     """Return the region of a released role, or an empty string if its run ended before it got a policy."""
     if suffix not in RELEASED_POLICIES:
         return ""
     policy, service = RELEASED_POLICIES[suffix]
-    document = existing(iam.get_role_policy, RoleName=role, PolicyName=policy).get("PolicyDocument")
+    document = inline_policy(iam, role, policy)
     found = re.search(rf"arn:[a-z-]+:{service}:([a-z0-9-]+):", json.dumps(document))
     return found[1] if found else ""
 
 
-def _instances(ec2: Any, owner: Owner) -> Iterator[Resource]:
-    tagged = {"Name": f"tag:{CLUSTER}", "Values": [owner.cluster]}
+def _instances(ec2: EC2Client, owner: Owner) -> Iterator[Resource]:
+    tagged = where(f"tag:{CLUSTER}", owner.cluster)
     remedy = f"if it belongs to this cluster, set its tag {REGION} to {owner.region}; else remove {CLUSTER}."
     interfaces = []
     for one in aws.instances(ec2, Filters=[tagged, aws.NOT_TERMINATED]):
@@ -87,24 +102,30 @@ def _instances(ec2: Any, owner: Owner) -> Iterator[Resource]:
             ]
     found = [
         _in_ec2(ec2, "volume", one["VolumeId"], one["VolumeId"], one["Tags"])
-        for one in search(ec2, "describe_volumes", "Volumes", Filters=[tagged])
+        for one in aws.volumes(ec2, tagged)
         if one["State"] not in ("deleting", "deleted")
     ]
     if interfaces:  # releases did not tag them
-        by_id = [{"Name": "network-interface-id", "Values": interfaces}]
-        for one in search(ec2, "describe_network_interfaces", "NetworkInterfaces", Filters=by_id):
-            name, implied = one["NetworkInterfaceId"], {CLUSTER: owner.cluster}
-            found.append(
-                _in_ec2(ec2, "network interface", name, name, one.get("TagSet"), implied_tags=implied)
-            )
+        implied = {CLUSTER: owner.cluster}
+        for interface in aws.network_interfaces(ec2, where("network-interface-id", *interfaces)):
+            name, tags = interface["NetworkInterfaceId"], interface.get("TagSet")
+            found.append(_in_ec2(ec2, "network interface", name, name, tags, implied_tags=implied))
     # These have no name that we need: a volume restored from another region's snapshot is in nobody's way.
     yield from (one for one in found if one.standing(owner) is Standing.OURS)
 
 
-def _in_ec2(ec2: Any, kind: str, name: str, resource_id: str, listed: Any, **more: Any) -> Resource:
-    add = partial(_tag, ec2.create_tags, {"Resources": [resource_id]})
-    return Resource(kind, name, tags_from(listed), add, **more)
+def _in_ec2(
+    ec2: EC2Client, kind: str, name: str, resource_id: str, listed: list[TagTypeDef] | None, **more: Any
+) -> Resource:
+    def add_tags(tags: Tags) -> None:
+        ec2.create_tags(Resources=[resource_id], Tags=tag_list(tags))
+
+    return Resource(kind, name, tags_from(listed), add_tags, **more)
 
 
-def _tag(call: Callable[..., Any], target: dict[str, Any], tags: Tags) -> None:
-    call(**target, Tags=tag_list(tags))
+def _tag_role(iam: IAMClient, name: str, tags: Tags) -> None:
+    iam.tag_role(RoleName=name, Tags=tag_list(tags))
+
+
+def _tag_profile(iam: IAMClient, name: str, tags: Tags) -> None:
+    iam.tag_instance_profile(InstanceProfileName=name, Tags=tag_list(tags))

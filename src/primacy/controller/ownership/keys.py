@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
-from primacy.controller.aws import DENIED, once_visible, search, unless
+from primacy.controller.aws import DENIED, items, once_visible, unless
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
+
+if TYPE_CHECKING:
+    from mypy_boto3_kms import KMSClient
+    from mypy_boto3_kms.type_defs import KeyMetadataTypeDef
 
 MISSING = "NotFoundException"
 
@@ -27,19 +31,19 @@ def for_secrets(cluster: str) -> Key:
     return Key(f"alias/primacy/{cluster}/secrets", f"Secrets of the Primacy cluster {cluster}")
 
 
-def find(kms: Any, key: Key) -> Resource | None:
+def find(kms: KMSClient, key: Key) -> Resource | None:
     found = _describe(kms, key.alias)
     return _resource(kms, key, found) if found else None
 
 
-def look_up(kms: Any, owner: Owner, key: Key) -> dict[str, Any] | None:
+def look_up(kms: KMSClient, owner: Owner, key: Key) -> KeyMetadataTypeDef | None:
     """Return the key's metadata, if the alias exists. Raises Taken."""
     if found := _describe(kms, key.alias):
         refuse_foreign(owner, _resource(kms, key, found))
     return found
 
 
-def create(kms: Any, owner: Owner, key: Key, policy: str) -> dict[str, Any]:
+def create(kms: KMSClient, owner: Owner, key: Key, policy: str) -> KeyMetadataTypeDef:
     """Create the key, or complete the one that an interrupted run left. Returns its metadata.
 
     The alias comes last, so it marks a complete key.
@@ -52,19 +56,22 @@ def create(kms: Any, owner: Owner, key: Key, policy: str) -> dict[str, Any]:
     once_visible(kms.enable_key_rotation, KeyId=created["KeyId"])
     name_it = partial(kms.create_alias, AliasName=key.alias, TargetKeyId=created["KeyId"])
     once_visible(partial(unless, name_it, "AlreadyExistsException"))
-    named: dict[str, Any] = once_visible(kms.describe_key, KeyId=key.alias)["KeyMetadata"]
+    named = once_visible(kms.describe_key, KeyId=key.alias)["KeyMetadata"]
     if named["Arn"] != created["Arn"]:
         refuse_foreign(owner, _resource(kms, key, named))
     return named
 
 
-def _describe(kms: Any, name: str, *hidden_by: str) -> dict[str, Any] | None:
+def _describe(kms: KMSClient, name: str, *hidden_by: str) -> KeyMetadataTypeDef | None:
     found = unless(lambda: kms.describe_key(KeyId=name), MISSING, *hidden_by)
-    return dict(found["KeyMetadata"]) if found else None
+    return found["KeyMetadata"] if found else None
 
 
-def _resource(kms: Any, key: Key, found: dict[str, Any]) -> Resource:
-    listed = once_visible(lambda: search(kms, "list_resource_tags", "Tags[]", KeyId=found["KeyId"]))
+def _resource(kms: KMSClient, key: Key, found: KeyMetadataTypeDef) -> Resource:
+    paginator = kms.get_paginator("list_resource_tags")
+    listed = once_visible(
+        lambda: items(paginator.paginate(KeyId=found["KeyId"]), lambda page: page.get("Tags"))
+    )
     tags = tags_from(listed, "TagKey", "TagValue")
 
     def add_tags(missing: Tags) -> None:
@@ -75,10 +82,13 @@ def _resource(kms: Any, key: Key, found: dict[str, Any]) -> Resource:
     return Resource("KMS key", key.alias, tags, add_tags)
 
 
-def _unfinished(kms: Any, owner: Owner, key: Key) -> dict[str, Any] | None:
+def _unfinished(kms: KMSClient, owner: Owner, key: Key) -> KeyMetadataTypeDef | None:
     """Other people's keys may refuse to be described, and a policy may not allow the listing."""
-    for key_id in unless(lambda: search(kms, "list_keys", "Keys[].KeyId"), *DENIED) or ():
-        found = _describe(kms, key_id, *DENIED) or {}
+    pages = kms.get_paginator("list_keys").paginate()
+    for listed in unless(lambda: items(pages, lambda page: page.get("Keys")), *DENIED) or ():
+        found = _describe(kms, listed["KeyId"], *DENIED)
+        if found is None:
+            continue
         is_alike = (found.get("Description"), found.get("KeyState")) == (key.description, "Enabled")
         if is_alike and is_ours(_resource(kms, key, found), owner):
             return found

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.ownership import Owner, Resource, Tags, tag_list
+from primacy.controller.aws import Client
 from primacy.controller.network import endpoints
 from primacy.controller.network.vpc import (
     ACL,
@@ -26,10 +27,13 @@ from primacy.controller.network.vpc import (
     targets,
 )
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+
 Request = dict[str, Any]  # roles/ownership/vars/main/network.yml
 
 
-def resources(client: Callable[..., Any], owner: Owner, request: Request) -> Iterator[Resource]:
+def resources(client: Client, owner: Owner, request: Request) -> Iterator[Resource]:
     if not request:
         return
     ec2 = client("ec2")
@@ -61,7 +65,7 @@ def resources(client: Callable[..., Any], owner: Owner, request: Request) -> Ite
             yield resource(part, tags, may_be_shared=True, implied_tags=owner.user_tag())
 
 
-def _clashes(ec2: Any, vpc: Vpc | None, owner: Owner, request: Request) -> Iterator[tuple[Part, str]]:
+def _clashes(ec2: EC2Client, vpc: Vpc | None, owner: Owner, request: Request) -> Iterator[tuple[Part, str]]:
     """Yield the foreign resources that have a wanted name or CIDR block, each with its remedy."""
     for part in [] if request["vpc_id"] else listed(ec2, VPC, {"tag:Name": [owner.cluster]}):
         # Beside the cluster's existing VPC, only one with the same block could be mistaken for it.

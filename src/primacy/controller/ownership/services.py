@@ -12,7 +12,7 @@ from typing import Any
 
 from primacy.common.ownership import CLUSTER, Owner, Resource
 from primacy.controller import aws, backup_bucket, backup_role, cloudwatch, lease_table, reader_balancer
-from primacy.controller.aws import Client
+from primacy.controller.aws import Client, where
 from primacy.controller.backup_copy import excusing_outage, find_copy
 from primacy.controller.ownership import keys
 from primacy.controller.partner import shared_secrets, writer_dns
@@ -83,7 +83,7 @@ def _writer_balancer(client: Client, owner: Owner, _request: Request) -> Found:
 def _zone(client: Client, owner: Owner, request: Request) -> Found:
     """A name that is set up does without Route 53's API; `writer_dns.apply` checks it again."""
     root, ec2, name = Path(request["secrets_dir"]), client("ec2"), request["writer_name"]
-    tagged = [{"Name": f"tag:{CLUSTER}", "Values": [owner.cluster]}]
+    tagged = [where(f"tag:{CLUSTER}", owner.cluster)]
     vpc_id = request.get("vpc_id") or next(
         (one["VpcId"] for one in ec2.describe_vpcs(Filters=tagged)["Vpcs"]), ""
     )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import AgentError, Failure
 from primacy.common.ownership import Owner
@@ -15,6 +15,9 @@ from primacy.controller.partner import Refused, network, pairing, shared_secrets
 from primacy.controller.partner.pairing import UNANSWERED, Request
 from primacy.controller.partner.peering import Side
 from primacy.inventory.partner import SEPARATE
+
+if TYPE_CHECKING:
+    from botocore.config import Config
 
 
 def record(request: Request, root: Path, *, writes: bool) -> dict[str, Any]:
@@ -44,7 +47,7 @@ def _owner(one: Request) -> Owner:
     return Owner.from_environment(one["cluster"], one["region"])
 
 
-def _side(one: Request, config: Any = PATIENT) -> Side:
+def _side(one: Request, config: Config = PATIENT) -> Side:
     return Side(client("ec2", one["region"], config), _owner(one), one["vpc_id"])
 
 

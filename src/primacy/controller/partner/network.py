@@ -4,24 +4,33 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from ipaddress import ip_network
-from typing import Any
+from typing import TYPE_CHECKING, Any, Final
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import tag_list, tag_of
 from primacy.common.wait import poll
-from primacy.controller.aws import code_of
+from primacy.controller.aws import code_of, where
 from primacy.controller.partner import Refused, peering
 from primacy.controller.partner.description import Description
-from primacy.controller.partner.peering import Json, Side
+from primacy.controller.partner.peering import Side
 from primacy.controller.read_cluster import instances
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import (
+        IpPermissionTypeDef,
+        RouteTableTypeDef,
+        RouteTypeDef,
+        VpcPeeringConnectionTypeDef,
+    )
 
 ALIVE = ["initiating-request", "pending-acceptance", "provisioning", "active"]
 ACTIVE_WITHIN_S = 120
-GATEWAYS = ("TransitGatewayId", "CoreNetworkArn", "LocalGatewayId", "GatewayId", "NetworkInterfaceId")
+GATEWAYS: Final = ("TransitGatewayId", "CoreNetworkArn", "LocalGatewayId", "GatewayId", "NetworkInterfaceId")
 
 
-def nodes(ec2: Any, cluster: str) -> dict[str, Any]:
+def nodes(ec2: EC2Client, cluster: str) -> dict[str, Any]:
     """Return the cluster's `members` without its replicas, and their `vpc_id`."""
     found = [
         one
@@ -40,7 +49,7 @@ def nodes(ec2: Any, cluster: str) -> dict[str, Any]:
     return {"members": members, "vpc_id": found[0]["VpcId"] if found else ""}
 
 
-def peerings(ec2: Any, vpc_id: str, other_vpc_id: str) -> list[dict[str, Any]]:
+def peerings(ec2: EC2Client, vpc_id: str, other_vpc_id: str) -> list[VpcPeeringConnectionTypeDef]:
     """Return the peering connections between two VPCs, whichever of them asked."""
     return [
         one
@@ -55,24 +64,24 @@ def peerings(ec2: Any, vpc_id: str, other_vpc_id: str) -> list[dict[str, Any]]:
     ]
 
 
-def named_tables(ec2: Any, named: Sequence[str]) -> list[Json]:
+def named_tables(ec2: EC2Client, named: Sequence[str]) -> list[RouteTableTypeDef]:
     """Return these route tables, and those that these subnets use."""
 
-    def tables(**filters: list[str]) -> list[Json]:
-        narrowed = [{"Name": name, "Values": values} for name, values in filters.items()]
+    def tables(**filters: list[str]) -> list[RouteTableTypeDef]:
+        narrowed = [where(name, *values) for name, values in filters.items()]
         return list(ec2.describe_route_tables(Filters=narrowed)["RouteTables"])
 
     subnets, ids = ([one for one in named if one.startswith(kind)] for kind in ("subnet-", "rtb-"))
     found = tables(**{"route-table-id": ids}) if ids else []
     found += tables(**{"association.subnet-id": subnets}) if subnets else []
     if rest := set(subnets) - {one.get("SubnetId") for table in found for one in table["Associations"]}:
-        by_id = [{"Name": "subnet-id", "Values": sorted(rest)}]
+        by_id = [where("subnet-id", *sorted(rest))]
         for subnet in ec2.describe_subnets(Filters=by_id)["Subnets"][:1]:
             found += tables(**{"vpc-id": [subnet["VpcId"]], "association.main": ["true"]})
     return found
 
 
-def unrouted(tables: Sequence[Json], cidr: str, via: str) -> list[Json]:
+def unrouted(tables: Sequence[RouteTableTypeDef], cidr: str, via: str) -> list[RouteTableTypeDef]:
     """Return the tables that need a route to the peering. Raises Refused if `via` has yet to choose.
 
     A working route for exactly this network is kept, whatever its target. A wider one to a gateway may or
@@ -95,7 +104,7 @@ def unrouted(tables: Sequence[Json], cidr: str, via: str) -> list[Json]:
     return [] if via == "gateway" else lacking
 
 
-def _covering(table: Json, cidr: str) -> tuple[str, str]:
+def _covering(table: RouteTableTypeDef, cidr: str) -> tuple[str, str]:
     """Return the destination and the gateway of the narrowest route that contains the network, if any."""
     routes = {
         ip_network(route["DestinationCidrBlock"]): route
@@ -130,11 +139,12 @@ def connect(near: Side, far: Side, cidr: str, tables: Sequence[str], via: str = 
     return [table["RouteTableId"] for table in lacking] + [name] * bool(is_tagged)
 
 
-def _route(table: Json, cidr: str) -> Json:
-    return next((route for route in table["Routes"] if route.get("DestinationCidrBlock") == cidr), {})
+def _route(table: RouteTableTypeDef, cidr: str) -> RouteTypeDef:
+    found = [route for route in table["Routes"] if route.get("DestinationCidrBlock") == cidr]
+    return found[0] if found else {}
 
 
-def _peer(near: Side, far: Side, found: Json | None) -> str:
+def _peer(near: Side, far: Side, found: VpcPeeringConnectionTypeDef | None) -> str:
     """Return the ID of an active peering connection, after requesting and accepting one if necessary."""
     ec2, tags = near.ec2, tag_list(near.owner.shared_tags() | peering.MARK)
     found = (
@@ -171,12 +181,16 @@ def revoke(near: Side, own: Description, cidr: str, client_cidrs: Sequence[str])
     """Delete the partner's rules from the nodes' security group. Returns its ID if there were any."""
     ec2, changed = near.ec2, []
     of_nodes = {own["equal"][f"failover_agent_{kind}_port"] for kind in ("replication", "peer")}
-    for group in near.listed("security_groups", "SecurityGroups"):
+    for group in near.security_groups():
         if group["GroupName"] != f"{own['cluster']}-db" or not near.owns(group):
             continue
-        rules = [
-            {key: rule[key] for key in ("IpProtocol", "FromPort", "ToPort")}
-            | {"IpRanges": [{"CidrIp": cidr}]}
+        rules: list[IpPermissionTypeDef] = [
+            {
+                "IpProtocol": "tcp",
+                "FromPort": rule["FromPort"],
+                "ToPort": rule["ToPort"],
+                "IpRanges": [{"CidrIp": cidr}],
+            }
             for rule in group["IpPermissions"]
             if rule["IpProtocol"] == "tcp" and any(one["CidrIp"] == cidr for one in rule["IpRanges"])
             if cidr not in client_cidrs or str(rule["FromPort"]) in of_nodes
@@ -192,7 +206,7 @@ def disconnect(near: Side, far: Side, cidr: str, named: Sequence[str]) -> tuple[
     ids = [table["RouteTableId"] for table in named_tables(near.ec2, named)]
     alive = [one["VpcPeeringConnectionId"] for one in peerings(near.ec2, near.vpc_id, far.vpc_id)]
     changed, why = peering.leave(near, far, alive[0], cidr, ids) if alive else ([], "")
-    for table in near.listed("route_tables", "RouteTables"):
+    for table in near.route_tables():
         name, route = table["RouteTableId"], _route(table, cidr)
         if (
             (dead := route.get("VpcPeeringConnectionId"))

@@ -14,7 +14,7 @@ import secrets
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.ownership import Owner
 from primacy.controller import aws, data_volumes
@@ -23,6 +23,9 @@ from primacy.controller.partner import Refused, description, network, shared_sec
 from primacy.controller.partner.description import Description
 from primacy.controller.partner.shared_secrets import RECORD, Files
 from primacy.node.backup.restore.preview import existing_systems
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
 
 Request = Mapping[str, Any]  # `partner__request` in roles/partner/vars/main.yml
 UNANSWERED = (*aws.ERRORS, OSError)
@@ -70,7 +73,7 @@ def describe(request: Request, ours: Files) -> Description:
     return own | _built(client("ec2", own["region"]), own["cluster"])
 
 
-def _built(ec2: Any, cluster: str) -> dict[str, Any]:
+def _built(ec2: EC2Client, cluster: str) -> dict[str, Any]:
     """Return the cluster's nodes, and the sizes of its largest and smallest data volume."""
     sizes = [volume["Size"] for _, volume in data_volumes.of_nodes(ec2, cluster)] or [0]
     return network.nodes(ec2, cluster) | dict(zip(description.SIZES, (max(sizes), min(sizes)), strict=True))

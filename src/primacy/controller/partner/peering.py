@@ -8,44 +8,49 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.ownership import CLUSTER, USER, Owner, Standing, Tags, tag_list, tag_of, tags_from
 from primacy.controller import aws
-from primacy.controller.aws import search
+from primacy.controller.aws import where
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import RouteTableTypeDef, RouteTypeDef, SecurityGroupTypeDef
 
 MARK = {"primacy": "peering"}
 RELEASED_MARK = "primacy:pair"  # its value names only one of the pairs
 ROUTE, SEVERAL = "primacy:route:", "*"  # followed by a table's ID; the value is a cluster, or SEVERAL
 ROUTES_MAX = 25  # of 50 tags; a table without one counts only while the inventory names it
-Json = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
 class Side:
     """One cluster of a pair, in its VPC."""
 
-    ec2: Any
+    ec2: EC2Client
     owner: Owner
     vpc_id: str
 
     def tags(self, peering: str) -> Tags:
-        named = [{"Name": "vpc-peering-connection-id", "Values": [peering]}]
+        named = [where("vpc-peering-connection-id", peering)]
         found = self.ec2.describe_vpc_peering_connections(Filters=named)["VpcPeeringConnections"]
         return tags_from(found[0].get("Tags")) if found else {}
 
-    def listed(self, kind: str, key: str) -> list[Json]:
-        in_vpc = [{"Name": "vpc-id", "Values": [self.vpc_id]}]
-        return search(self.ec2, f"describe_{kind}", key, Filters=in_vpc)
+    def route_tables(self) -> list[RouteTableTypeDef]:
+        return aws.route_tables(self.ec2, where("vpc-id", self.vpc_id))
 
-    def owns(self, resource: Json) -> bool:
+    def security_groups(self) -> list[SecurityGroupTypeDef]:
+        return aws.security_groups(self.ec2, where("vpc-id", self.vpc_id))
+
+    def owns(self, resource: RouteTableTypeDef | SecurityGroupTypeDef) -> bool:
         return self.owner.standing(tags_from(resource.get("Tags"))) is Standing.OURS
 
-    def routes_to(self, peering: str) -> list[tuple[Json, Json]]:
+    def routes_to(self, peering: str) -> list[tuple[RouteTableTypeDef, RouteTypeDef]]:
         """Return each route to the peering, after its table."""
         return [
             (table, route)
-            for table in self.listed("route_tables", "RouteTables")
+            for table in self.route_tables()
             for route in table["Routes"]
             if route.get("VpcPeeringConnectionId") == peering
         ]
@@ -108,7 +113,7 @@ def _admitting(side: Side, cidr: str) -> set[str]:
     """Return the other clusters that admit the far network. A released pair left no other sign of its use."""
     return {
         tag_of(group, CLUSTER)
-        for group in side.listed("security_groups", "SecurityGroups")
+        for group in side.security_groups()
         if any(one["CidrIp"] == cidr for rule in group["IpPermissions"] for one in rule["IpRanges"])
     } - {"", side.owner.cluster}
 

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from primacy.common.ownership import RELEASED_USER, USER, Owner, Resource, Tags, tag_list
 from primacy.controller.lease_table import once_idle, table_tags
 from primacy.controller.ownership.guard import is_foreign, refuse_foreign
 
-EACH_SECOND = {"Delay": 1, "MaxAttempts": 120}
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_dynamodb.type_defs import WaiterConfigTypeDef
+
+EACH_SECOND: WaiterConfigTypeDef = {"Delay": 1, "MaxAttempts": 120}
 
 
 def table_name(cluster: str, partner: str) -> str:
@@ -16,7 +20,9 @@ def table_name(cluster: str, partner: str) -> str:
     return "primacy-witness-" + ".".join(sorted((cluster, partner)))
 
 
-def find(dynamodb: Any, owner: Owner, partner: Owner, *, is_new_pair: bool = False) -> Resource | None:
+def find(
+    dynamodb: DynamoDBClient, owner: Owner, partner: Owner, *, is_new_pair: bool = False
+) -> Resource | None:
     """Only the pair may share it: a pair of the same names in other regions would share its term (X1).
 
     A release recorded no regions, so its table is foreign to a new pair.
@@ -35,7 +41,7 @@ def find(dynamodb: Any, owner: Owner, partner: Owner, *, is_new_pair: bool = Fal
     return Resource("DynamoDB table", name, tags, add_tags, remedy, may_be_shared) if arn else None
 
 
-def use(dynamodb: Any, owner: Owner, partner: Owner) -> list[str]:
+def use(dynamodb: DynamoDBClient, owner: Owner, partner: Owner) -> list[str]:
     """Create the table if it is missing, and tag it. Returns its name if it changed. Raises Taken."""
     name = table_name(owner.cluster, partner.cluster)
     refuse_foreign(owner, table := find(dynamodb, owner, partner))
@@ -62,7 +68,7 @@ def use(dynamodb: Any, owner: Owner, partner: Owner) -> list[str]:
     return [name]
 
 
-def leave(dynamodb: Any, owner: Owner, partner: Owner) -> list[str]:
+def leave(dynamodb: DynamoDBClient, owner: Owner, partner: Owner) -> list[str]:
     """Delete the table, unless the partner may still need it for its write permission (X1)."""
     table = find(dynamodb, owner, partner)
     if table is None or is_foreign(table, owner) or not owner.uses(table.tags):

@@ -16,22 +16,32 @@ import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import CLUSTER, USER, Owner, Resource, Tags, tag_list, tag_of, tags_from
 from primacy.controller import aws
-from primacy.controller.aws import search, unless
+from primacy.controller.aws import items, unless, where
+from primacy.controller.network.vpc import DnsAttribute, is_dns_on
 from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
 from primacy.controller.partner import Refused, shared_secrets
 from primacy.controller.partner.description import Description
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_route53 import Route53Client
+    from mypy_boto3_route53.type_defs import (
+        ChangeBatchTypeDef,
+        ListTagsForResourceRequestTypeDef,
+        ResourceRecordSetOutputTypeDef,
+    )
+    from mypy_boto3_route53.type_defs import VPCTypeDef as Vpc
 
 FILE = "writer-dns.json"  # in the secrets directory: {name, zone_id, vpc}, and vpc_ids if there are any
 OURS = "primacy-"  # begins the caller reference of a zone that Primacy created
 CREATOR = re.compile(rf"{OURS}([^.]+)\.([^.]+)\.")  # cluster and region; a release wrote only a UUID
 TAGS_PER_CALL = 10
 LISTED = "primacy:vpc:"  # followed by VPC:CLUSTER; the value is the VPC's region
-Vpc = Mapping[str, str]  # {VPCRegion, VPCId}
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,25 +55,31 @@ class Zone:
         return owner.uses({**self.resource.implied_tags, **self.resource.tags})
 
 
-def _zone(route53: Any, name: str, vpc: Vpc) -> str:
+def _zone(route53: Route53Client, name: str, vpc: Vpc) -> str:
     """Return the ID of the zone with this name that the VPC uses, or an empty string."""
     return next((zone for found, zone in aws.zones_of(route53, vpc) if found == name), "")
 
 
+def _named(zone_id: str) -> ListTagsForResourceRequestTypeDef:
+    return {"ResourceType": "hostedzone", "ResourceId": zone_id}
+
+
 def vpc_of(one: Description) -> Vpc:
-    return {"VPCRegion": one["region"], "VPCId": one["vpc_id"]}
+    return aws.zone_vpc(one["region"], one["vpc_id"])
 
 
 def listed_vpc(entry: str, own_region: str) -> Vpc:
     """Return the VPC of an entry of `vpc_ids`."""
     region, _, vpc_id = entry.rpartition("/")
-    return {"VPCRegion": region or own_region, "VPCId": vpc_id}
+    return aws.zone_vpc(region or own_region, vpc_id)
 
 
 class Zones:
     """The hosted zones as one cluster sees them."""
 
-    def __init__(self, route53: Any, ec2: Any, owner: Owner, root: Path, partner: Description | None) -> None:
+    def __init__(
+        self, route53: Route53Client, ec2: EC2Client, owner: Owner, root: Path, partner: Description | None
+    ) -> None:
         self._route53, self._ec2, self._owner, self._root, self._partner = route53, ec2, owner, root, partner
         self.recorded: dict[str, Any] = (
             json.loads((root / FILE).read_text()) if (root / FILE).is_file() else {}
@@ -76,7 +92,7 @@ class Zones:
         found = (_zone(self._route53, name, vpc) for vpc in vpcs if vpc["VPCId"])
         return self._describe(zone_id) if (zone_id := next(filter(None, found), "")) else None
 
-    def check(self, name: str, entry: str, ec2: Any, users: Sequence[Owner]) -> None:
+    def check(self, name: str, entry: str, ec2: EC2Client, users: Sequence[Owner]) -> None:
         """Refuse an entry of `vpc_ids` in which the name would not resolve. `ec2` is for its region."""
         vpc = listed_vpc(entry, self._owner.region)
         vpc_id, region = vpc["VPCId"], vpc["VPCRegion"]
@@ -88,11 +104,14 @@ class Zones:
         if not ec2.describe_vpcs(Filters=[{"Name": "vpc-id", "Values": [vpc_id]}])["Vpcs"]:
             hint = "write REGION/vpc-ID for another region. For another account, see docs/how-to/connect.md."
             raise refused(f"which this account does not have in {region}", hint)
-        for switch in ("Support", "Hostnames"):
-            found = ec2.describe_vpc_attribute(VpcId=vpc_id, Attribute=f"enableDns{switch}")
-            if not found[f"EnableDns{switch}"]["Value"]:
+        options: dict[DnsAttribute, str] = {
+            "enableDnsSupport": "--enable-dns-support",
+            "enableDnsHostnames": "--enable-dns-hostnames",
+        }
+        for attribute, option in options.items():
+            if not is_dns_on(ec2, vpc_id, attribute):
                 command = f"aws ec2 modify-vpc-attribute --region {region} --vpc-id {vpc_id}"
-                raise refused(f"whose enableDns{switch} is off", f"{command} --enable-dns-{switch.lower()}")
+                raise refused(f"whose {attribute} is off", f"{command} {option}")
         zone_id = _zone(self._route53, name, vpc)
         if zone_id and not any(map(self._describe(zone_id).is_used_by, users)):
             hint = f"choose another name, or disassociate {vpc_id} from that zone."
@@ -129,7 +148,8 @@ class Zones:
 
     def _share(self, zone: Zone, own: Vpc, others: Sequence[Vpc]) -> bool:
         """Associate these other VPCs, and give up those that this cluster listed before."""
-        route53, named = self._route53, {"ResourceType": "hostedzone", "ResourceId": zone.id}
+        route53 = self._route53
+        named = _named(zone.id)
         tags, suffix, changed = zone.resource.tags, f":{self._owner.cluster}", False
         # A partner that has the name associates its own VPC, which must outlast this cluster.
         partner = self._partner
@@ -144,7 +164,7 @@ class Zones:
         ours = {key for key in tags if key.startswith(LISTED) and key.endswith(suffix)}
         for key in sorted(ours - wanted.keys()):
             prefix = key.removesuffix(self._owner.cluster)
-            vpc = {"VPCRegion": tags[key], "VPCId": prefix.removeprefix(LISTED).rstrip(":")}
+            vpc = aws.zone_vpc(tags[key], prefix.removeprefix(LISTED).rstrip(":"))
             is_needed = vpc in of_pair or any(other.startswith(prefix) for other in tags.keys() - {key})
             if vpc in zone.vpcs and not is_needed:
                 route53.disassociate_vpc_from_hosted_zone(HostedZoneId=zone.id, VPC=vpc)
@@ -153,7 +173,7 @@ class Zones:
         return changed
 
     def _vpc(self, vpc_id: str) -> Vpc:
-        return {"VPCRegion": self._owner.region, "VPCId": vpc_id}
+        return aws.zone_vpc(self._owner.region, vpc_id)
 
     def _create(self, name: str, vpc: Vpc) -> Zone:
         owner = self._owner
@@ -169,7 +189,8 @@ class Zones:
         return self._describe(created["HostedZone"]["Id"].rpartition("/")[2])
 
     def _describe(self, zone_id: str) -> Zone:
-        route53, named = self._route53, {"ResourceType": "hostedzone", "ResourceId": zone_id}
+        route53 = self._route53
+        named = _named(zone_id)
         found = route53.get_hosted_zone(Id=zone_id)
         name, reference = found["HostedZone"]["Name"].rstrip("."), found["HostedZone"]["CallerReference"]
         tags = tags_from(route53.list_tags_for_resource(**named)["ResourceTagSet"].get("Tags"))
@@ -215,7 +236,7 @@ class Zones:
 
     def _neighbours(self, vpc: Vpc, addresses: list[str] | None = None) -> list[str]:
         """Return the other clusters that have instances in the VPC, or at these addresses in it."""
-        filters = [{"Name": "vpc-id", "Values": [vpc["VPCId"]]}, aws.NOT_TERMINATED]
+        filters = [where("vpc-id", vpc["VPCId"]), aws.NOT_TERMINATED]
         found = {
             tag_of(one, CLUSTER)
             for one in aws.instances(self._ec2, Filters=filters)
@@ -223,8 +244,9 @@ class Zones:
         }
         return sorted(found - {"", self._owner.cluster})
 
-    def _records(self, zone_id: str) -> list[dict[str, Any]]:
-        found = search(self._route53, "list_resource_record_sets", "ResourceRecordSets", HostedZoneId=zone_id)
+    def _records(self, zone_id: str) -> list[ResourceRecordSetOutputTypeDef]:
+        pages = self._route53.get_paginator("list_resource_record_sets").paginate(HostedZoneId=zone_id)
+        found = items(pages, lambda page: page.get("ResourceRecordSets"))
         return [one for one in found if one["Type"] not in ("NS", "SOA")]
 
     def _release(self, zone_id: str, vpc: Vpc) -> None:
@@ -252,7 +274,7 @@ class Zones:
             self.warning = f"{kept} other VPCs use it."
         else:
             for record in (one for one in records if (one["Name"], one["Type"]) == apex):
-                change = {"Changes": [{"Action": "DELETE", "ResourceRecordSet": record}]}
+                change: ChangeBatchTypeDef = {"Changes": [{"Action": "DELETE", "ResourceRecordSet": record}]}
                 route53.change_resource_record_sets(HostedZoneId=zone_id, ChangeBatch=change)
             if all((one["Name"], one["Type"]) == apex for one in records):
                 route53.delete_hosted_zone(Id=zone_id)
@@ -260,15 +282,14 @@ class Zones:
                 self.warning = f"{kept} it has records other than the writer's."
             return
         if owner.uses(zone.resource.tags):
-            named = {"ResourceType": "hostedzone", "ResourceId": zone_id}
-            route53.change_tags_for_resource(**named, RemoveTagKeys=list(owner.user_tag()))
+            route53.change_tags_for_resource(**_named(zone_id), RemoveTagKeys=list(owner.user_tag()))
 
 
 def _owner_of(one: Description) -> Owner:
     return Owner(one["cluster"], one["region"])
 
 
-def check_unshared(route53: Any, name: str, partner: str, partner_vpc: Vpc) -> None:
+def check_unshared(route53: Route53Client, name: str, partner: str, partner_vpc: Vpc) -> None:
     """Refuse to keep the name beside a former partner: both primaries would write the record."""
     if zone := _zone(route53, name, partner_vpc):
         raise Refused(

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import functools
-from typing import Any
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
 from primacy.controller.preflight.findings import Finding, Problem
 
+if TYPE_CHECKING:
+    from mypy_boto3_s3 import S3Client
+
 
 class Bucket:
     """The bucket that the inventory describes in `wish["backup"]`, which is empty if backups are off."""
 
-    def __init__(self, s3: Any, request: dict[str, Any], account: str) -> None:
+    def __init__(self, s3: S3Client, request: dict[str, Any], account: str) -> None:
         self._s3, self._region, self._account = s3, request["region"], account
         self._is_own = request["backup"]["bucket"] == "create"
         own_name = Owner(request["cluster"], self._region).bucket(account)
@@ -38,6 +42,7 @@ class Bucket:
     @functools.cache  # noqa: B019 - lives as long as the program
     def _head(self) -> tuple[int, str]:
         """Return the HTTP status and the region, which S3 also reports for other accounts' buckets."""
+        metadata: Mapping[str, Any]
         try:
             metadata = self._s3.head_bucket(Bucket=self.name)["ResponseMetadata"]
         except ClientError as error:

@@ -11,17 +11,29 @@ The tags and the permissions boundary are known, so a denial for lack of one of 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Tags, tag_list
-from primacy.controller.aws import code_of
+from primacy.controller.aws import Client, code_of, items
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
 from primacy.controller.preflight.permissions import WITH_A_TUNNEL
 from primacy.controller.reader_balancer import name_of
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.literals import ResourceTypeType
+    from mypy_boto3_ec2.type_defs import TagSpecificationTypeDef
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_iam.literals import ContextKeyTypeEnumType
+    from mypy_boto3_iam.type_defs import (
+        ContextEntryTypeDef,
+        EvaluationResultTypeDef,
+        SimulatePrincipalPolicyRequestPaginateTypeDef,
+    )
 
 SIMULATOR = "iam:SimulatePrincipalPolicy"
 IAM_REGION = "us-east-1"  # IAM is global, and all its calls go there
@@ -115,18 +127,18 @@ class Decisions:
     lacked: set[str] = field(default_factory=set)  # tags and boundary that a policy asks about
 
 
-def rights(clients: dict[str, Any], request: dict[str, Any], wanted: list[str]) -> list[Finding]:
+def rights(client: Client, request: dict[str, Any], wanted: list[str]) -> list[Finding]:
     """Check that the caller is allowed the `wanted` actions."""
     if not wanted:
         return []
-    arn = clients["sts"].get_caller_identity()["Arn"]
+    arn = client("sts").get_caller_identity()["Arn"]
     if arn.endswith(":root"):
         return []
     named = (request["cluster"], request["region"])
     owner = Owner(*named, request["tags"]) if "tags" in request else Owner.from_environment(*named)
     may: dict[str, bool | None] = dict.fromkeys(wanted)
     why = "the answer depends on the resource, the session or a service control policy"
-    simulation = Simulation(clients["iam"], arn, owner, request)
+    simulation = Simulation(client("iam"), arn, owner, request)
     try:
         may |= simulation.run(wanted)
     except ClientError as error:
@@ -137,7 +149,7 @@ def rights(clients: dict[str, Any], request: dict[str, Any], wanted: list[str]) 
         for a, is_allowed in may.items()
         if is_allowed is None or (is_allowed and simulation.has_organization)
     ]
-    may |= _tried(clients["ec2"], doubtful, owner, request)
+    may |= _tried(client("ec2"), doubtful, owner, request)
     unknown = [action for action, is_allowed in may.items() if is_allowed is None]
     denied = (action for action, is_allowed in may.items() if is_allowed is False)
     findings: list[Finding] = [
@@ -149,7 +161,7 @@ def rights(clients: dict[str, Any], request: dict[str, Any], wanted: list[str]) 
 class Simulation:
     """Asks IAM's simulator about the calls as the playbooks will make them."""
 
-    def __init__(self, iam: Any, caller: str, owner: Owner, request: dict[str, Any]) -> None:
+    def __init__(self, iam: IAMClient, caller: str, owner: Owner, request: dict[str, Any]) -> None:
         self._iam, self._caller, self._owner, self._request = iam, caller, owner, request
         self.lacked: dict[str, set[str]] = {}
         self.has_organization = False
@@ -192,25 +204,25 @@ class Simulation:
         found = {action: Decisions() for action in actions}
         if not actions:
             return found
-        pages = self._iam.get_paginator("simulate_principal_policy").paginate(
-            PolicySourceArn=self._caller,
-            ActionNames=actions,
-            ContextEntries=self._context(service, creates=actions[0] in CREATES),
-            **({"ResourceArns": [self._arn(service, kind) for kind in kinds]} if kinds else {}),
-        )
-        for result in pages.search("EvaluationResults[]"):
+        request: SimulatePrincipalPolicyRequestPaginateTypeDef = {
+            "PolicySourceArn": self._caller,
+            "ActionNames": actions,
+            "ContextEntries": self._context(service, creates=actions[0] in CREATES),
+        }
+        if kinds:
+            request["ResourceArns"] = [self._arn(service, kind) for kind in kinds]
+        pages = self._iam.get_paginator("simulate_principal_policy").paginate(**request)
+        for result in items(pages, lambda page: page.get("EvaluationResults")):
             action = result["EvalActionName"]
             self.has_organization |= "OrganizationsDecisionDetail" in result
-            for one in (result, *result.get("ResourceSpecificResults", ())):
-                decision = one.get("EvalDecision") or one["EvalResourceDecision"]
-                missing = {*one.get("MissingContextValues", ())}
+            for decision, keys, is_allowed_by_organizations in _answers(result):
+                missing = {*keys}
                 lacked = set(filter(_DECIDED.match, missing)) if action in CREATES else set()
                 found[action].decisions.add(decision)
                 if decision == "allowed":
                     continue
                 found[action].lacked |= lacked
-                organizations = one.get("OrganizationsDecisionDetail", {})
-                if missing - lacked or not organizations.get("AllowedByOrganizations", True):
+                if missing - lacked or not is_allowed_by_organizations:
                     found[action].decisions.add(UNDECIDED)
         if service == "iam" and "iam_path" not in self._request:  # the ARNs are only a guess
             for verdict in (
@@ -230,7 +242,7 @@ class Simulation:
         )
         return f"arn:{partition}:{where}:{resource}"
 
-    def _context(self, service: str, *, creates: bool) -> list[dict[str, Any]]:
+    def _context(self, service: str, *, creates: bool) -> list[ContextEntryTypeDef]:
         owner = self._owner
         is_shared = service in ("cloudformation", "dynamodb")
         tags = {**owner.custom_tags, "primacy": "store"} if is_shared else owner.tags()
@@ -244,7 +256,20 @@ class Simulation:
         return [*_entries({key: [text] for key, text in single.items()}, "string"), *_entries(several)]
 
 
-def _entries(values: Mapping[str, list[str]], kind: str = "stringList") -> list[dict[str, Any]]:
+def _answers(result: EvaluationResultTypeDef) -> Iterator[tuple[str, list[str], bool]]:
+    """Yield the decision and the missing context keys for the action, and then for each resource.
+
+    The third value is False if Organizations denied it, which IAM reports only for the whole action.
+    """
+    by_organizations = result.get("OrganizationsDecisionDetail", {}).get("AllowedByOrganizations", True)
+    yield result["EvalDecision"], result.get("MissingContextValues", []), by_organizations
+    for one in result.get("ResourceSpecificResults", ()):
+        yield one["EvalResourceDecision"], one.get("MissingContextValues", []), True
+
+
+def _entries(
+    values: Mapping[str, list[str]], kind: ContextKeyTypeEnumType = "stringList"
+) -> list[ContextEntryTypeDef]:
     return [
         {"ContextKeyName": key, "ContextKeyType": kind, "ContextKeyValues": each}
         for key, each in values.items()
@@ -257,24 +282,36 @@ def _verdict(decisions: set[str]) -> bool | None:
     return False if "explicitDeny" in decisions and UNDECIDED not in decisions else None
 
 
-def _tried(ec2: Any, actions: list[str], owner: Owner, request: dict[str, Any]) -> dict[str, bool]:
+def _tried(ec2: EC2Client, actions: list[str], owner: Owner, request: dict[str, Any]) -> dict[str, bool]:
     """Test with DryRun, which changes nothing and knows service control policies, what needs no new ID."""
     network, name = request["network"], owner.cluster
     tags: Tags = {**owner.tags(), "Name": name}
-    calls = {
-        "ec2:AllocateAddress": (ec2.allocate_address, {"Domain": "vpc"}),
-        "ec2:CreateInternetGateway": (ec2.create_internet_gateway, {}),
-        "ec2:CreateVpc": (ec2.create_vpc, {"CidrBlock": network.get("cidr", "10.0.0.0/16")}),
+    cidr = network.get("cidr", "10.0.0.0/16")
+
+    def tagged(kind: ResourceTypeType) -> list[TagSpecificationTypeDef]:
+        return [{"ResourceType": kind, "Tags": tag_list(tags)}]
+
+    calls: dict[str, Callable[[], object]] = {
+        "ec2:AllocateAddress": lambda: ec2.allocate_address(
+            Domain="vpc", TagSpecifications=tagged("elastic-ip"), DryRun=True
+        ),
+        "ec2:CreateInternetGateway": lambda: ec2.create_internet_gateway(
+            TagSpecifications=tagged("internet-gateway"), DryRun=True
+        ),
+        "ec2:CreateVpc": lambda: ec2.create_vpc(CidrBlock=cidr, TagSpecifications=tagged("vpc"), DryRun=True),
     }
     if network.get("vpc_id"):
-        group = {"GroupName": f"{name}-db", "Description": name, "VpcId": network["vpc_id"]}
-        calls["ec2:CreateSecurityGroup"] = (ec2.create_security_group, group)
+        calls["ec2:CreateSecurityGroup"] = lambda: ec2.create_security_group(
+            GroupName=f"{name}-db",
+            Description=name,
+            VpcId=network["vpc_id"],
+            TagSpecifications=tagged("security-group"),
+            DryRun=True,
+        )
     found = {}
     for action in calls.keys() & set(actions):
-        call, parameters = calls[action]
-        tagged = [{"ResourceType": CREATES[action].rstrip("/"), "Tags": tag_list(tags)}]
         try:
-            call(**parameters, TagSpecifications=tagged, DryRun=True)
+            calls[action]()
         except ClientError as error:
             answers = {"DryRunOperation": True, "UnauthorizedOperation": False}
             if (code := code_of(error)) in answers:

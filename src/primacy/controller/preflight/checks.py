@@ -21,23 +21,25 @@ from primacy.controller.preflight.connect_endpoint import ConnectEndpoint
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
 from primacy.controller.preflight.shared_network import SharedNetwork
 
-SERVICES = ("ec2", "iam", "service-quotas", "sts")
-
 
 def run_checks(request: dict[str, Any]) -> dict[str, object]:
     """Run the checks for the request from roles/preflight/tasks/account.yml."""
     client = aws.clients(aws.session(request["region"]), aws.BRIEF)
-    clients = {name: client(name) for name in SERVICES}  # before the threads start
-    findings = _run("the caller", lambda: controller.identity(clients["sts"]))
+    # The factory keeps each client, and must build it before the threads start.
+    ec2 = client("ec2")
+    iam = client("iam")
+    quotas = client("service-quotas")
+    sts = client("sts")
+    findings = _run("the caller", lambda: controller.identity(sts))
     findings += _run("the AWS CLI", lambda: controller.cli(request["ssh_arguments"]))
     if any(isinstance(one, Problem) and one.error == "CredentialsMissing" for one in findings):
         return _result(findings)
     bucket = None
     if request.get("backup"):
-        account = clients["sts"].get_caller_identity()["Account"]
+        account = sts.get_caller_identity()["Account"]
         bucket = backups.Bucket(client("s3"), request, account)
-    hosts = instances.Instances(clients["ec2"], request)
-    endpoint = ConnectEndpoint(clients["ec2"], request)
+    hosts = instances.Instances(ec2, request)
+    endpoint = ConnectEndpoint(ec2, request)
 
     def rights() -> list[Finding]:
         wanted = permissions.wanted(
@@ -46,18 +48,18 @@ def run_checks(request: dict[str, Any]) -> dict[str, object]:
             bucket=bool(bucket and bucket.is_to_be_created()),
             connect_endpoint=endpoint.is_to_be_created(),
         )
-        return caller.rights(clients, request, wanted)
+        return caller.rights(client, request, wanted)
 
     checks: dict[str, Callable[[], list[Finding]]] = {
-        "DNS, endpoints and rules": SharedNetwork(clients["ec2"], clients["service-quotas"], request).check,
-        "the VPC": network.Named(clients["ec2"], request, hosts.interfaces()).check,
+        "DNS, endpoints and rules": SharedNetwork(ec2, quotas, request).check,
+        "the VPC": network.Named(ec2, request, hosts.interfaces()).check,
         "the image": hosts.image,
         "the nodes' architecture": hosts.architecture,
         "the instance types": hosts.offerings,
         "the nodes' instance type": hosts.nvme,
-        "the managed policies": lambda: governance.policies(clients["iam"], request),
-        "the security groups": lambda: governance.security_groups(clients["ec2"], request, hosts.vpcs()),
-        "the vCPU quota": lambda: hosts.quota(clients["service-quotas"]),
+        "the managed policies": lambda: governance.policies(iam, request),
+        "the security groups": lambda: governance.security_groups(ec2, request, hosts.vpcs()),
+        "the vCPU quota": lambda: hosts.quota(quotas),
         "the caller's permissions": rights,
         "the Instance Connect Endpoint": lambda: endpoint.check(new=hosts.is_new()),
     }

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
@@ -12,7 +12,6 @@ from primacy.controller.connect_endpoint import (
     CREATING,
     DELETING,
     USABLE,
-    Endpoint,
     endpoints,
     id_of,
     is_ours,
@@ -21,6 +20,10 @@ from primacy.controller.network.vpc import VPC, Vpc, created_by
 from primacy.controller.preflight.findings import Finding, Problem
 from primacy.controller.preflight.shared_network import admits, node_networks, shut_out
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import Ec2InstanceConnectEndpointTypeDef
+
 PER_REGION = 5  # EC2 User Guide, "Quotas for EC2 Instance Connect Endpoint"
 SSH = 22
 
@@ -28,7 +31,7 @@ SSH = 22
 class ConnectEndpoint:
     """The endpoint that the inventory's ProxyCommand needs, if any."""
 
-    def __init__(self, ec2: Any, request: dict[str, Any]) -> None:
+    def __init__(self, ec2: EC2Client, request: dict[str, Any]) -> None:
         self._ec2 = ec2
         self._request = request
         self._owner = Owner(request["cluster"], request["region"])
@@ -52,7 +55,7 @@ class ConnectEndpoint:
         others = [one for one in here if not is_ours(one, self._owner) and one["State"] != DELETING]
         return [problem for one in others for problem in self._of_another(one, new=new)]
 
-    def _in_the_vpc(self) -> list[Endpoint]:
+    def _in_the_vpc(self) -> list[Ec2InstanceConnectEndpointTypeDef]:
         vpcs = [self._request["network"]["vpc_id"]]
         if not vpcs[0]:
             vpcs = [vpc.id for vpc in created_by(self._ec2, VPC, self._owner)]
@@ -70,7 +73,7 @@ class ConnectEndpoint:
                 " these VPCs.",
             )
 
-    def _of_another(self, endpoint: Endpoint, *, new: bool) -> Iterator[Problem]:
+    def _of_another(self, endpoint: Ec2InstanceConnectEndpointTypeDef, *, new: bool) -> Iterator[Problem]:
         name = id_of(endpoint)
         named = f"--region {self._request['region']} --instance-connect-endpoint-id {name}"
         if endpoint["State"] not in (*USABLE, CREATING):
@@ -90,7 +93,7 @@ class ConnectEndpoint:
                 name, f"{', '.join(groups)} allows no SSH to the nodes", "an outbound rule", remedy
             )
 
-    def _lets_ssh_out(self, endpoint: Endpoint) -> bool:
+    def _lets_ssh_out(self, endpoint: Ec2InstanceConnectEndpointTypeDef) -> bool:
         """No rule can name the cluster's security groups yet."""
         found = self._ec2.describe_security_groups(GroupIds=endpoint["SecurityGroupIds"])["SecurityGroups"]
         rules = [rule for group in found for rule in group["IpPermissionsEgress"] if admits(rule, SSH)]

@@ -7,18 +7,21 @@ import shutil
 import subprocess
 import time
 from email.utils import parsedate_to_datetime
-from typing import Any
+from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError, NoCredentialsError, PartialCredentialsError
 
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
+
+if TYPE_CHECKING:
+    from mypy_boto3_sts import STSClient
 
 CLOCKS_APART_S = 5.0  # same limit as `failoverctl doctor`; the controller dates the nodes' certificates
 CLI_OLDEST = (2, 12, 0)  # the first with `ec2-instance-connect open-tunnel`
 CLI_TIMEOUT_S = 20
 
 
-def identity(sts: Any) -> list[Finding]:
+def identity(sts: STSClient) -> list[Finding]:
     """Check that AWS accepts the credentials, and that the clock is close to AWS's."""
     sent_at = time.time()
     try:

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
-from primacy.controller.ownership.iam import existing
+from primacy.controller.aws import unless
+from primacy.controller.ownership.iam import MISSING
 from primacy.controller.preflight.findings import Finding, Problem
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_iam import IAMClient
 
-def policies(iam: Any, request: dict[str, Any]) -> list[Finding]:
+
+def policies(iam: IAMClient, request: dict[str, Any]) -> list[Finding]:
     named = dict.fromkeys(request.get("iam_policies", ()), "primacy_iam_policies")
     if request.get("iam_boundary"):
         named[request["iam_boundary"]] = "primacy_iam_boundary"
@@ -16,11 +22,11 @@ def policies(iam: Any, request: dict[str, Any]) -> list[Finding]:
     return [
         Problem("PolicyMissing", setting, f"{arn} does not exist", "the ARN of a managed policy", remedy)
         for arn, setting in named.items()
-        if not existing(iam.get_policy, PolicyArn=arn)
+        if not unless(partial(iam.get_policy, PolicyArn=arn), MISSING)
     ]
 
 
-def security_groups(ec2: Any, request: dict[str, Any], used_vpcs: set[str]) -> list[Finding]:
+def security_groups(ec2: EC2Client, request: dict[str, Any], used_vpcs: set[str]) -> list[Finding]:
     """`used_vpcs` has the VPC of the cluster's instances, if there are any."""
     if not (ids := request.get("security_group_ids")):
         return []

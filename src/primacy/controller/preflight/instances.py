@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from primacy.controller import images
+from primacy.controller import aws, images
+from primacy.controller.aws import where
 from primacy.controller.preflight.findings import Finding, Problem
 from primacy.controller.read_cluster import DATA_DEVICE
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import ImageTypeDef, InstanceTypeDef
+    from mypy_boto3_service_quotas import ServiceQuotasClient
 
 # "Running On-Demand Standard (A, C, D, H, I, M, R, T, Z) instances", in vCPUs.
 QUOTA, STANDARD = "L-1216C47A", tuple("acdhimrtz")
@@ -17,10 +23,10 @@ COUNTED = ("pending", "running")
 class Instances:
     """Compares the request with the region's current state, fetching each fact once."""
 
-    def __init__(self, ec2: Any, request: dict[str, Any]) -> None:
+    def __init__(self, ec2: EC2Client, request: dict[str, Any]) -> None:
         self._ec2 = ec2
         self._request = request
-        self._found = self._instances()
+        self._found = aws.instances(ec2, PaginationConfig={"PageSize": 500})
         self._ours = [
             found
             for found in self._found
@@ -93,16 +99,16 @@ class Instances:
         if not wanted:
             return []
         types = sorted({name for name, _ in wanted})
-        by_type = [{"Name": "instance-type", "Values": types}]
+        by_type = [where("instance-type", *types)]
         pages = self._ec2.get_paginator("describe_instance_type_offerings").paginate(
             LocationType="availability-zone", Filters=by_type
         )
-        offered = {
+        offered: set[tuple[str, str]] = {
             (o["InstanceType"], o["Location"]) for page in pages for o in page["InstanceTypeOfferings"]
         }
         return [self._not_offered(name, az, offered) for name, az in wanted if (name, az) not in offered]
 
-    def quota(self, quotas: Any) -> list[Finding]:
+    def quota(self, quotas: ServiceQuotasClient) -> list[Finding]:
         """Check that the new instances fit in the vCPU quota, counting all that the account runs."""
         cpus = [self._cpus(self._type_of(m)) for m in self._missing if _is_standard(self._type_of(m))]
         if not cpus:
@@ -131,10 +137,6 @@ class Instances:
     def _type_of(self, machine: dict[str, str]) -> str:
         return str(self._request["types"][machine["role"]])
 
-    def _instances(self) -> list[dict[str, Any]]:
-        pages = self._ec2.get_paginator("describe_instances").paginate(PaginationConfig={"PageSize": 500})
-        return [i for page in pages for r in page["Reservations"] for i in r["Instances"]]
-
     def _newest_image(self, role: str, wanted: str) -> list[Problem]:
         owner, name = self._request["image"]["owner"], self._request["image"]["name"]
         found = images.newest(self._ec2, owner, pattern := images.pattern(name, wanted))
@@ -162,7 +164,7 @@ class Instances:
             )
         ]
 
-    def _unfit(self, image: dict[str, Any]) -> list[Problem]:
+    def _unfit(self, image: ImageTypeDef) -> list[Problem]:
         if not image:
             return []  # deregistered a moment ago
         name, sizes_gib = f"image {image['ImageId']} ({image.get('Name')})", images.volumes_gib(image)
@@ -221,5 +223,5 @@ def _is_standard(name: str) -> bool:
     return family.startswith(STANDARD) and not family.startswith(("inf", "hpc", "dl", "mac"))
 
 
-def _tags(found: dict[str, Any]) -> dict[str, str]:
+def _tags(found: InstanceTypeDef) -> dict[str, str]:
     return {tag["Key"]: tag["Value"] for tag in found.get("Tags", ())}

@@ -4,27 +4,38 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
-from primacy.controller.aws import code_of
+from primacy.controller import aws
+from primacy.controller.aws import code_of, where
 from primacy.controller.network.vpc import EVERYWHERE, Part
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import (
+        RouteTableTypeDef,
+        RouteTypeDef,
+        SecurityGroupTypeDef,
+        SubnetTypeDef,
+        VpcTypeDef,
+    )
 
 
 class Named:
     """The resources that the inventory names by ID. `ours` holds the cluster's network interfaces."""
 
-    def __init__(self, ec2: Any, request: dict[str, Any], ours: set[str]) -> None:
+    def __init__(self, ec2: EC2Client, request: dict[str, Any], ours: set[str]) -> None:
         self._ec2 = ec2
         self._owner = Owner(request["cluster"], request["region"])
         self._request = request["network"]
         self._ours = ours
-        self._here = [{"Name": "vpc-id", "Values": [self._request["vpc_id"]]}]
-        self._subnets: dict[str, Any] = {}
-        self._tables: dict[str, Any] = {}
+        self._here = where("vpc-id", self._request["vpc_id"])
+        self._subnets: dict[str, SubnetTypeDef] = {}
+        self._tables: dict[str, RouteTableTypeDef] = {}
 
     def check(self) -> list[Finding]:
         """Run the checks. Route tables come last, because a wrong subnet can make them look wrong too."""
@@ -36,15 +47,10 @@ class Named:
             if not code_of(error).startswith("InvalidVpc"):
                 raise
             return [self._no_vpc()]
-        self._subnets = {s["SubnetId"]: s for s in self._all("describe_subnets", "Subnets")}
-        self._tables = {t["RouteTableId"]: t for t in self._all("describe_route_tables", "RouteTables")}
+        self._subnets = {s["SubnetId"]: s for s in aws.subnets(self._ec2, self._here)}
+        self._tables = {t["RouteTableId"]: t for t in aws.route_tables(self._ec2, self._here)}
         findings = [*self._of_the_vpc(vpc), *self._of_subnets(), *self._of_groups()]
         return findings or [*self._of_tables(), *self._of_public_subnets(), *self._of_new_subnets()]
-
-    def _all(self, call: str, key: str) -> list[dict[str, Any]]:
-        return [
-            one for page in self._ec2.get_paginator(call).paginate(Filters=self._here) for one in page[key]
-        ]
 
     def _no_vpc(self) -> Problem:
         return Problem(
@@ -55,7 +61,7 @@ class Named:
             "`aws ec2 describe-vpcs` lists them: set primacy_vpc_id, or primacy_region.",
         )
 
-    def _of_the_vpc(self, vpc: dict[str, Any]) -> Iterator[Finding]:
+    def _of_the_vpc(self, vpc: VpcTypeDef) -> Iterator[Finding]:
         has = [
             a["CidrBlock"]
             for a in vpc["CidrBlockAssociationSet"]
@@ -98,7 +104,7 @@ class Named:
 
     def _of_groups(self) -> Iterator[Finding]:
         names = [f"{self._owner.cluster}-{role}" for role in ("db", "app", "nat", "api", "mon")]
-        for group in self._all("describe_security_groups", "SecurityGroups"):
+        for group in aws.security_groups(self._ec2, self._here):
             if group["GroupName"] in names and not self._is_own(group):
                 yield Problem(
                     "SecurityGroupTaken",
@@ -241,10 +247,10 @@ class Named:
         main = [table["RouteTableId"] for link, table in links if link.get("Main")]
         return str((own + main)[0])
 
-    def _is_own(self, found: dict[str, Any]) -> bool:
+    def _is_own(self, found: SubnetTypeDef | SecurityGroupTypeDef) -> bool:
         return Part("", "", found).is_from(self._owner)
 
-    def _is_ours(self, route: dict[str, Any]) -> bool:
+    def _is_ours(self, route: RouteTypeDef) -> bool:
         return route.get("NetworkInterfaceId") in self._ours
 
 
@@ -252,7 +258,13 @@ def _within(address: str, network: str) -> bool:
     return ipaddress.IPv4Address(address) in ipaddress.IPv4Network(network)
 
 
-def _target(route: dict[str, Any]) -> str:
+def _target(route: RouteTypeDef) -> str:
     """Return the ID of the route's target: a gateway, peering connection or network interface."""
-    keys = ("NatGatewayId", "TransitGatewayId", "VpcPeeringConnectionId", "NetworkInterfaceId", "GatewayId")
-    return next((str(route[key]) for key in keys if route.get(key)), "something else")
+    return (
+        route.get("NatGatewayId")
+        or route.get("TransitGatewayId")
+        or route.get("VpcPeeringConnectionId")
+        or route.get("NetworkInterfaceId")
+        or route.get("GatewayId")
+        or "something else"
+    )

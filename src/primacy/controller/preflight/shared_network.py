@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
@@ -12,8 +12,24 @@ from primacy.common.ownership import Owner
 from primacy.controller.aws import code_of
 from primacy.controller.network import groups
 from primacy.controller.network.endpoints import USABLE
-from primacy.controller.network.vpc import GROUP, INSTANCE, SUBNET, VPC, Part, Vpc, contains, listed
+from primacy.controller.network.vpc import (
+    GROUP,
+    INSTANCE,
+    SUBNET,
+    VPC,
+    DnsAttribute,
+    Part,
+    Vpc,
+    contains,
+    is_dns_on,
+    listed,
+)
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import IpPermissionOutputTypeDef
+    from mypy_boto3_service_quotas import ServiceQuotasClient
 
 HTTPS = 443
 RULES_QUOTA, DEFAULT_RULES = "L-0EA8095F", 60  # VPC User Guide, "Amazon VPC quotas"
@@ -22,7 +38,7 @@ RULES_QUOTA, DEFAULT_RULES = "L-0EA8095F", 60  # VPC User Guide, "Amazon VPC quo
 class SharedNetwork:
     """The cluster's VPC, whether its own or a named one. `wish["needs"]` is `provision_network_needs`."""
 
-    def __init__(self, ec2: Any, quotas: Any, request: dict[str, Any]) -> None:
+    def __init__(self, ec2: EC2Client, quotas: ServiceQuotasClient, request: dict[str, Any]) -> None:
         self._ec2, self._quotas = ec2, quotas
         self._owner = Owner(request["cluster"], request["region"])
         self._network, self._needs = request["network"], request.get("needs") or {}
@@ -79,14 +95,13 @@ class SharedNetwork:
     def _of_dns(self, vpc: Vpc) -> Iterator[Finding]:
         private = ["the interface endpoint for EC2"] if self._network.get("way_out") == "endpoints" else []
         private += [f"{name} of primacy_writer_dns" for name in [self._needs.get("writer_dns")] if name]
-        wanted = {"enableDnsSupport": "DynamoDB", "enableDnsHostnames": " or ".join(private)}
+        wanted: dict[DnsAttribute, str] = {
+            "enableDnsSupport": "DynamoDB",
+            "enableDnsHostnames": " or ".join(private),
+        }
         # site.yml turns both on in the cluster's own VPC.
         for attribute, names in wanted.items() if self._network["vpc_id"] else ():
-            field = attribute[0].upper() + attribute[1:]
-            if (
-                names
-                and not self._ec2.describe_vpc_attribute(VpcId=vpc.id, Attribute=attribute)[field]["Value"]
-            ):
+            if names and not is_dns_on(self._ec2, vpc.id, attribute):
                 option = re.sub("([A-Z])", r"-\1", attribute).lower()
                 yield Problem(
                     "DnsOff",
@@ -163,12 +178,12 @@ def node_networks(vpc: Vpc, network: dict[str, Any]) -> list[str]:
     return named or network.get("private_cidrs") or [network["cidr"]]
 
 
-def admits(rule: dict[str, Any], port: int) -> bool:
+def admits(rule: IpPermissionOutputTypeDef, port: int) -> bool:
     is_tcp = rule["IpProtocol"] == "tcp"
     return bool(rule["IpProtocol"] == "-1" or (is_tcp and rule["FromPort"] <= port <= rule["ToPort"]))
 
 
-def shut_out(rules: list[dict[str, Any]], networks: list[str]) -> list[str]:
+def shut_out(rules: list[IpPermissionOutputTypeDef], networks: list[str]) -> list[str]:
     """Return the networks that none of the rules contains."""
     ranges = [one["CidrIp"] for rule in rules for one in rule.get("IpRanges", ())]
     return [network for network in networks if not any(contains(outer, network) for outer in ranges)]

@@ -5,31 +5,41 @@ from __future__ import annotations
 import json
 import uuid
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, TypedDict
 
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.controller import aws
-from primacy.controller.aws import code_of, search, unless
+from primacy.controller.aws import code_of, unless, where
 from primacy.controller.ownership import keys
 from primacy.controller.ownership.guard import is_foreign, objection
 from primacy.controller.secret_store import Refused
+
+if TYPE_CHECKING:
+    from boto3.session import Session
+    from mypy_boto3_secretsmanager import SecretsManagerClient
+    from mypy_boto3_secretsmanager.type_defs import DescribeSecretResponseTypeDef
 
 CURRENT, PREVIOUS, PENDING = "AWSCURRENT", "AWSPREVIOUS", "AWSPENDING"
 STAGED = "PRIMACYSTAGED"  # AWSPENDING belongs to the rotation of passwords
 RECOVERY_DAYS = 30
 
 
-def find_secret(manager: Any, name: str, owner: Owner) -> Resource | None:
+class _Content(TypedDict, total=False):
+    SecretString: str
+    SecretBinary: bytes
+
+
+def find_secret(manager: SecretsManagerClient, name: str, owner: Owner) -> Resource | None:
     """Our own is left out while it is scheduled for deletion, because it cannot be tagged then."""
     response = unless(lambda: manager.describe_secret(SecretId=name), "ResourceNotFoundException")
     found = _resource(manager, response) if response else None
     return found if response and (not response.get("DeletedDate") or is_foreign(found, owner)) else None
 
 
-def _resource(manager: Any, response: dict[str, Any]) -> Resource:
+def _resource(manager: SecretsManagerClient, response: DescribeSecretResponseTypeDef) -> Resource:
     return Resource(
         "secret",
         response["Name"],
@@ -41,7 +51,7 @@ def _resource(manager: Any, response: dict[str, Any]) -> Resource:
 class Account:
     """The AWS clients for one cluster."""
 
-    def __init__(self, session: Any, cluster: str, config: Config = aws.PATIENT) -> None:
+    def __init__(self, session: Session, cluster: str, config: Config = aws.PATIENT) -> None:
         self.cluster, self.region = cluster, str(session.region_name)
         self.owner = Owner.from_environment(cluster, self.region)
         self.tags, self._key_arn = tag_list(self.owner.tags()), ""
@@ -52,10 +62,11 @@ class Account:
 
     def remains(self) -> list[str]:
         """Return the IDs of the cluster's instances and volumes. A new cluster has none."""
-        ec2, ours = self.client("ec2"), {"Name": "tag:primacy:cluster", "Values": [self.cluster]}
-        kept = {"Name": "status", "Values": ["available"]}
+        ec2 = self.client("ec2")
+        ours = where("tag:primacy:cluster", self.cluster)
+        kept = where("status", "available")
         instances = [one["InstanceId"] for one in aws.instances(ec2, Filters=[ours, aws.NOT_TERMINATED])]
-        return instances + search(ec2, "describe_volumes", "Volumes[].VolumeId", Filters=[ours, kept])
+        return instances + [one["VolumeId"] for one in aws.volumes(ec2, ours, kept)]
 
     def key(self) -> str:
         """Return the ARN of the secrets' KMS key, which is created if it is missing and is never deleted."""
@@ -107,7 +118,7 @@ class Secret:
     name: str
 
     @property
-    def _client(self) -> Any:
+    def _client(self) -> SecretsManagerClient:
         return self.account.client("secretsmanager")
 
     def describe(self) -> Described | None:
@@ -139,11 +150,16 @@ class Secret:
     def write(self, value: str | bytes, replaces: str | None, version: str = "") -> str:
         """Make `value` current if `replaces` still is, or if None, create the secret. Returns the version."""
         version = version or str(uuid.uuid4())
-        content = {"SecretString" if isinstance(value, str) else "SecretBinary": value}
+        content: _Content = {"SecretString": value} if isinstance(value, str) else {"SecretBinary": value}
         try:
             if replaces is None:
-                parameters = {"Name": self.name, "KmsKeyId": self.account.key(), "Tags": self.account.tags}
-                self._client.create_secret(ClientRequestToken=version, **parameters, **content)
+                self._client.create_secret(
+                    Name=self.name,
+                    KmsKeyId=self.account.key(),
+                    Tags=self.account.tags,
+                    ClientRequestToken=version,
+                    **content,
+                )
             else:
                 self.describe()
                 self._client.put_secret_value(

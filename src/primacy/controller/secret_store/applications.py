@@ -7,13 +7,17 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from primacy.controller.aws import DENIED, search, unless
+from primacy.controller.aws import DENIED, items, unless
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.controller.secret_store import Refused, published
 from primacy.controller.secret_store.account import CURRENT, PENDING, PREVIOUS, Account, Secret
 from primacy.controller.secret_store.published import Policy
+
+if TYPE_CHECKING:
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_ssm.type_defs import PutParameterRequestTypeDef
 
 PARAMETER_BYTES_MAX = 8192
 STOP_ROTATING = (
@@ -144,8 +148,8 @@ def withdraw(account: Account) -> bool:
             _delete_old_versions(iam, listed["Arn"])
             iam.delete_policy(PolicyArn=listed["Arn"])
             changed = True
-    by_prefix = [{"Key": "name", "Values": [prefix]}]
-    for name in search(manager, "list_secrets", "SecretList[].Name", Filters=by_prefix):
+    pages = manager.get_paginator("list_secrets").paginate(Filters=[{"Key": "name", "Values": [prefix]}])
+    for name in [one["Name"] for one in items(pages, lambda page: page.get("SecretList"))]:
         changed |= name.startswith(prefix) and Secret(account, name).delete()
     return changed
 
@@ -228,14 +232,18 @@ def _write_parameter(account: Account, secret: Secret, value: str, *, is_new: bo
         )
     if not is_new and ssm.get_parameter(Name=name, WithDecryption=True)["Parameter"]["Value"] == value:
         return False
-    ssm.put_parameter(
-        Name=name,
-        Value=value,
-        Type="SecureString",
-        KeyId=account.key(),
-        Tier="Intelligent-Tiering",
-        **({"Tags": account.tags} if is_new else {"Overwrite": True}),  # SSM refuses both at once
-    )
+    request: PutParameterRequestTypeDef = {
+        "Name": name,
+        "Value": value,
+        "Type": "SecureString",
+        "KeyId": account.key(),
+        "Tier": "Intelligent-Tiering",
+    }
+    if is_new:  # SSM refuses tags together with Overwrite
+        request["Tags"] = account.tags
+    else:
+        request["Overwrite"] = True
+    ssm.put_parameter(**request)
     return True
 
 
@@ -247,7 +255,7 @@ def _delete_parameter(account: Account, policy: Policy) -> bool:
     return bool(ssm.delete_parameters(Names=[found.name]).get("DeletedParameters"))
 
 
-def _delete_old_versions(iam: Any, arn: str) -> None:
+def _delete_old_versions(iam: IAMClient, arn: str) -> None:
     for version in iam.list_policy_versions(PolicyArn=arn)["Versions"]:
         if not version["IsDefaultVersion"]:
             iam.delete_policy_version(PolicyArn=arn, VersionId=version["VersionId"])

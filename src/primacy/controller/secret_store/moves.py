@@ -96,10 +96,11 @@ def _check_no_rotation(account: Account, roles: list[Role]) -> None:
 
 def check_permissions(account: Account, actions: tuple[str, ...]) -> None:
     """Raise Refused if IAM's simulator denies the caller one of the actions."""
-    clients = {name: account.client(name) for name in ("ec2", "iam", "sts")}
     request = {"region": account.region, "cluster": account.cluster, "table": "", "network": {}}
     denied = [
-        one.object for one in caller.rights(clients, request, list(actions)) if isinstance(one, Problem)
+        one.object
+        for one in caller.rights(account.client, request, list(actions))
+        if isinstance(one, Problem)
     ]
     if denied:
         raise Refused(

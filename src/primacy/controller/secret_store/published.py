@@ -5,11 +5,17 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, tag_list, tags_from
-from primacy.controller.aws import search, unless
+from primacy.controller.aws import items, unless
 from primacy.controller.ownership.guard import is_ours
+
+if TYPE_CHECKING:
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_iam.type_defs import PolicyTypeDef
+    from mypy_boto3_ssm import SSMClient
+    from mypy_boto3_ssm.type_defs import ListTagsForResourceRequestTypeDef
 
 _SECRET = re.compile(r':secretsmanager:([a-z0-9-]+):\d+:secret:(primacy/([^/"]+)/roles/([^"]+))-\?{6}"')
 
@@ -17,7 +23,7 @@ _SECRET = re.compile(r':secretsmanager:([a-z0-9-]+):\d+:secret:(primacy/([^/"]+)
 @dataclass(frozen=True, slots=True)
 class Policy:
     resource: Resource
-    listed: dict[str, Any]  # as ListPolicies describes it
+    listed: PolicyTypeDef  # as ListPolicies describes it
     document: Any
     secret: str  # the name of the secret that it allows to read
 
@@ -34,18 +40,19 @@ def policy_path(iam_path: str, cluster: str) -> str:
     return f"{iam_path}primacy/{cluster}/"
 
 
-def list_policies(iam: Any) -> dict[str, dict[str, Any]]:
+def list_policies(iam: IAMClient) -> dict[str, PolicyTypeDef]:
     """Return the account's policies by lowercase name, which is unique whatever their paths."""
-    found = search(iam, "list_policies", "Policies", Scope="Local", PaginationConfig={"PageSize": 1000})
+    pages = iam.get_paginator("list_policies").paginate(Scope="Local", PaginationConfig={"PageSize": 1000})
+    found = items(pages, lambda page: page.get("Policies"))
     return {policy["PolicyName"].lower(): policy for policy in found}
 
 
-def find_policy(iam: Any, listed: dict[str, Any] | None) -> Policy | None:
+def find_policy(iam: IAMClient, listed: PolicyTypeDef | None) -> Policy | None:
     """A released policy has no tags. Its name, its path and the secret in its document must agree."""
     if listed is None:
         return None
-    named = {"PolicyArn": listed["Arn"]}
-    version = iam.get_policy_version(**named, VersionId=listed["DefaultVersionId"])["PolicyVersion"]
+    arn = listed["Arn"]
+    version = iam.get_policy_version(PolicyArn=arn, VersionId=listed["DefaultVersionId"])["PolicyVersion"]
     found = _SECRET.search(json.dumps(version["Document"]))
     region, secret, cluster, role = found.groups() if found else ("",) * 4
     released = (policy_name(cluster, role), policy_path("/", cluster))
@@ -53,17 +60,17 @@ def find_policy(iam: Any, listed: dict[str, Any] | None) -> Policy | None:
     resource = Resource(
         "IAM policy",
         listed["PolicyName"],
-        tags_from(iam.list_policy_tags(**named)["Tags"]),
-        lambda tags: iam.tag_policy(**named, Tags=tag_list(tags)),
+        tags_from(iam.list_policy_tags(PolicyArn=arn)["Tags"]),
+        lambda tags: iam.tag_policy(PolicyArn=arn, Tags=tag_list(tags)),
         "IAM's names are unique in an account, so choose another primacy_iam_prefix.",
         implied_tags={CLUSTER: cluster, REGION: region} if is_released else {},
     )
     return Policy(resource, listed, version["Document"], secret)
 
 
-def find_parameter(ssm: Any, owner: Owner, secret: str, policy: Policy | None) -> Resource | None:
+def find_parameter(ssm: SSMClient, owner: Owner, secret: str, policy: Policy | None) -> Resource | None:
     """A released parameter has no tags, but its role's policy named it before it was created."""
-    named = {"ResourceType": "Parameter", "ResourceId": f"/{secret}"}
+    named: ListTagsForResourceRequestTypeDef = {"ResourceType": "Parameter", "ResourceId": f"/{secret}"}
     found = unless(lambda: ssm.list_tags_for_resource(**named), "InvalidResourceId")
     if found is None:
         return None

@@ -8,7 +8,7 @@ import os
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, TypeVar
 
 import jwt
 from botocore.exceptions import ClientError
@@ -16,13 +16,19 @@ from botocore.exceptions import ClientError
 from primacy.common.ownership import Tags, tag_list, tags_from
 from primacy.common.wait import call_with_retry
 from primacy.controller import aws
-from primacy.controller.aws import Client, code_of, unless
+from primacy.controller.aws import Client, code_of, once_visible, unless
 from primacy.controller.iam_issuers import ENABLE, own_issuer
 from primacy.controller.verify_account import names
 from primacy.controller.verify_account.behaviours import result
 from primacy.node.iam_login import MAX_AGE_S, audience, keys, tokens
 from primacy.node.iam_login.settings import Settings
 
+if TYPE_CHECKING:
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_iam.type_defs import CreateRoleRequestTypeDef
+    from mypy_boto3_sts import STSClient
+
+T = TypeVar("T")
 NAME = names.ROLE
 CLUSTER, ROLE = "verify_account", "probe"  # no cluster's name has an underscore
 AUDIENCE = audience(CLUSTER, ROLE)
@@ -49,13 +55,9 @@ def run_tests(
             return _not_tried(f"outbound identity federation is disabled; {ENABLE.rstrip('.')}")
         if not _clear(iam):
             return _not_tried(f"the IAM role {NAME} exists, and lacks the tag {names.TAG}={names.VALUE}")
-        governed = {
-            "Path": names.role_path(iam_path),
-            "Tags": tag_list({**(custom_tags or {}), names.TAG: names.VALUE}),
-        }
-        governed |= {"PermissionsBoundary": boundary} if boundary else {}
+        tags = {**(custom_tags or {}), names.TAG: names.VALUE}
         try:
-            arn = _create_role(iam, client("sts").get_caller_identity()["Arn"], governed)
+            arn = _create_role(iam, client("sts").get_caller_identity()["Arn"], tags, iam_path, boundary)
             return _try_tokens(_assume(client, arn), issuer, arn, boundary)
         finally:
             _clear(iam)
@@ -65,7 +67,7 @@ def run_tests(
         return _not_tried(str(error))
 
 
-def _try_tokens(sts: Any, issuer: str, arn: str, boundary: str) -> list[dict[str, object]]:
+def _try_tokens(sts: STSClient, issuer: str, arn: str, boundary: str) -> list[dict[str, object]]:
     def ask(*audiences: str) -> str:
         issued = sts.get_web_identity_token(
             Audience=audiences, SigningAlgorithm="ES384", DurationSeconds=MAX_AGE_S
@@ -111,16 +113,24 @@ def _refusal(token: str, issuer: str, arn: str) -> str:
     return ""
 
 
-def _create_role(iam: Any, caller: str, governed: dict[str, Any]) -> str:
+def _create_role(iam: IAMClient, caller: str, tags: Tags, iam_path: str, boundary: str) -> str:
     _, partition, _, _, account, _ = caller.split(":", 5)
     root = f"arn:{partition}:iam::{account}:root"
     trust = _policy({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": root}})
-    role = iam.create_role(RoleName=NAME, AssumeRolePolicyDocument=trust, **governed)["Role"]
-    iam.put_role_policy(RoleName=NAME, PolicyName=NAME, PolicyDocument=_policy(MAY_ASK))
+    request: CreateRoleRequestTypeDef = {
+        "RoleName": NAME,
+        "Path": names.role_path(iam_path),
+        "AssumeRolePolicyDocument": trust,
+        "Tags": tag_list(tags),
+    }
+    if boundary:
+        request["PermissionsBoundary"] = boundary
+    role = iam.create_role(**request)["Role"]
+    once_visible(iam.put_role_policy, RoleName=NAME, PolicyName=NAME, PolicyDocument=_policy(MAY_ASK))
     return str(role["Arn"])
 
 
-def _assume(client: Client, arn: str) -> Any:
+def _assume(client: Client, arn: str) -> STSClient:
     sts = client("sts")
     issued = _once_allowed(lambda: sts.assume_role(RoleArn=arn, RoleSessionName=NAME))["Credentials"]
     return client(
@@ -131,7 +141,7 @@ def _assume(client: Client, arn: str) -> Any:
     )
 
 
-def _clear(iam: Any) -> bool:
+def _clear(iam: IAMClient) -> bool:
     """Delete the test's role. False if a role of that name is somebody else's."""
     try:
         tags = tags_from(iam.get_role(RoleName=NAME)["Role"].get("Tags"))
@@ -146,7 +156,7 @@ def _clear(iam: Any) -> bool:
     return True
 
 
-def _once_allowed(call: Callable[[], Any]) -> Any:
+def _once_allowed(call: Callable[[], T]) -> T:
     """Repeat a denied call, because a new role or policy takes seconds to apply."""
     return call_with_retry(call, _is_denied, PROPAGATED_WITHIN_S, aws.STEP_S)
 

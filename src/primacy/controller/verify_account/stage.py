@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
@@ -16,7 +16,10 @@ from primacy.controller.verify_account import volume_growth
 from primacy.controller.verify_account.connection_reset import CLIENT, ENDS, SERVER
 from primacy.controller.verify_account.names import TAG, VALUE
 
-OURS = [{"Name": f"tag:{TAG}", "Values": [VALUE]}]
+if TYPE_CHECKING:
+    from mypy_boto3_ec2.type_defs import FilterTypeDef
+
+OURS: list[FilterTypeDef] = [{"Name": f"tag:{TAG}", "Values": [VALUE]}]
 NETWORK = "10.255.255.0/28"  # the smallest possible; it is connected to no other network
 STEP_S = 2.0
 PATIENCE_S = 600.0

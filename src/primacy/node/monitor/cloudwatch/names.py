@@ -5,6 +5,11 @@ Every metric is billed monthly for each set of dimensions, so the set is fixed.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from mypy_boto3_cloudwatch.type_defs import DimensionTypeDef
+
 NAMESPACE = "Primacy"
 # Metrics and their units. Several nodes send these with the dimension Cluster alone: read their Maximum.
 OF_CLUSTER = {
@@ -39,6 +44,6 @@ def log_group(cluster: str, log: str) -> str:
     return f"/primacy/{cluster}/{log}"
 
 
-def dimensions(metric: str, cluster: str, node: str = "") -> list[dict[str, str]]:
-    of_cluster = [{"Name": "Cluster", "Value": cluster}]
+def dimensions(metric: str, cluster: str, node: str = "") -> list[DimensionTypeDef]:
+    of_cluster: list[DimensionTypeDef] = [{"Name": "Cluster", "Value": cluster}]
     return [*of_cluster, {"Name": "Node", "Value": node}] if metric in OF_NODE else of_cluster
