@@ -1,7 +1,8 @@
 """Takes or releases the playbook lock, through the process src/primacy/controller/lock_keeper.py.
 
 `state: held` needs `region`, `table` and `cluster`, and takes `is_optional` and `deletes_lock`. It returns
-the keeper's `state` and the run's `playbook`. `state: released` needs nothing else. Neither is a change.
+the keeper's `state`, the run's `playbook` and, if it has started one, the `keeper`. `state: released` needs
+nothing else. Neither is a change.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ class ActionModule(ActionBase):
         if message:
             Display().warning(message)
         record.write_text(json.dumps(found))
-        return {"changed": False, "state": state, "playbook": _playbook()}
+        return {"changed": False, "state": state, "playbook": _playbook(), "keeper": found["keeper"]}
 
 
 def _playbook() -> str:

@@ -11,7 +11,7 @@ NODE_PARAMETERS = ("node", "nodes", "target")  # those of failoverctl that take 
 
 
 @click.command()
-@click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
+@click.argument("shell", type=click.Choice(["bash", "zsh", "fish"], case_sensitive=False))
 @click.pass_context
 def completion(context: click.Context, shell: str) -> None:
     """Print the script that completes the commands of `primacy`, including those after `ctl`.

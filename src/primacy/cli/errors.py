@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import signal
 from collections.abc import Iterator
 
 import click
@@ -51,6 +52,15 @@ class SessionLost(Interrupted):
 
 class NoMonitor(Unreachable):
     """The node answers, but its monitor does not."""
+
+
+class Canceled(KeyboardInterrupt):
+    """Ctrl-C, after the program that was running has ended. If no command handles it, it is printed."""
+
+    def __init__(self, message: str, hint: str) -> None:
+        super().__init__(message)
+        self.failure = Failure("Canceled", message, hint)
+        self.failure.exit_code = 128 + signal.SIGINT
 
 
 @contextlib.contextmanager

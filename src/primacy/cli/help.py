@@ -7,7 +7,7 @@ import sys
 import click
 
 SECTIONS = {
-    "Create": ("init", "plan", "iam-policy", "clone"),
+    "Create": ("init", "plan", "apply", "iam-policy", "clone"),
     "Inspect": ("list", "status", "page", "logs", "history", "prometheus"),
     "Connect": ("ssh", "psql", "ctl", "token"),
     "Change": ("maintain", "rotate", "upgrade", "migrate", "drill", "stop", "start", "teardown"),

@@ -20,7 +20,15 @@ from pathlib import Path
 from typing import Any
 
 from primacy.cli.errors import Failure, InventoryUnreadable
-from primacy.cli.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, render
+from primacy.cli.run_ansible import (
+    NAME_IT,
+    WITH_COLLECTION,
+    inventory_options,
+    names_inventory,
+    no_inventory,
+    render,
+    setup_failure,
+)
 from primacy.cli.text import note
 from primacy.common.files import write_durably
 from primacy.inventory import identity
@@ -46,8 +54,8 @@ FIND_HOSTS = (
     "{% set _ = found.update({host: values}) %}{% endfor %}"
 )
 NO_NODES = (
-    "site.yml builds the cluster. If it exists, `primacy list` shows its name and region: compare them with"
-    " the inventory's, and check -i and the AWS account."
+    "`primacy apply` builds the cluster. If it exists, `primacy list` shows its name and region: compare"
+    " them with the inventory's, and check -i and the AWS account."
 )
 
 
@@ -215,31 +223,19 @@ def _host(name: str, values: Mapping[str, Any]) -> Host:
 def _render(sources: Sequence[str], timeout_s: float) -> dict[str, dict[str, Any]]:
     args = ("all[0]", *WITH_COLLECTION, *inventory_options(sources))
     variables, output = render(FIND_HOSTS, "found", args, {}, timeout_s)
-    if not variables and re.search("No inventory was parsed", output) and not _is_named(sources, output):
-        hint = "Name one with -i or ANSIBLE_INVENTORY. `primacy init` writes one for a new cluster."
-        raise Failure("NoInventory", "no inventory is named, and Ansible has no default here", hint)
+    if not variables and "No inventory was parsed" in output and not names_inventory(sources, output):
+        raise no_inventory()
     if variables is None or (not variables and re.search("(Unable|Failed) to parse", output)):
         raise _unreadable(output)
     return dict(variables)
-
-
-def _is_named(sources: Sequence[str], output: str) -> bool:
-    """True unless Ansible has only missed its built-in default. It warns of any other that it cannot read."""
-    return bool(sources or re.search("(Unable|Failed) to parse (?!/etc/ansible/hosts)", output))
 
 
 def _unreadable(output: str) -> Failure:
     """Return the failure for Ansible's output, with the remedy that fits its cause."""
     if ours := re.search(r"\b[A-Z][a-z]+(?:[A-Z][a-z]+)+: .* HINT: .*", output):
         return _explained(ours[0], InventoryUnreadable)
-    message, hint = f"Ansible could not read the inventory:\n{output.strip()[:1500]}", NAME_IT
-    if re.search("no vault secrets|Decryption failed|vault password file|undecryptable", output, re.I):
-        message = "Ansible Vault cannot decrypt the inventory's variables"
-        hint = "Name the password's file or script with --vault-password-file or ANSIBLE_VAULT_PASSWORD_FILE."
-    elif "unknown plugin 'primacy." in output:
-        message = "Ansible does not find the collection primacy.primacy"
-        hint = "Install the collection: docs/getting-started/install.md."
-    return InventoryUnreadable("InventoryUnreadable", message, hint)
+    message = f"Ansible could not read the inventory:\n{output.strip()[:1500]}"
+    return setup_failure(output) or InventoryUnreadable("InventoryUnreadable", message, NAME_IT)
 
 
 def _explained(sentence: str, kind: type[Failure]) -> Failure:

@@ -19,7 +19,7 @@ from primacy.cli.choose import PATIENCE_S
 from primacy.cli.completion import node_names
 from primacy.cli.connection import Cluster, Host, close_channel, none_answers
 from primacy.cli.errors import Failure, Unreachable
-from primacy.cli.text import note, printable
+from primacy.cli.text import escaped, note
 from primacy.common.journal import field_text
 
 DEFAULT_UNITS = ("failover-*", "primacy-*", "pacemaker", "corosync", "prometheus*")
@@ -62,7 +62,7 @@ class Entry:
             fields = {"node": self.node, "unit": self.unit, "priority": self.priority}
             return json.dumps({"at": at, **fields, "message": self.message})
         clock = datetime.fromtimestamp(at, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        return printable(f"{clock} {self.node} {self.unit}: {self.message}")
+        return escaped(f"{clock} {self.node} {self.unit}: {self.message}")
 
 
 class Journal:

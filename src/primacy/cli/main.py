@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import io
-import os
 import sys
 from pathlib import Path
+from typing import Any
 
 import click
 
+from primacy.cli import vault
+from primacy.cli.arguments import MainGroup
 from primacy.cli.connection import Cluster
-from primacy.cli.help import SectionedGroup
 from primacy.cli.version import print_version
 from primacy.common.lazy import LazyImports
 
 COMMANDS = {
+    "apply": "apply:apply",
     "bundle": "bundle:bundle",
     "clone": "clone:clone",
     "completion": "completion:completion",
@@ -43,13 +45,8 @@ COMMANDS = {
 }
 
 
-def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
-    if file:  # for every run of Ansible that a command starts
-        os.environ["ANSIBLE_VAULT_PASSWORD_FILE"] = file
-
-
 @click.group(
-    cls=SectionedGroup,
+    cls=MainGroup,
     commands=LazyImports({name: f"primacy.cli.{place}" for name, place in COMMANDS.items()}),
     context_settings={"help_option_names": ["-h", "--help"]},
 )
@@ -69,9 +66,11 @@ def _use_vault_password(_context: click.Context, _option: click.Parameter, file:
 @click.option(
     "--vault-password-file",
     type=click.Path(exists=True, dir_okay=False, resolve_path=True),
-    expose_value=False,
-    callback=_use_vault_password,
     help="The file or script with the inventory's vault password. Default: ANSIBLE_VAULT_PASSWORD_FILE.",
+)
+@click.option("--vault-id", multiple=True, metavar="LABEL@SOURCE", help="A vault identity, as for Ansible.")
+@click.option(
+    "-J", "--ask-vault-pass", "--ask-vault-password", is_flag=True, help="Ask for the vault password."
 )
 @click.option(
     "--version",
@@ -82,9 +81,13 @@ def _use_vault_password(_context: click.Context, _option: click.Parameter, file:
     help="Show the version and exit.",
 )
 @click.pass_context
-def main(context: click.Context, inventory: tuple[Path, ...], next_generation: bool) -> None:
-    """Operate a cluster from the controller, over SSH with the inventory's settings and host keys."""
+def main(context: click.Context, inventory: tuple[Path, ...], next_generation: bool, **of_vault: Any) -> None:
+    """Operate a cluster from the controller, over SSH with the inventory's settings and host keys.
+
+    These options may also follow the command.
+    """
     if isinstance(sys.stdout, io.TextIOWrapper):  # logs and names may not fit the locale's encoding
         sys.stdout.reconfigure(errors="backslashreplace")
+    vault.use(of_vault["vault_password_file"], of_vault["vault_id"], asks=of_vault["ask_vault_pass"])
     context.obj = cluster = Cluster([str(source) for source in inventory], next_generation=next_generation)
     context.call_on_close(cluster.close)

@@ -31,7 +31,9 @@ AGAIN = "The current passwords still work. Remove the cause, and run this again.
 
 
 @click.command()
-@click.argument("what", type=click.Choice(["passwords", *REPLACES]), default="passwords")
+@click.argument(
+    "what", type=click.Choice(["passwords", *REPLACES], case_sensitive=False), default="passwords"
+)
 @click.option("--role", "roles", multiple=True, metavar="NAME", help="Rotate only this role's password.")
 @pair.partner_option
 @pair.extra_vars_option

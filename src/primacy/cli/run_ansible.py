@@ -9,19 +9,25 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
-import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import click
 
-from primacy.cli import installation
-from primacy.cli.errors import Failure, InventoryUnreadable
+from primacy.cli import hints, installation
+from primacy.cli.errors import Canceled, Failure, InventoryUnreadable
+from primacy.cli.playbook import log as logs
+from primacy.cli.playbook.process import Process
+from primacy.cli.playbook.report import Report
+from primacy.cli.playbook.screen import Screen
 from primacy.cli.text import printable, progress
-from primacy.common.wait import deadline
+from primacy.common.wait import wait_until
+from primacy.controller import processes
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 PLAYBOOKS = CHECKOUT / "playbooks"
@@ -31,8 +37,20 @@ WITH_COLLECTION = (f"--playbook-dir={PLAYBOOKS}",) if (PLAYBOOKS / "collections"
 INVENTORY_PLUGINS = "primacy.primacy.generation,amazon.aws.aws_ec2,host_list,script,auto,yaml,ini"
 ACTION_PLUGINS = Path(__file__).with_name("action_plugins")
 PLAYBOOK_S = 24 * 3600.0
+RELEASE_S = 15.0
+RELEASE_POLL_S = 0.1
 QUIET = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_DISPLAY_OK_HOSTS": "1", "ANSIBLE_DEPRECATION_WARNINGS": "0"}
+NO_VAULT_PASSWORD = re.compile("no vault secrets|Decryption failed|vault password file|undecryptable", re.I)
+NO_COLLECTION = re.compile(r"(unknown plugin|Could not load) 'primacy\.|playbook: primacy\.\S+ could not be")
 NAME_IT = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and check your AWS credentials."
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The figures of a playbook that has succeeded."""
+
+    changes: int  # tasks that changed something, once for each host
+    elapsed: str
 
 
 def render(
@@ -69,40 +87,109 @@ def playbook_argv(name: str, sources: Sequence[str], *options: str) -> list[str]
 
 
 def play(
-    name: str, sources: Sequence[str], *options: str, as_typed: bool = False, more_env: Mapping[str, str] = {}
-) -> None:
-    """Run a playbook, and name its plays. `as_typed`: use only the user's settings, and print every line."""
-    own = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_INVENTORY_ENABLED": INVENTORY_PLUGINS}
-    env = os.environ | own | {"ANSIBLE_STDOUT_CALLBACK": "ansible.builtin.default", **more_env}
-    if PLAYBOOKS.is_dir() and (CHECKOUT / "ansible.cfg").is_file() and not Path("ansible.cfg").is_file():
-        env.setdefault("ANSIBLE_CONFIG", str(CHECKOUT / "ansible.cfg"))
-    process = subprocess.Popen(
-        playbook_argv(name, sources, *options),
-        env=None if as_typed else env,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        errors="replace",
+    name: str,
+    sources: Sequence[str],
+    *options: str,
+    as_typed: bool = False,
+    is_verbose: bool = False,
+    say: Callable[[str], None] = progress,
+    more_env: Mapping[str, str] = {},
+) -> Outcome:
+    """Run a playbook, and print its phases, its warnings and, with `say`, its messages. Raises Failure.
+
+    `is_verbose`: print every line instead. `as_typed`: do that, and use only the user's settings.
+    """
+    is_verbose = is_verbose or as_typed
+    is_dry_run = "--check" in options
+    argv = playbook_argv(name, sources, *options)
+    process = Process(argv, os.environ if as_typed else {**_environment(sources), **more_env}, PLAYBOOK_S)
+    screen = Screen()
+    report = Report(
+        name, sources, None if is_verbose else screen, None if is_dry_run else say, is_dry_run=is_dry_run
     )
-    with tempfile.NamedTemporaryFile("w+", prefix="primacy-", suffix=".log", delete=False) as log:
-        with deadline(PLAYBOOK_S, process.terminate), process:
-            begun = ""
-            for line in process.stdout or ():
-                log.write(line)
-                if as_typed:
-                    click.echo(printable(line.rstrip("\n")))
-                elif found := re.match(r"PLAY \[(.*)\]", line):
-                    begun = found[1]
-                elif begun and line.startswith(("ok:", "changed:")):  # many plays have nothing to do
-                    progress(f"  (dry run) {begun}" if "--check" in options else f"  {begun}")
-                    begun = ""
-        log.seek(0)
-        output = log.read()
-    if process.returncode:
-        hint = f"Correct this, then repeat the command. {log.name} has the playbook's output."
-        raise Failure("PlaybookFailed", f"playbooks/{name}.yml failed:\n{_reason(output)}", hint)
-    Path(log.name).unlink()
+
+    log = logs.create(name)
+    keeps_log = not (as_typed or is_dry_run)
+    if keeps_log:
+        progress(f"Running {name}.yml. Its output is in {log}")
+    with log.open("w", encoding="utf-8", buffering=1) as file:
+
+        def take(line: str) -> None:
+            text = report.read(line)
+            file.write(text)
+            if text and is_verbose:
+                click.echo(printable(hints.addressed(text.rstrip("\n"), sources)))
+
+        try:
+            status = process.run(take, report.show_life)
+        finally:
+            screen.erase_status()
+    # The lock's keeper releases it when Ansible has ended, and a CI job's container may end with us.
+    wait_until(lambda: not processes.is_running(report.keeper), RELEASE_S, RELEASE_POLL_S)
+
+    if process.signal == signal.SIGINT:
+        raise Canceled(
+            f"{name}.yml was interrupted", f"Repeat the command to continue. Its output is in {log}"
+        )
+    if process.signal:
+        raise SystemExit(128 + process.signal)
+    if status:
+        raise _failure(name, report, log)
+    if not keeps_log:
+        log.unlink()
+    return Outcome(report.changes, screen.elapsed)
+
+
+def _environment(sources: Sequence[str]) -> dict[str, str]:
+    env = os.environ | {
+        "ANSIBLE_NOCOLOR": "1",
+        "ANSIBLE_FORCE_COLOR": "0",
+        "ANSIBLE_INVENTORY_ENABLED": INVENTORY_PLUGINS,
+        "ANSIBLE_STDOUT_CALLBACK": "primacy.primacy.progress",
+    }
+    config = CHECKOUT / "ansible.cfg"
+    is_named = bool(sources or env.get("ANSIBLE_INVENTORY"))  # or that file would select the lab's inventory
+    if is_named and PLAYBOOKS.is_dir() and config.is_file() and not Path("ansible.cfg").is_file():
+        env.setdefault("ANSIBLE_CONFIG", str(config))
+    return env
+
+
+def _failure(name: str, report: Report, log: Path) -> Failure:
+    output = log.read_text(encoding="utf-8")
+    complaints = re.findall(r"^\[(?:ERROR|WARNING)\]: .*", output, re.MULTILINE)
+    if cause := setup_failure("\n".join(complaints)):
+        return cause
+    if "No inventory was parsed" in output and not names_inventory(report.sources, output):
+        return no_inventory()
+    reason, hint = report.error(output)
+    hint = hint or "Correct this, then repeat the command."
+    return Failure("PlaybookFailed", f"{name}.yml failed: {reason}", f"{hint}\nThe whole output is in {log}")
+
+
+def setup_failure(output: str) -> Failure | None:
+    """Return the failure, if Ansible's output shows that it lacks a vault password or our collection."""
+    if NO_VAULT_PASSWORD.search(output):
+        message = "Ansible Vault cannot decrypt the inventory's variables"
+        hint = (
+            "Add --ask-vault-pass, or name the password's file or script with --vault-password-file or"
+            " ANSIBLE_VAULT_PASSWORD_FILE."
+        )
+    elif NO_COLLECTION.search(output):
+        message = "Ansible does not find the collection primacy.primacy, or finds an older one"
+        hint = "Install the collection: docs/getting-started/install.md."
+    else:
+        return None
+    return InventoryUnreadable("InventoryUnreadable", message, hint)
+
+
+def names_inventory(sources: Sequence[str], output: str) -> bool:
+    """True unless Ansible has only missed its built-in default. It warns of any other that it cannot read."""
+    return bool(sources or re.search("(Unable|Failed) to parse (?!/etc/ansible/hosts)", output))
+
+
+def no_inventory() -> Failure:
+    hint = "Name one with -i or ANSIBLE_INVENTORY. `primacy init` writes one for a new cluster."
+    return Failure("NoInventory", "no inventory is named, and Ansible has no default here", hint)
 
 
 def _program(name: str) -> str:
@@ -111,9 +198,3 @@ def _program(name: str) -> str:
     if not PLAYBOOKS.is_dir():  # a checkout uses its own playbooks
         installation.warn_of_other_collection()
     return path
-
-
-def _reason(output: str) -> str:
-    """Return the last failure in a playbook's output, or else its end."""
-    failures = re.findall(r"^(?:fatal|failed): .*?(?=^\S|\Z)", output, re.MULTILINE | re.DOTALL)
-    return str(failures[-1] if failures else output[-2000:]).strip()[:4000]

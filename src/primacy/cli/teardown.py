@@ -13,11 +13,12 @@ from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary, status_on
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.run_ansible import play, playbook_argv
-from primacy.cli.text import printable, progress
+from primacy.cli.text import printable, progress, say
 
 PLAYBOOK = "teardown"
 ORDERED = ("--yes", "--reason=primacy teardown")
 AGAIN = "Nothing was deleted. Remove the cause, and run this again."
+WHAT_GOES = "This deletes the instances and the network. Data volumes, backups and secrets remain."
 LAST_STEP = "Finally, remove primacy_partner from the inventory of {}, and run its site.yml."
 
 
@@ -25,11 +26,15 @@ LAST_STEP = "Finally, remove primacy_partner from the inventory of {}, and run i
 @pair.partner_option
 @pair.extra_vars_option
 @click.option("--confirm", metavar="NAME", help="The cluster's name. Without it, only show the steps.")
+@click.option("-v", "--verbose", is_flag=True, help="Print Ansible's output.")
 @click.pass_obj
-def teardown(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], confirm: str | None) -> None:
+def teardown(
+    cluster: Cluster, partner: Sequence[str], extra: Sequence[str], confirm: str | None, verbose: bool
+) -> None:
     """Delete this cluster with teardown.yml, which keeps its data volumes, backups and secrets.
 
-    The partner is not deleted. It becomes the writer by a switchover, if necessary, and detaches.
+    It ends with a list of what remains. The partner is not deleted. It becomes the writer by a switchover, if
+    necessary, and detaches.
     """
     other = _partner_of(cluster, partner) if partner else None  # the playbook refuses an attached one
     ours, theirs = _states(cluster, other) if other else ("", "")
@@ -40,11 +45,12 @@ def teardown(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], con
     options = (*extra, "-e", json.dumps(variables)) if variables else extra
     command = shlex.join(playbook_argv(PLAYBOOK, cluster.inventory, *options))
     if not confirm:
-        click.echo(printable(f"Would run: {command}"))
+        say(WHAT_GOES)
+        say(f"Would run: {command}")
         click.echo("Nothing was changed. To delete the cluster, add --confirm with its name.")
         return
     if not other:
-        play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
+        play(PLAYBOOK, cluster.inventory, *options, is_verbose=verbose, say=say)
         return
     if theirs == "detached":
         _require_serving(other)
@@ -54,7 +60,7 @@ def teardown(cluster: Cluster, partner: Sequence[str], extra: Sequence[str], con
     last_step = LAST_STEP.format(other.name)
     hint = f"Continue with: {command}\n{last_step}"  # --partner needs nodes, which may be gone by then
     try:
-        play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
+        play(PLAYBOOK, cluster.inventory, *options, is_verbose=verbose, say=say)
     except Failure as failure:
         raise failure.with_hint(hint) from None
     except KeyboardInterrupt:

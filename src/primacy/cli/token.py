@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from primacy.cli import arguments
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.node.iam_login import MAX_AGE_S, audience
@@ -23,11 +24,11 @@ HINTS = {
 @click.option(
     "--duration",
     "duration_s",
-    type=click.IntRange(60, MAX_AGE_S),
+    type=arguments.seconds(60, MAX_AGE_S),
     default=MAX_AGE_S,
     show_default=True,
     metavar="SECONDS",
-    help="The time within which the token can log in.",
+    help="The time within which the token can log in, such as 300 or 5m.",
 )
 @click.option("--cluster", "name", metavar="NAME", help="The cluster's name. Default: the inventory's.")
 @click.option("--region", metavar="REGION", help="The region of STS. Default: the inventory's.")

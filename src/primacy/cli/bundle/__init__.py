@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from primacy.cli import arguments
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.text import printable, progress
@@ -16,7 +17,12 @@ from primacy.cli.text import printable, progress
 @click.command()
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @click.option(
-    "--hours", type=click.IntRange(1, 24 * 365), default=24, show_default=True, help="How far back logs go."
+    "--hours",
+    type=arguments.hours(1, 24 * 365),
+    metavar="HOURS",
+    default=24,
+    show_default=True,
+    help="How far back logs go, such as 6 or 2d.",
 )
 @click.option(
     "--lines",
@@ -27,7 +33,7 @@ from primacy.cli.text import printable, progress
 )
 @click.option(
     "--timeout",
-    type=click.IntRange(1, 3600),
+    type=arguments.seconds(1, 3600),
     default=60,
     show_default=True,
     metavar="SECONDS",

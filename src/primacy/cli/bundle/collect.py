@@ -17,7 +17,7 @@ from primacy.cli.bundle import server_log, settings
 from primacy.cli.bundle.secrets import REMOVED, Secrets
 from primacy.cli.connection import Cluster, Host, none_answers
 from primacy.cli.errors import Failure, Unreachable
-from primacy.cli.text import printable
+from primacy.cli.text import escaped
 from primacy.common import session_options
 
 AT_ONCE = 4  # commands on one host, so that one that hangs on a volume does not hold up the others
@@ -234,7 +234,7 @@ def _files(name: str, item: Item, output: str, secrets: Secrets) -> dict[str, st
     lines = (
         map(secrets.cleaned, output.splitlines()) if item.kind == "text" else _log(output, item.kind, secrets)
     )
-    return {name: "".join(f"{printable(line.expandtabs())}\n" for line in lines)}
+    return {name: "".join(f"{escaped(line.expandtabs())}\n" for line in lines)}
 
 
 def _several(directory: str, output: str) -> dict[str, str]:

@@ -22,7 +22,7 @@ KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 
 
 @click.command()
-@click.argument("kind", type=click.Choice(KINDS), required=False)
+@click.argument("kind", type=click.Choice(KINDS, case_sensitive=False), required=False)
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON document.")
 @click.option(

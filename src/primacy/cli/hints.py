@@ -1,0 +1,54 @@
+"""Adds the inventory that was given with -i to the commands that a message names.
+
+Without it, a command that is copied from a message would address Ansible's default: perhaps production.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+
+# Those that read an inventory. Other words may follow `primacy`, which is also a cluster's usual name.
+COMMANDS = (
+    "apply|bundle|clone|ctl|drill|history|iam-policy|logs|maintain|migrate|page|plan|prometheus|psql|rotate"
+    "|ssh|start|status|stop|teardown|token|upgrade"
+)
+_PLACEHOLDER = r"-i (?:INVENTORY|inventory/NAME)\b"
+_PRIMACY = re.compile(rf"(?:(?<=`)|(?<=: ))primacy(?: {_PLACEHOLDER})? ({COMMANDS})(?![\w-])")
+_PLAYBOOK = re.compile(
+    rf"(\bansible-playbook (?:[\w./-]+\.yml|primacy\.[\w.]*\w))( {_PLACEHOLDER})?( -i | --inv)?"
+)
+_given: list[str] = []
+
+
+@contextlib.contextmanager
+def given(sources: Sequence[str]) -> Iterator[None]:
+    """Make these the default sources of `addressed`, in all threads."""
+    _given[:] = sources
+    try:
+        yield
+    finally:
+        _given.clear()
+
+
+def options(sources: Sequence[str]) -> str:
+    """Return the options that name these sources, as they are typed."""
+    return " ".join(f"-i {shlex.quote(source)}" for source in sources)
+
+
+def addressed(text: str, sources: Sequence[str] = ()) -> str:
+    """Return `text` with an inventory in each command that lacks one. By default it is the one given."""
+    own = options(sources or _given)
+    if not own:
+        return text
+
+    def of_primacy(found: re.Match[str]) -> str:
+        named = options(_given) if found[1] == "clone" else own  # a copy's playbook means its source
+        return f"primacy {named} {found[1]}" if named else found[0]
+
+    def of_playbook(found: re.Match[str]) -> str:
+        return found[0] if found[3] else f"{found[1]} {own}"
+
+    return _PLAYBOOK.sub(of_playbook, _PRIMACY.sub(of_primacy, text))

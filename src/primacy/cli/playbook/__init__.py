@@ -1,0 +1,1 @@
+"""Follows a running playbook: its phases, messages and first error, and its log."""

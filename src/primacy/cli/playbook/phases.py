@@ -1,0 +1,43 @@
+"""The phases of the playbooks that have too many plays for a line each."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+# By the play that begins it. A phase lasts until the next one, and is left out if that play does nothing.
+_BUILD = {
+    "Validate the inventory": "Check the inventory",
+    "Create the network, the instances and the lease table": "Set up the network and the instances",
+    "Set up the NAT instances": "Set up the NAT instances",
+    "Configure the operating system on all other hosts": "Configure the operating system",
+    "Set up PostgreSQL on the database nodes": "Set up PostgreSQL",
+    "Install and configure the agents": "Set up the agents",
+    "Run the step on the standbys, one at a time": "Restart the agents, one at a time",
+    "Verify that every node runs the installed release, and set up the monitors": "Set up the monitors",
+    "Set up Pacemaker, if ha_stack asks for it": "Set up Pacemaker",
+    "Set up the poolers": "Set up or remove the poolers",
+    "Set up the application hosts": "Set up the application hosts",
+    "Wait for the cluster to form": "Wait for the cluster to form",
+    "Create the declared roles, databases and extensions on the primary": "Set up roles and databases",
+    "Verify WAL archiving": "Verify WAL archiving",
+    "Verify that a client can write through the virtual IP": "Verify that a client can write",
+    "Verify from a node that a client can write, in a cluster without an application host": (
+        "Verify that a client can write"
+    ),
+    "Verify the data volumes": "Verify the volumes, and set up alarms and load balancers",
+    "Prepare the Prometheus host, or stop Prometheus": "Set up Prometheus",
+    "Attach the partner": "Attach the partner",
+}
+PHASES: Mapping[str, Mapping[str, str]] = {
+    "site": _BUILD,
+    "restore": {
+        **_BUILD,
+        "Plan the restore": "Plan the restore",
+        "Set up PostgreSQL on the database nodes": "Set up PostgreSQL, and restore the data",
+    },
+}
+
+
+def begun_by(play: str, playbook: str) -> str:
+    """Return the phase that a play begins, or "". In other playbooks, each play is a phase."""
+    return PHASES[playbook].get(play, "") if playbook in PHASES else play

@@ -1,0 +1,136 @@
+"""Reduces a playbook's output to its phases, each message once, and the error that ended it."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+from primacy.cli import hints
+from primacy.cli.playbook import phases
+from primacy.cli.playbook.screen import Screen
+from primacy.common.playbook_events import MARK
+
+Event = Mapping[str, Any]  # from plugins/callback/progress.py
+WARNING = "[WARNING]: "
+# Ansible repeats an inventory's error for each plugin that it has tried. The playbooks report it themselves.
+NOISE = re.compile(r"Failed to parse inventory with|Unable to parse .* as an inventory source")
+REASON_CHARACTERS = 4000
+HINT = "HINT: "
+UNREACHABLE = (
+    "Check that the instance is running and that Ansible can connect to it, then repeat the command."
+)
+
+
+class Report:
+    """What is known of one run. Without a screen, it prints nothing."""
+
+    def __init__(
+        self,
+        playbook: str,
+        sources: Sequence[str],
+        screen: Screen | None,
+        say: Callable[[str], None] | None,
+        *,
+        is_dry_run: bool = False,
+    ) -> None:
+        """`say` prints the playbook's messages. Without it, they and the warnings are left out."""
+        self.changes = 0
+        self.keeper = ""  # the process that renews the playbook lock
+        self._playbook = playbook
+        self.sources = sources
+        self._screen = screen
+        self._say = say
+        self._prefix = "(dry run) " if is_dry_run else ""
+        self._next_phase = ""
+        self._task = "Read the inventory"
+        self._printed: set[str] = set()
+        self._failures: list[Event] = []
+        self._rescued: Mapping[str, int] | None = None  # by host; known only if the playbook has ended
+
+    def read(self, line: str) -> str:
+        """Take a line of output, and return what is Ansible's own in it."""
+        text, mark, rest = line.partition(MARK)
+        if mark:
+            try:
+                event = json.loads(rest)
+            except ValueError:  # cut off by a signal
+                return line
+            self._take(event)
+        elif line.startswith(WARNING) and not NOISE.search(line):
+            self._warn(line.removeprefix(WARNING).strip())
+        return text
+
+    def show_life(self) -> None:
+        if self._screen:
+            self._screen.running(self._task)
+
+    def error(self, output: str) -> tuple[str, str]:
+        """Return the first error that the playbook did not handle, or else its last one, and the hint."""
+        failure = next(self._unhandled(), None)
+        text = _described(failure) if failure else _last_error(output)
+        text = hints.addressed(text[:REASON_CHARACTERS], self.sources)
+        if text.count(HINT) != 1:  # several problems keep their own hints
+            return text, UNREACHABLE if failure and failure["is_unreachable"] else ""
+        reason, _, hint = text.partition(HINT)
+        return reason.strip(), hint[:1].upper() + hint[1:]
+
+    def _take(self, event: Event) -> None:
+        match event["kind"]:
+            case "play":
+                self._next_phase = phases.begun_by(event["name"], self._playbook)
+            case "task":
+                self._task = event["name"]
+            case "ok":
+                self.changes += event["is_change"]
+                self._begin_phase()  # only now, because many plays have nothing to do
+                for message in event["messages"]:
+                    self._tell(message)
+            case "failure":
+                self._failures.append(event)
+            case "lock":
+                self.keeper = event["keeper"]
+            case "end":
+                self._rescued = event["rescued"]
+
+    def _begin_phase(self) -> None:
+        if self._screen and self._is_new(self._next_phase):
+            self._screen.phase(self._prefix + self._next_phase)
+
+    def _tell(self, message: str) -> None:
+        if self._screen and self._say and self._is_new(message.strip()):
+            self._screen.line(hints.addressed(message, self.sources), self._say)
+
+    def _warn(self, warning: str) -> None:
+        if self._screen and self._say and self._is_new(warning):
+            self._screen.line(f"WARNING: {hints.addressed(warning, self.sources)}")
+
+    def _is_new(self, text: str) -> bool:
+        is_new = bool(text) and text not in self._printed
+        self._printed.add(text)
+        return is_new
+
+    def _unhandled(self) -> Iterator[Event]:
+        """Yield the failures that no `rescue` followed. Those that one did are a host's first."""
+        if self._rescued is None:
+            return
+        rescued = Counter(self._rescued)
+        for failure in self._failures:
+            if rescued[failure["host"]] and not failure["is_unreachable"]:
+                rescued[failure["host"]] -= 1
+            else:
+                yield failure
+
+
+def _described(failure: Event) -> str:
+    if failure["is_unreachable"]:
+        return "{host} is unreachable at '{task}':\n{text}".format_map(failure)
+    return "'{task}' on {host}:\n{text}".format_map(failure)
+
+
+def _last_error(output: str) -> str:
+    """Return the last error in Ansible's own output, or else its end."""
+    errors = re.findall(r"^(?:fatal:|failed:|\[ERROR\]:) .*?(?=^\S|\Z)", output, re.MULTILINE | re.DOTALL)
+    return str(errors[-1] if errors else output[-2000:]).strip().removeprefix("[ERROR]: ")

@@ -1,0 +1,114 @@
+"""Options work as people type them, and a command that a message names addresses the same cluster."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+from typing import Any
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from primacy.cli import hints
+from primacy.cli.errors import Failure
+from primacy.cli.main import COMMANDS, main
+from primacy.cli.text import note
+
+
+@pytest.fixture(autouse=True)
+def _inventories(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name in ("qa", "more", "my qa"):
+        Path(name).mkdir()
+
+
+def received(typed: str, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    """Return the parameters with which the command would run, or its usage error."""
+    found: dict[str, Any] = {}
+
+    def record(**parameters: object) -> None:
+        found.update(parameters, inventory=click.get_current_context().obj.inventory)
+
+    for command in (main.commands[word] for word in shlex.split(typed) if word in COMMANDS):
+        for one in command.commands.values() if isinstance(command, click.Group) else [command]:
+            monkeypatch.setattr(one, "callback", record)
+    done = CliRunner().invoke(main, typed)
+    return found if done.exit_code == 0 else {"status": done.exit_code}
+
+
+@pytest.mark.parametrize(
+    ("typed", "expected"),
+    [
+        ("status -i qa", {"inventory": ("qa",)}),
+        ("-i qa status --json --inventory=more", {"inventory": ("qa", "more"), "as_json": True}),
+        ("status -iqa", {"inventory": ("qa",)}),
+        ("migrate status -i qa --wait", {"inventory": ("qa",), "wait": True}),
+        ("clone x --inventory-only -i qa", {"inventory": ("qa",), "inventory_only": True}),
+        ("teardown --confirm -i", {"inventory": (), "confirm": "-i"}),
+        ("ctl status -i qa --json", {"inventory": ("qa",), "args": ("status", "--json")}),
+        ("psql app -c 'select 1' -i qa", {"inventory": ("qa",), "args": ("app", "-c", "select 1")}),
+        ("ssh db1 -i qa", {"inventory": ("qa",), "words": ()}),
+        ("ssh -i qa db1 grep -i more", {"inventory": ("qa",), "words": ("grep", "-i", "more")}),
+        ("ssh db1 -- -i qa", {"inventory": ()}),
+        ("status -i", {"status": 2}),
+        ("status -i missing", {"status": 2}),
+        ("token app --duration 2m", {"duration_s": 120}),
+        ("bundle f --hours 2 days --timeout '90 s'", {"hours": 48, "timeout": 90}),
+        ("bundle f --hours 90m", {"status": 2}),
+        ("drill Power-Loss", {"kind": "power-loss"}),
+    ],
+)
+def test_a_command_receives(typed: str, expected: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    found = received(typed, monkeypatch)
+
+    assert {name: found.get(name) for name in expected} == expected
+
+
+@pytest.mark.parametrize(
+    ("message", "expected"),
+    [
+        ("Run `primacy start`.", "Run `primacy -i 'my qa' start`."),
+        ("Name a host: primacy ssh db1", "Name a host: primacy -i 'my qa' ssh db1"),
+        ("`primacy -i INVENTORY teardown --partner X`", "`primacy -i 'my qa' teardown --partner X`"),
+        (
+            "ansible-playbook playbooks/a.yml -i inventory/NAME does",
+            "ansible-playbook playbooks/a.yml -i 'my qa' does",
+        ),
+        ("ansible-playbook primacy.primacy.site.", "ansible-playbook primacy.primacy.site -i 'my qa'."),
+        ("ansible-playbook playbooks/restore.yml -i inventory/NEW", None),
+        ("`primacy -i other status`", None),
+        ("`primacy init` and `primacy list`", None),
+        ("HINT: primacy is stopped", None),
+    ],
+)
+def test_a_named_command_gets_the_inventory_once(message: str, expected: str | None) -> None:
+    once = hints.addressed(message, ["my qa"])
+
+    assert (once, hints.addressed(once, ["more"])) == (expected or message,) * 2
+
+
+def test_a_copys_playbook_names_the_copy_except_for_cloning() -> None:
+    with hints.given(["shop"]):
+        found = hints.addressed("`primacy ctl resume` or `primacy clone qa`", ["qa"])
+
+    assert found == "`primacy -i qa ctl resume` or `primacy -i shop clone qa`"
+
+
+def test_every_command_that_reads_an_inventory_is_known() -> None:
+    assert COMMANDS.keys() - set(hints.COMMANDS.split("|")) == {"completion", "explain", "init", "list"}
+
+
+@pytest.mark.parametrize(("options", "named"), [("-i qa", "primacy -i qa"), ("", "primacy")])
+def test_notes_and_errors_repeat_what_was_given(
+    options: str, named: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(**_: object) -> None:
+        note("see `primacy logs`")
+        raise Failure("NotStopped", "`primacy stop` has not", "Run `primacy start`.")
+
+    monkeypatch.setattr(main.commands["status"], "callback", fail)
+
+    output = CliRunner().invoke(main, f"status {options}").output
+
+    assert all(f"`{named} {command}`" in output for command in ("logs", "stop", "start"))
