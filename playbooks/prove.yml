@@ -75,11 +75,13 @@
     group/community.postgresql.all:
       login_user: postgres
       login_unix_socket: /run/postgresql
+  roles:
+    - role: primacy # for its settings
   tasks:
     - name: Look for a migration into this cluster
       community.postgresql.postgresql_query:
         login_db: postgres
-        login_port: "{{ postgresql_port | default(5432) }}"
+        login_port: "{{ postgresql_port }}"
         query: SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state'
       register: prove_migration
       changed_when: false
@@ -101,14 +103,14 @@
     - name: Look up the roles that cannot log in
       community.postgresql.postgresql_query:
         login_db: postgres
-        login_port: "{{ postgresql_port | default(5432) }}"
+        login_port: "{{ postgresql_port }}"
         # Only ASCII names, as secrets have: another may not be valid UTF-8.
         query: >-
           SELECT rolname FROM pg_roles WHERE (NOT rolcanlogin OR rolvaliduntil < now())
           AND encode(replace(rolname, chr(92), '')::bytea, 'hex') ~ '^([0-7].)*$'
       register: prove_locked_out
       changed_when: false
-      when: primacy_secrets | default('') == 'secrets-manager'
+      when: primacy_has_secrets_manager
 
     - name: Publish the application roles' logins
       ansible.builtin.include_role:
@@ -117,7 +119,7 @@
       vars:
         cluster_secrets__has_passwords: "{{ prove_migration.rowcount == 0 }}"
         cluster_secrets__locked_out: "{{ prove_locked_out.query_result | default([]) | map(attribute='rolname') | list }}"
-      when: primacy_secrets | default('') == 'secrets-manager' and not primacy_builds_next_generation # its roles have yet to be copied
+      when: primacy_has_secrets_manager and not primacy_builds_next_generation # its roles have yet to be copied
 
     - name: Create the monitor's role
       ansible.builtin.include_role:
@@ -263,7 +265,7 @@
             app_host__endpoint: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | first | default(primacy_endpoints[0]) }}"
             app_host__check:
               host: "{{ prove_host }}"
-              port: "{{ app_host__endpoint.port | default(postgresql_port | default(5432)) }}"
+              port: "{{ app_host__endpoint.port | default(postgresql_port) }}"
               in_recovery: ["{{ primacy_is_standby | ternary('t', 'f') }}"]
               wait_s: "{{ 120 if prove_host == primacy_writer_name else 20 }}"
 
@@ -294,7 +296,7 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: store
-      when: primacy_secrets | default('') == 'secrets-manager'
+      when: primacy_has_secrets_manager
 
     - name: Report surplus nodes
       ansible.builtin.debug:

@@ -16,6 +16,8 @@
         This creates a VPC, three nano instances and an IAM role for about five minutes (less than 0.01 USD), then deletes them. Type yes
         to continue
       private: false
+  roles:
+    - role: primacy # for its settings
   tasks:
     - name: Check the confirmation
       ansible.builtin.assert:
@@ -33,11 +35,11 @@
           region: "{{ primacy_region }}"
           zone: "{{ primacy_azs | first }}"
           image:
-            owner: "{{ provision_image_owner | default('136693071363') | string }}"
-            name: "{{ provision_image_name | default('debian-13-{arch}-*') }}"
+            owner: "{{ provision_image_owner | string }}"
+            name: "{{ provision_image_name }}"
             id: "{{ primacy_image_id | default('', true) }}"
           node_type: "{{ primacy_instance_types.db | default('t3.nano') }}"
-          iam_path: "{{ primacy_iam_path | default('/') }}"
+          iam_path: "{{ primacy_iam_path }}"
           iam_boundary: "{{ primacy_iam_boundary | default('', true) }}"
       environment: "{{ primacy_tag_environment }}"
       register: verify_account_tests

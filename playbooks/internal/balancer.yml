@@ -22,7 +22,7 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: store
-      when: primacy_secrets | default('') == 'secrets-manager' and provision__balanced is defined
+      when: primacy_has_secrets_manager and provision__balanced is defined
 
 - name: Verify that a client can connect through the load balancers
   hosts: ~^app$:&up
@@ -72,7 +72,7 @@
         tasks_from: from_node
       vars:
         app_host__check: >-
-          {{ {'host': primacy_reader_balancer_names[0], 'port': postgresql_port | default(5432),
+          {{ {'host': primacy_reader_balancer_names[0], 'port': postgresql_port,
           'in_recovery': ['t', 'f'], 'wait_s': 300} }}
       when:
         - primacy_has_reader_balancer and not ansible_check_mode and not primacy_app_host | bool
@@ -100,7 +100,7 @@
             tasks_from: from_node
           vars:
             app_host__check: >-
-              {{ {'host': primacy_writer_balancer_names[0], 'port': postgresql_port | default(5432), 'in_recovery': ['f'], 'wait_s': 300} }}
+              {{ {'host': primacy_writer_balancer_names[0], 'port': postgresql_port, 'in_recovery': ['f'], 'wait_s': 300} }}
           when: *writer_can_log_in
 
 - name: Stop if a host was lost
@@ -131,4 +131,4 @@
             cluster_secrets__locked_out: >-
               {{ hostvars[groups['prove_primary'][0]].prove_locked_out.query_result | default([]) | map(attribute='rolname') | list
               if 'prove_primary' in groups else [] }}
-          when: primacy_secrets | default('') == 'secrets-manager'
+          when: primacy_has_secrets_manager

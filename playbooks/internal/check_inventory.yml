@@ -27,6 +27,8 @@
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
+  roles:
+    - role: primacy # for its settings
   tasks:
     # The file `stack` exists while Pacemaker controls failover.
     - name: Check that ha_stack matches the running cluster
@@ -36,7 +38,7 @@
           or ((primacy_secrets_dir ~ '/stack') is file) == primacy_has_pacemaker
         quiet: true
         fail_msg: >-
-          StackDiffers: ha_stack is '{{ ha_stack | default('pgpool') }}', but in the running cluster {{ 'the agents control' if
+          StackDiffers: ha_stack is '{{ ha_stack }}', but in the running cluster {{ 'the agents control' if
           primacy_has_pacemaker else 'Pacemaker controls' }} failover. Nothing was changed. HINT: ansible-playbook
           playbooks/change_stack.yml -i inventory/NAME changes the stack without stopping PostgreSQL. Or revert ha_stack.
 

@@ -13,7 +13,7 @@
       tags: always
       when:
         - cluster_secrets_fetched is not defined and check_fetches_secrets | default(true)
-        - primacy_secrets | default('') == 'secrets-manager' or (primacy_secrets_dir | default('') ~ '/stored.json') is file
+        - primacy_has_secrets_manager or (primacy_secrets_dir | default('') ~ '/stored.json') is file
 
     # Once per run, and only after the roles were validated. A cluster that was never complete has no clients.
     - name: Compare the roles with their published logins

@@ -35,13 +35,15 @@
   gather_facts: false
   ignore_unreachable: true
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  roles:
+    - role: primacy # for its settings
   tasks:
     - name: List the settings that PostgreSQL reads only at its start
       community.postgresql.postgresql_query:
         login_user: postgres
         login_unix_socket: /run/postgresql
         login_db: postgres
-        login_port: "{{ postgresql_port | default(5432) }}"
+        login_port: "{{ postgresql_port }}"
         query: SELECT name FROM pg_settings WHERE context = 'postmaster'
       register: plan_asked
       changed_when: false

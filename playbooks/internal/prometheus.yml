@@ -16,7 +16,7 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: store
-      when: primacy_secrets | default('') == 'secrets-manager'
+      when: primacy_has_secrets_manager
 
 - name: Tell the monitors not to expect Prometheus, before it stops
   hosts: "{{ 'db:&up' if 'db' in groups and 'up' in groups else '!all' }}"
@@ -150,4 +150,4 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: store
-      when: primacy_secrets | default('') == 'secrets-manager'
+      when: primacy_has_secrets_manager

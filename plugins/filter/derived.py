@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from ansible.template import accept_args_markers
-from ansible_collections.primacy.primacy.src.primacy.inventory import derived, layout, summary
+from ansible_collections.primacy.primacy.src.primacy.inventory import defaults, derived, layout, summary
 from jinja2 import pass_context
 
 
@@ -25,6 +25,8 @@ class FilterModule:
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
+            "data_dir": defaults.data_dir,
+            "bin_dir": defaults.bin_dir,
             "generation": _with_reader(derived.generation),
             "generation_endpoints": derived.generation_endpoints,
             "bootstrap_token": _with_reader(derived.bootstrap_token),

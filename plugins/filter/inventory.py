@@ -267,9 +267,10 @@ def _defaults() -> dict[str, Any]:
 def _aliases() -> dict[str, str]:
     """Map each role variable whose default only passes on a setting to that setting."""
     passes_on = re.compile(r"{{ (\w+)( \| default\([^{]*\))? }}")
-    return {
+    plain = {
         name: found[1] for name, value in _defaults().items() if (found := passes_on.fullmatch(str(value)))
     }
+    return plain | {"failover_agent_data_dir": "postgresql_data_dir"}
 
 
 @cache

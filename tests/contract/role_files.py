@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from tests.unit.roles.programs import ROLES
+from tests.unit.roles.programs import ROLES, SHARED_DEFAULTS
 
 TEMPLATES = ("postgresql.conf", "pg_hba.conf", "pg_ident.conf")
 PLAY = """
@@ -49,7 +49,8 @@ GIVEN = {
 def render(place: Path, versions: Sequence[int], **inventory: Any) -> subprocess.CompletedProcess[str]:
     """A folder for each version in `place`; an inventory that is refused leaves them empty."""
     role = ROLES / "postgresql"
-    vars_files = [str(role / "defaults/main.yml"), str(role / "vars/main.yml"), str(place / "given.json")]
+    files = (SHARED_DEFAULTS, role / "defaults/main.yml", role / "vars/main.yml", place / "given.json")
+    vars_files = [str(file) for file in files]
     for version in versions:
         (place / str(version)).mkdir(exist_ok=True)
     asked = {"versions": list(versions), "templates": TEMPLATES, "role": f"{role}/templates/"}

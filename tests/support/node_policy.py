@@ -8,6 +8,7 @@ from typing import Any
 
 from jinja2 import Environment
 
+from primacy.inventory import defaults
 from rehearsal.cluster import ROOT
 
 TEMPLATE = ROOT / "roles/provision/templates/node-policy.json.j2"
@@ -32,6 +33,7 @@ def statements(
             provision_store_table=table,
             provision_fencing_method=method,
             provision_kms_key=kms_key,
+            provision_way_out=defaults.literals()["primacy_way_out"],
             provision_has_replicas=replicas,
             primacy_data_volume_max_gib=max_gib,
             **named or {},

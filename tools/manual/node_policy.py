@@ -20,7 +20,7 @@ _OURS = {"aws:ResourceTag/primacy:cluster": "{{ provision_cluster }}"}
 # Describe actions support no resource-level permissions, only a region condition.
 _IN_REGION: Condition = {"StringEquals": {"aws:RequestedRegion": "{{ provision_region }}"}}
 _METHOD = "provision_fencing_method | default('none')"
-_BY_NAT = "provision_way_out | default('nat-instances') == 'nat-instances'"
+_BY_NAT = "provision_way_out == 'nat-instances'"
 _TABLES = "provision_named_table_ids | default([])"
 _SUBNETS = "provision_private_subnet_ids | default([])"
 _CLOUDWATCH = "primacy_has_cloudwatch | default(false)"

@@ -20,6 +20,7 @@ from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES
 from manual.table import table
 from primacy.inventory import changes
+from primacy.inventory.defaults import data_dir, literals
 
 ROOT = Path(__file__).parents[2]
 ROLES = ROOT / "roles"
@@ -29,11 +30,13 @@ AGENTS = "Restarts the agents one at a time; PostgreSQL keeps running."
 NOTHING = "Restarts nothing."
 ONE_PLAYBOOK = {role: role for role in ("prove_backup", "remove", "restore", "teardown", "update")}
 ONE_PLAYBOOK["upgrade"] = "upgrade_postgresql"
+DATA_DIR = data_dir(literals()["postgresql_data_mount"], literals()["postgresql_version"])
 DERIVED = {
     "failover_agent_archive_accepts_repeats": "as `primacy_backup`",
     "failover_agent_copies_from": "`quickest` with `primacy_backup`, else `primary`",
     "pgpool_readers": "the reader's virtual IP, if there is one",
     "pgpool_writer": "the writer's virtual IP",
+    "postgresql_data_dir": f"`{DATA_DIR}`",
     "postgresql_max_slot_wal_keep_size": "`2GB`",
     "provision_connect_endpoint": "`true` if `ansible_ssh_common_args` opens a tunnel through one",
     "restore_kms_key": "as `primacy_backup_kms_key`",
@@ -106,13 +109,15 @@ def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
     options = {name: option for entry in specs.values() for name, option in entry["options"].items()}
     if not options:
         return
-    file = "defaults/main/settings.yml" if role == "primacy" else "defaults/main.yml"
-    defaults = yaml.safe_load((ROLES / role / file).read_text())
+    defaults = yaml.safe_load((ROLES / "primacy/defaults/main/settings.yml").read_text())
+    if role != "primacy":
+        shared = {name: value for name, value in defaults.items() if name in options}
+        defaults = shared | yaml.safe_load((ROLES / role / "defaults/main.yml").read_text())
     for name, option in options.items():
         # Where a default of `primacy` follows from other settings, its argument spec says so in words.
         default = option.get("default") if role == "primacy" else _default(name, defaults)
         if role == "primacy" and default is None:
-            default = (name in defaults and _default(name, defaults)) or _default_where_it_is_read(name)
+            default = (name in defaults and _default(name, defaults)) or ""
         if default is None:
             continue
         told = option["description"]
@@ -137,17 +142,6 @@ def _default(name: str, defaults: Mapping[str, Any]) -> str | None:
         value = re.sub(r"{{ (\w+) }}", lambda found: str(defaults.get(found[1], found[0])), value)
         return DERIVED.get(name) if "{{" in value else _shown(value)
     return _shown(value)
-
-
-def _default_where_it_is_read(name: str) -> str:
-    """Return the default in `{{ primacy_profile | default('balanced') }}`, or an empty string.
-
-    `preflight` is skipped: it only validates, and tolerates missing values.
-    """
-    for path in sorted(set(ROLES.glob("*/defaults/main.yml")) - {ROLES / "preflight/defaults/main.yml"}):
-        if found := re.search(rf"\b{name} \| default\(('[^']*'|[^,()']+)\)", path.read_text()):
-            return _shown(yaml.safe_load(found[1]))
-    return ""
 
 
 def _is_read_by(role: str, name: str) -> bool:

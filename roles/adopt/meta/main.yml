@@ -6,4 +6,4 @@ galaxy_info:
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]
-dependencies: []
+dependencies: [{role: primacy}]

@@ -26,7 +26,7 @@
   ansible.builtin.include_role:
     name: cluster_secrets
     tasks_from: store
-  when: primacy_secrets | default('') == 'secrets-manager'
+  when: primacy_has_secrets_manager
 
 - name: Stop and disable the existing server's unit
   ansible.builtin.systemd_service:

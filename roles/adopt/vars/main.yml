@@ -1,5 +1,5 @@
 ---
-adopt__bin_dir: "/usr/lib/postgresql/{{ adopt_version }}/bin"
+adopt__bin_dir: "{{ adopt_version | primacy.primacy.bin_dir }}"
 adopt__here: "{{ inventory_hostname == adopt_host }}"
 # With -e, `true` is a string.
 adopt__path: >-

@@ -8,5 +8,5 @@ backup_s3_endpoint: "{{ (primacy_endpoint_urls | default({}, true)).s3 | default
 backup_s3_ca_file: "{{ primacy_s3_ca_file }}"
 backup_retention_days: "{{ primacy_backup_retention_days }}"
 backup_window: "{{ primacy_backup_window }}"
-backup_data_dir: "{{ postgresql_data_dir | default('/srv/postgresql/' ~ (postgresql_version | default(17)) ~ '/main') }}"
-backup_postgres_port: "{{ postgresql_port | default(5432) }}"
+backup_data_dir: "{{ postgresql_data_dir }}"
+backup_postgres_port: "{{ postgresql_port }}"

@@ -13,5 +13,5 @@
       roles: "{{ cluster_secrets__roles }}"
       without_login: "{{ primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name') | list }}"
       ending: >-
-        {{ postgresql_roles | default([]) | primacy.primacy.roles_declared | selectattr('rotate_days', 'equalto', 0)
+        {{ postgresql_roles | primacy.primacy.roles_declared | selectattr('rotate_days', 'equalto', 0)
         | map(attribute='name') | list }}

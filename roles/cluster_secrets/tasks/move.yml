@@ -5,4 +5,4 @@
     cluster_secrets__step: "{{ 'move-in' if cluster_secrets__are_stored else 'move-out' }}"
     cluster_secrets__more:
       roles: "{{ cluster_secrets__roles }}"
-      checks_permissions: "{{ preflight_asks_the_account | default(true) | bool }}"
+      checks_permissions: "{{ preflight_asks_the_account | bool }}"

@@ -12,7 +12,7 @@
   retries: 10
   delay: 1
   loop:
-    - {kind: servers, at: "{{ primacy_private_ip }}:{{ postgresql_port | default(5432) }}", runs: "{{ 'db' in group_names }}"}
+    - {kind: servers, at: "{{ primacy_private_ip }}:{{ postgresql_port }}", runs: "{{ 'db' in group_names }}"}
     - kind: poolers
       at: "{{ primacy_private_ip }}:{{ primacy_pool_port }}"
       runs: "{{ pgpool__started is defined and pgpool__started is not skipped or pgbouncer__started is defined }}"

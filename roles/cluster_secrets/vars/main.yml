@@ -9,5 +9,5 @@ cluster_secrets__request:
   check_mode: "{{ ansible_check_mode }}"
 # The defaults are those of roles/postgresql.
 cluster_secrets__roles: >-
-  {{ postgresql_roles | default([{'name': primacy_app_user, 'password_file': 'app'}])
-  | primacy.primacy.roles_published(postgresql_databases | default([]), primacy_app_database, primacy_secrets_parameters) }}
+  {{ postgresql_roles
+  | primacy.primacy.roles_published(postgresql_databases, primacy_app_database, primacy_secrets_parameters) }}

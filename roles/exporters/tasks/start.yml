@@ -1,7 +1,7 @@
 ---
 - name: Create the role primacy_exporter and log in with it, if this node is the primary
   ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'role.sh') }}", role.sh, "{{ postgresql_port | default(5432) | string }}"]
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'role.sh') }}", role.sh, "{{ postgresql_port | string }}"]
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: exporters__role
   changed_when: exporters__role.stdout != ''

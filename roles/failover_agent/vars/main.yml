@@ -45,7 +45,7 @@ failover_agent__agent_config:
   members: "{{ failover_agent_members }}"
   postgres:
     version: "{{ failover_agent_postgres_version | int }}"
-    bin_dir: "/usr/lib/postgresql/{{ failover_agent_postgres_version }}/bin"
+    bin_dir: "{{ failover_agent_postgres_version | primacy.primacy.bin_dir }}"
     data_dir: "{{ failover_agent_data_dir }}"
     config_file: /etc/primacy/postgresql/postgresql.conf
     agent_config_file: /etc/primacy/postgresql/agent.conf

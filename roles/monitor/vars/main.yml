@@ -11,9 +11,9 @@ monitor__config:
     region: "{{ primacy_region }}"
     endpoint_url: "{{ primacy_endpoint_urls.dynamodb | default('') }}"
   postgres:
-    version: "{{ postgresql_version | default(17) | int }}"
-    port: "{{ postgresql_port | default(5432) | int }}"
-    data_mount: "{{ postgresql_data_mount | default('/srv/postgresql') }}"
+    version: "{{ postgresql_version | int }}"
+    port: "{{ postgresql_port | int }}"
+    data_mount: "{{ postgresql_data_mount }}"
   tls: {ca: "{{ monitor__folder }}/ca.crt", cert: "{{ monitor__folder }}/node.crt", key: "{{ monitor__folder }}/node.key"}
   port: "{{ primacy_monitor_port | int }}"
   max_bytes: "{{ monitor_max_mib | int * 1048576 }}"

@@ -37,4 +37,4 @@
   ansible.builtin.include_role:
     name: cluster_secrets
     tasks_from: store
-  when: primacy_secrets | default('') == 'secrets-manager'
+  when: primacy_has_secrets_manager

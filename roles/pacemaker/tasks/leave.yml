@@ -53,7 +53,7 @@
   ansible.builtin.include_role:
     name: cluster_secrets
     tasks_from: store
-  when: primacy_secrets | default('') == 'secrets-manager'
+  when: primacy_has_secrets_manager
 
 - name: Report resources that are no longer managed
   ansible.builtin.debug:

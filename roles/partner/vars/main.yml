@@ -8,15 +8,15 @@ partner__own:
   vips: "{{ primacy_endpoints | map(attribute='vip') | list }}"
   nodes: "{{ primacy_node_count | int + primacy_replica_policy.max }}"
   equal:
-    postgresql_version: "{{ postgresql_version | default(17) | int | string }}"
-    postgresql_port: "{{ postgresql_port | default(5432) | int | string }}"
-    failover_agent_replication_port: "{{ failover_agent_replication_port | default(5433) | int | string }}"
-    failover_agent_peer_port: "{{ failover_agent_peer_port | default(8009) | int | string }}"
+    postgresql_version: "{{ postgresql_version | int | string }}"
+    postgresql_port: "{{ postgresql_port | int | string }}"
+    failover_agent_replication_port: "{{ failover_agent_replication_port | int | string }}"
+    failover_agent_peer_port: "{{ failover_agent_peer_port | int | string }}"
     primacy_witness_region: "{{ primacy_witness_region }}"
-  limits: "{{ {'max_connections': postgresql_max_connections | default(200)} | combine(postgresql_settings | default({}, true)) }}"
+  limits: "{{ {'max_connections': postgresql_max_connections} | combine(postgresql_settings | default({}, true)) }}"
   replication_auth: "{{ primacy_replication_auth }}"
   brings_data: >-
-    {{ (postgresql_adopt_host | default('') or restore_cluster | default('')) is truthy and primacy_identifier_file is not file }}
+    {{ (postgresql_adopt_host or restore_cluster | default('')) is truthy and primacy_identifier_file is not file }}
   backup: >-
     {{ {'bucket': primacy_backup_bucket, 'stanza': primacy_stanza, 'kms_key': primacy_backup_kms_key} if primacy_backup | bool else none }}
   writer_name: "{{ primacy_writer_name }}"
@@ -34,7 +34,7 @@ partner__request:
   cluster: "{{ primacy_cluster }}"
   region: "{{ primacy_region }}"
   # The existing subnets and route tables that the inventory names.
-  named: "{{ primacy_private_subnet_ids | default([]) + primacy_shared_route_table_ids | default([]) }}"
+  named: "{{ primacy_private_subnet_ids + primacy_shared_route_table_ids }}"
   directory: "{{ primacy_secrets_dir | expanduser | realpath }}"
   check_mode: "{{ ansible_check_mode }}"
   partner: "{{ primacy_partner }}"

@@ -10,9 +10,9 @@ pgpool_split_roles: []
 pgpool_writer_weight: "{{ 0 if pgpool_readers else 1 }}"
 # The CA that signed the servers' certificates.
 pgpool_server_ca: "{{ pgpool_secrets_dir }}/ca.crt"
-pgpool_postgres_port: "{{ postgresql_port | default(5432) }}"
+pgpool_postgres_port: "{{ postgresql_port }}"
 # Networks that clients may connect from, as in pg_hba.conf.
-pgpool_client_cidrs: "{{ postgresql_client_cidrs | default(primacy_client_cidrs) }}"
+pgpool_client_cidrs: "{{ postgresql_client_cidrs }}"
 pgpool_poolers: "{{ primacy_pool_hosts | length }}"
 pgpool_connections: "{{ primacy_pool_connections }}"
 pgpool_max_pool: 1

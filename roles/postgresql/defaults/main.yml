@@ -1,27 +1,21 @@
 ---
-postgresql_version: 17
+# The settings that other roles read too, such as the version and the port, have their defaults in the role primacy.
 postgresql_address: "{{ primacy_private_ip }}"
 postgresql_members: "{{ primacy_members }}"
-postgresql_client_cidrs: "{{ primacy_client_cidrs | default([primacy_vpc_cidr]) }}"
 postgresql_pooler_addresses: "{{ primacy_pooler_addresses }}"
 postgresql_pool_watch_roles: "{{ primacy_pool_watch_roles }}"
 postgresql_secrets_dir: "{{ primacy_secrets_dir }}"
 postgresql_data_volume_id: "{{ primacy_data_volume_id }}"
 # On Nitro, the device name contains the volume ID without its hyphen (EC2 User Guide, "Map EBS volumes to NVMe device names").
 postgresql_data_device: "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_{{ postgresql_data_volume_id | replace('-', '') }}"
-postgresql_data_mount: /srv/postgresql
-postgresql_data_dir: "{{ postgresql_data_mount }}/{{ postgresql_version }}/main"
-postgresql_port: 5432
 postgresql_shared_buffers: 128MB
 postgresql_effective_cache_size: 512MB
-postgresql_max_connections: 200
 postgresql_max_wal_size: 2GB
 postgresql_min_wal_size: 256MB
 postgresql_wal_keep_size: 1GB
 # Maximum WAL that replication slots retain on each server. A standby that falls further behind is cloned again.
 postgresql_max_slot_wal_keep_size: >-
   {{ [2, [primacy_data_volume_gib | int // 5, 200] | min] | max if primacy_pair | default({}) else 2 }}GB
-postgresql_wal_level: replica
 # Per node: the replay delay of a delayed standby, in minutes. 0: no delay.
 postgresql_replay_delay_min: 0
 # Shell commands with %p (path) and %f (file name), such as `test ! -f /archive/%f && cp %p /archive/%f`. Empty: no archive.
@@ -47,8 +41,4 @@ postgresql_confined: false
 # Debian packages of extensions, on every node.
 postgresql_extension_packages: []
 # Applied on the current primary (tasks/objects.yml). Nothing is ever dropped.
-postgresql_roles:
-  - {name: "{{ primacy_app_user }}", password_file: app}
-postgresql_databases:
-  - {name: "{{ primacy_app_database }}", owner: "{{ primacy_app_user }}"}
 postgresql_extensions: []

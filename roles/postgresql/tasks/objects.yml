@@ -59,7 +59,7 @@
   register: postgresql__harmful
   changed_when: false
   when:
-    - primacy_pooler | default('none') == 'pgpool' and not ansible_check_mode
+    - primacy_pooler == 'pgpool' and not ansible_check_mode
     - pgpool_readers | default(primacy_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0
     - pgpool_split_roles | default([]) | primacy.primacy.pgpool_splits(pgpool_settings | default({}))
 

@@ -66,7 +66,7 @@
           - -XAtw
           - >-
             host={{ postgresql__addresses[(postgresql__addresses.index(postgresql_address) + 1) % postgresql__addresses | length] }}
-            port={{ failover_agent_replication_port | default(5433) }} user=replicator replication=yes connect_timeout=5
+            port={{ failover_agent_replication_port }} user=replicator replication=yes connect_timeout=5
             sslmode=verify-ca sslrootcert=/etc/primacy/tls/ca.crt
             sslcert=/etc/primacy/tls/replication.crt sslkey=/etc/primacy/tls/replication.key
           - --command=IDENTIFY_SYSTEM

@@ -23,4 +23,4 @@
     msg: >-
       primacy_app_host is false, but app1 exists and is still billed. HINT: if nothing of yours runs on it, run aws ec2 terminate-instances
       --region {{ preflight_region }} --instance-ids {{ hostvars['app1'].primacy_instance.id }}
-  when: not primacy_app_host | default(true) | bool and 'app1' in groups['all']
+  when: not primacy_app_host | bool and 'app1' in groups['all']

@@ -9,17 +9,17 @@
       secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"
       stores_secrets: "{{ primacy_secrets == 'secrets-manager' }}"
       logins: >-
-        {{ postgresql_roles | default([{'name': primacy_app_user | default('app'), 'password_file': 'app'}])
-        | primacy.primacy.roles_published(postgresql_databases | default([]), primacy_app_database | default('app'), []) }}
+        {{ postgresql_roles
+        | primacy.primacy.roles_published(postgresql_databases, primacy_app_database, []) }}
       endpoints: "{{ primacy_endpoints + primacy_pool_services + primacy_reader_balancer_services + primacy_writer_balancer_services }}"
-      port: "{{ postgresql_port | default(5432) }}"
+      port: "{{ postgresql_port }}"
       writer_name: "{{ primacy_writer_name }}"
       nodes: "{{ primacy_node_count | int }}"
       mode: "{{ primacy_mode | default('', true) }}"
       backup: "{{ primacy_backup | default(false, true) | bool }}"
       max_gib: "{{ primacy_data_volume_max_gib | int }}"
       deletion_protection: "{{ primacy_deletion_protection | bool }}"
-      maintenance_window: "{{ primacy_maintenance_window | default('') }}"
+      maintenance_window: "{{ primacy_maintenance_window }}"
       has_topic: "{{ primacy_topic_arn != '' }}"
       subscribers: "{{ provision__topic.result | default({}) }}"
       has_webhook: "{{ (primacy_webhook_url or primacy_slack_url) is truthy }}"

@@ -1,4 +1,7 @@
 ---
+# Instance types of the hosts that primacy_instance_types does not name.
+primacy__instance_types: {app: t3.small, nat: t3.micro, quorum: t3.nano, mon: t3.micro}
+
 # What the role host_base found on this host earlier in this run, so that a task with nothing to do needs no round trip. Without that
 # role, and in check mode, the lists are empty and every task runs. Do not use them for anything that the same run may undo.
 primacy__found: "{{ host_base__live.stdout | default('') }}"

@@ -7,7 +7,7 @@ prometheus__scraper: "{{ primacy_secrets_dir }}/scrapers/primacy-scraper"
 prometheus__commands:
   prometheus: >-
     /usr/bin/prometheus --config.file={{ prometheus__folder }}/prometheus.yml --web.listen-address=127.0.0.1:9090
-    --storage.tsdb.retention.size={{ provision_root_volume_gib | default(16) | int * 512 }}MB
+    --storage.tsdb.retention.size={{ provision_root_volume_gib | int * 512 }}MB
   prometheus-alertmanager: >-
     /usr/bin/prometheus-alertmanager --config.file={{ prometheus__alertmanager_folder }}/alertmanager.yml
     --web.listen-address=127.0.0.1:9093 --cluster.listen-address=

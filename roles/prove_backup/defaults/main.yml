@@ -6,7 +6,7 @@ prove_backup_region: "{{ primacy_region }}"
 prove_backup_instance_type: "{{ primacy_instance_types.db }}"
 # Large enough for a full data volume and the operating system.
 prove_backup_volume_gib: "{{ [primacy_data_volume_gib | int, prove_backup__largest.result | default(0) | int] | max + 16 }}"
-prove_backup_kms_key: "{{ primacy_kms_key | default('') }}"
+prove_backup_kms_key: "{{ primacy_kms_key }}"
 # Data that has not been read within this time is skipped.
 prove_backup_read_limit_min: 60
 # The instance terminates itself after this time, even if the controller is gone.

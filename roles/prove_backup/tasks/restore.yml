@@ -31,7 +31,7 @@
     - name: Create the directory for the data
       file_set:
         entries:
-          - {path: /srv/postgresql, state: directory, owner: postgres, group: postgres, mode: "0700"}
+          - {path: "{{ postgresql_data_mount }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
 
     - name: Restore and read the data
       ansible.builtin.include_role:
@@ -41,7 +41,7 @@
         restore_cluster: "{{ prove_backup__restore.cluster }}"
         restore_generation: "{{ primacy_generation }}"
         restore_to: "{{ prove_backup__restore.to }}"
-        restore__options: [--tablespace-map-all=/srv/postgresql/tablespaces]
+        restore__options: ["--tablespace-map-all={{ postgresql_data_mount }}/tablespaces"]
         restore__proof: {ledger: "{{ prove_backup__target.ledger }}", limit_s: "{{ prove_backup_read_limit_min | int * 60 }}"}
 
     - name: Record the restore's result

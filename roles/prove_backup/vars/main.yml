@@ -22,8 +22,8 @@ prove_backup__result:
 prove_backup__launch:
   region: "{{ prove_backup_region }}"
   image:
-    owner: "{{ provision_image_owner | default('136693071363') | string }}"
-    name: "{{ provision_image_name | default('debian-13-{arch}-*') }}"
+    owner: "{{ provision_image_owner | string }}"
+    name: "{{ provision_image_name }}"
     id: "{{ primacy_image_id | default('', true) }}"
   instance_type: "{{ prove_backup_instance_type }}"
   key_name: "{{ prove_backup__prefix }}"
@@ -35,7 +35,7 @@ prove_backup__launch:
   tags: >-
     {{ primacy_custom_tags | combine({'Name': prove_backup_cluster ~ '-proof', 'primacy:region': prove_backup_region,
     'primacy:proof': prove_backup_cluster | string, 'primacy:proof-run': prove_backup__began | string}) }}
-  root_gib: "{{ prove_backup_volume_gib | int + [provision_root_volume_gib | default(16) | int - 16, 0] | max }}"
+  root_gib: "{{ prove_backup_volume_gib | int + [provision_root_volume_gib | int - 16, 0] | max }}"
   kms_key: "{{ prove_backup__key }}"
   options:
     InstanceInitiatedShutdownBehavior: terminate

@@ -23,7 +23,7 @@
       data_volume: "{{ provision_data_volume_speed | combine({'gib': provision_data_volume_gib | int}) }}"
       prefix: "{{ primacy_iam_prefix | string }}"
       iam_roles: "{{ provision_iam_roles | selectattr('is_needed') | map(attribute='name') | list }}"
-      profile: "{{ primacy_profile | default('balanced') }}"
+      profile: "{{ primacy_profile }}"
       pooler: "{{ primacy_pooler }}"
       account: "{{ provision_caller.account | default('ACCOUNT') }}"
       subscriptions: "{{ primacy_sns_subscriptions }}"

@@ -57,7 +57,7 @@
   loop_control: {loop_var: provision__side}
   vars:
     provision__balancer: >-
-      {{ ['create', provision_vpc.vpc.id, postgresql_port | default(5432), provision_check_port]
+      {{ ['create', provision_vpc.vpc.id, postgresql_port, provision_check_port]
       + provision_subnets | rejectattr('public') | map(attribute='name') | map('extract', provision_subnet_ids) | list }}
 
 - name: Create the NAT gateways

@@ -17,6 +17,6 @@ remove_backup: keep
 # The archive and restore commands, without the agent's wrapper.
 remove_archive_command: "{{ primacy_backup_commands.archive | default(postgresql_archive_command | default('')) }}"
 remove_restore_command: "{{ primacy_backup_commands.restore | default(postgresql_restore_command | default('')) }}"
-remove_data_dir: "{{ postgresql_data_dir | default('/srv/postgresql/' ~ postgresql_version | default(17) ~ '/main') }}"
-remove_port: "{{ postgresql_port | default(5432) }}"
-remove_replication_port: "{{ failover_agent_replication_port | default(5433) }}"
+remove_data_dir: "{{ postgresql_data_dir }}"
+remove_port: "{{ postgresql_port }}"
+remove_replication_port: "{{ failover_agent_replication_port }}"

@@ -18,4 +18,4 @@ remove__archive_command: "{{ remove_archive_command if remove__archives else '' 
 remove__backup: >-
   {{ {'stanza': remove__stanza, 'port': remove_port | int, 'window': primacy_backup_window,
   'options': {} | primacy.primacy.session_options}
-  if remove__archives and primacy_backup | default(false) | bool else {} }}
+  if remove__archives and primacy_backup | bool else {} }}

@@ -14,5 +14,5 @@ restore_allow_invalid_databases: false
 restore_masking: {}
 restore_bucket: ""
 restore_kms_key: "{{ primacy_backup_kms_key }}"
-restore_data_dir: "{{ postgresql_data_dir | default('/srv/postgresql/' ~ (postgresql_version | default(17)) ~ '/main') }}"
-restore_postgres_version: "{{ postgresql_version | default(17) }}"
+restore_data_dir: "{{ postgresql_data_dir }}"
+restore_postgres_version: "{{ postgresql_version }}"

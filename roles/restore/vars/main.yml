@@ -21,7 +21,7 @@ restore__question:
     timeline: "{{ restore_timeline | string }}"
 restore__plan: "{{ hostvars['localhost'].restore__preview.result.answer }}"
 restore__request:
-  bin_dir: "/usr/lib/postgresql/{{ restore_postgres_version }}/bin"
+  bin_dir: "{{ restore_postgres_version | primacy.primacy.bin_dir }}"
   data_dir: "{{ restore_data_dir }}"
   config: "{{ restore__dir }}/pgbackrest.conf"
   cluster: "{{ restore__stanza }}"

@@ -7,7 +7,7 @@ rotation__own:
   cluster: "{{ primacy_cluster }}"
   region: "{{ primacy_region }}"
   address: "{{ primacy_private_ip }}"
-  postgres_port: "{{ postgresql_port | default(5432) | int }}"
+  postgres_port: "{{ postgresql_port | int }}"
   replay_delays: >-
     {{ dict(primacy_node_hosts
     | zip(primacy_node_hosts | map('extract', hostvars) | map(attribute='postgresql_replay_delay_min', default=0) | map('int'))) }}

@@ -14,7 +14,7 @@
       region: "{{ teardown_region }}"
       vpc_id: "{{ item }}"
       named: "{{ [teardown_named_vpc_id] + teardown_named_ids }}"
-      private: "{{ primacy_private_subnet_ids | default([]) }}"
+      private: "{{ primacy_private_subnet_ids }}"
       virtual_ips: "{{ teardown_virtual_ips }}"
       check: "{{ ansible_check_mode }}"
 

@@ -9,7 +9,7 @@
 
 - name: Check that deletion protection is off
   ansible.builtin.assert:
-    that: not primacy_deletion_protection | default(false) | bool
+    that: not primacy_deletion_protection | bool
     quiet: true
     fail_msg: >-
       DeletionProtected: primacy_deletion_protection is true for '{{ teardown_cluster }}'. Nothing was changed. HINT: set it to false, run

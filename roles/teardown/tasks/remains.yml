@@ -18,7 +18,7 @@
       buckets: "{{ teardown_backup | bool }}"
       log groups: "{{ primacy_has_cloudwatch }}"
       secrets: "{{ primacy_secrets == 'secrets-manager' }}"
-      KMS keys: "{{ primacy_secrets == 'secrets-manager' or primacy_kms_key | default('') == 'create' }}"
+      KMS keys: "{{ primacy_secrets == 'secrets-manager' or primacy_kms_key == 'create' }}"
 
 - name: Name everything that remains
   ansible.builtin.debug:

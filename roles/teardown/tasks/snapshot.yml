@@ -30,7 +30,7 @@
   ansible.builtin.command:
     argv: [sh, -c, "{{ teardown_clients_script }}", clients.sh, shut-out]
     expand_argument_vars: false
-  environment: {PGPORT: "{{ postgresql_port | default(5432) }}", PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  environment: {PGPORT: "{{ postgresql_port }}", PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: teardown_shut_out
   changed_when: true
   failed_when: false
@@ -60,7 +60,7 @@
   ansible.builtin.command:
     argv: [sh, -c, "{{ teardown_clients_script }}", clients.sh, let-in]
     expand_argument_vars: false
-  environment: {PGPORT: "{{ postgresql_port | default(5432) }}", PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  environment: {PGPORT: "{{ postgresql_port }}", PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   changed_when: true
   failed_when: false
   ignore_unreachable: true

@@ -8,7 +8,7 @@ update__request:
   exclude: "{{ update__excluded }}"
   reboot: "{{ update_reboot | bool }}"
   postgres: >-
-    {{ {'bin_dir': '/usr/lib/postgresql/' ~ postgresql_version | default(17) ~ '/bin', 'port': postgresql_port | default(5432) | int}
+    {{ {'bin_dir': postgresql_version | primacy.primacy.bin_dir, 'port': postgresql_port | int}
     if update__is_node else none }}
   alone: "{{ groups['db' if update__is_node else primacy_role] | length == 1 }}"
   pool_port: "{{ primacy_pool_port | int }}"

@@ -42,7 +42,7 @@
   ansible.builtin.include_role:
     name: cluster_secrets
     tasks_from: store
-  when: primacy_secrets | default('') == 'secrets-manager'
+  when: primacy_has_secrets_manager
 
 # PostgreSQL has failed to archive until now, and may pause for a minute before it works off the backlog.
 - name: Continue the backups with the old version

@@ -4,7 +4,7 @@
 - name: Compare the standbys' data with the primary's; for the progress, see journalctl -t failover-verify
   ansible.builtin.shell:
     cmd: >-
-      failoverctl verify --timeout 900 --max-rate {{ upgrade_verify_max_rate | default(50) | quote }}
+      failoverctl verify --timeout 900 --max-rate {{ upgrade_verify_max_rate | quote }}
       {{ ['--node'] | product(upgrade__compared) | flatten | map('quote') | join(' ') }}
       2> >(tee -p >(systemd-cat -t failover-verify) >&2)
     executable: /bin/bash

@@ -1,7 +1,7 @@
 ---
-upgrade__version: "{{ postgresql_version | default(17) | int }}"
-upgrade__data_mount: "{{ postgresql_data_mount | default('/srv/postgresql') }}"
-upgrade__data_dir: "{{ postgresql_data_dir | default(upgrade__data_mount ~ '/' ~ upgrade__version ~ '/main') | regex_replace('/+$', '') }}"
+upgrade__version: "{{ postgresql_version | int }}"
+upgrade__data_mount: "{{ postgresql_data_mount }}"
+upgrade__data_dir: "{{ postgresql_data_dir | regex_replace('/+$', '') }}"
 upgrade__folder: /var/lib/failover-agent/upgrade
 upgrade__staged: "{{ upgrade__folder }}/files"
 upgrade__program: /opt/failover-agent/switch_version # .py, and its modules in .d

@@ -22,7 +22,7 @@ from primacy.cli.errors import Failure, not_written, reported
 from primacy.cli.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, play, render
 from primacy.cli.text import note, printable, progress
 from primacy.common.ownership import Owner
-from primacy.inventory import copies, definitions, features
+from primacy.inventory import copies, defaults, definitions, features
 
 RENDER_S = 120.0
 PLUGIN = "primacy.primacy.cluster"
@@ -134,13 +134,13 @@ def _plan(cluster: Cluster, values: Values, copy: Values, time: str) -> tuple[li
     from primacy.controller import copies as in_aws
 
     new, region = str(copy["primacy_cluster"]), copy["primacy_region"]
-    bucket, generation = values.get("primacy_backup_bucket", "create"), cluster.nodes[0].generation
+    bucket, generation = defaults.setting(values, "primacy_backup_bucket"), cluster.nodes[0].generation
     if bucket == "create":
         bucket = Owner(cluster.name, cluster.region).bucket(values["ec2_owner_id"])
     with reported(), aws.failing_as("AwsCallFailed", "Check your AWS credentials, and repeat the command."):
         volumes = in_aws.data_volumes(aws.client("ec2", region), new, cluster.name)
         where = {"region": region, "buckets": [bucket], "cluster": cluster.name, "generation": generation}
-        version = str(copy.get("postgresql_version", 17))
+        version = str(defaults.setting(copy, "postgresql_version"))
         found: Any = plan_restore.main("preview", **where, typed={"time": time}, major_version=version)
     if found["refused"]:
         message, _, hint = found["refused"].partition(". HINT: ")

@@ -31,7 +31,7 @@ from primacy.cli.run_ansible import (
 )
 from primacy.cli.text import note
 from primacy.common.files import write_durably
-from primacy.inventory import identity
+from primacy.inventory import defaults, identity
 
 FRESH_S = 60.0
 KEEP_S = 30 * 86400
@@ -70,7 +70,7 @@ class Host:
     state: str  # as EC2 reported it when the inventory was read; empty in a static inventory
     ssh_arguments: tuple[str, ...]
     connect_timeout_s: float
-    postgres_port: int = 5432
+    postgres_port: int = field(default_factory=lambda: defaults.literals()["postgresql_port"])
     generation: int = 1
     private_ip: str = ""
 
@@ -168,7 +168,7 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
     if node is None:
         raise Failure("NoDatabaseNodes", "the inventory has no database nodes", NO_NODES)
     secrets = Path(node.get("primacy_secrets_dir", "")).expanduser()
-    table = node.get("primacy_store_table", "primacy")  # the role's default is not in the inventory
+    table = defaults.setting(node, "primacy_store_table")
     # An interrupted `primacy migrate finish` leaves two generations in the group db.
     current = min(host.generation for host in hosts if host.group == "db")
     hosts = tuple(
@@ -214,7 +214,7 @@ def _host(name: str, values: Mapping[str, Any]) -> Host:
         state=values.get("ec2_state", {}).get("name", ""),
         ssh_arguments=tuple(arguments),
         connect_timeout_s=float(values.get("ansible_ssh_timeout", 20)),
-        postgres_port=int(values.get("postgresql_port", 5432)),
+        postgres_port=int(defaults.setting(values, "postgresql_port")),
         generation=int(values.get("ec2_tags", {}).get("primacy:generation", 1)),
         private_ip=values.get("primacy_private_ip", ""),
     )

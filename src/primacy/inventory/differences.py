@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from . import defaults
 from .changes import Difference
 from .features import is_true
 
@@ -90,7 +91,7 @@ def _subnets(wanted: Values, found: Values) -> Iterator[Difference]:
 
 def _iam(wanted: Values, found: Values) -> Iterator[Difference]:
     prefix = str(wanted.get("primacy_iam_prefix") or wanted["primacy_cluster"])
-    path = wanted.get("primacy_iam_path") or "/"
+    path = wanted.get("primacy_iam_path") or defaults.literals()["primacy_iam_path"]
     for one in (one for one in found["instances"] if one["role"] == "db"):
         if one["iam_prefix"] != prefix:
             yield Difference("primacy_iam_prefix", prefix, one["iam_prefix"], one["name"])
@@ -129,10 +130,10 @@ def on_node(wanted: Values, found: Values, node: str) -> Iterator[Difference]:
         "failover_agent_replication_port": agent["postgres"]["replication_port"],
         "failover_agent_peer_port": agent["peers"]["port"],
     }
-    wants = {"postgresql_data_dir": f"{mount}/{version}/main", **wanted}
+    wants = {"postgresql_data_dir": defaults.data_dir(mount, version), **wanted}
     # The default directory follows the version and the mount point: name only the cause.
     if "postgresql_data_dir" not in wanted and has["postgresql_data_dir"] == (
-        f"{has['postgresql_data_mount']}/{has['postgresql_version']}/main"
+        defaults.data_dir(has["postgresql_data_mount"], has["postgresql_version"])
     ):
         del has["postgresql_data_dir"]
     for setting, value in has.items():

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from . import defaults
+
 Values = Mapping[str, Any]
 
 VARIABLES = (
@@ -43,8 +45,13 @@ def _get(values: Values, path: str, default: object = None) -> Any:
     return default if value is None else value
 
 
-def _when(path: str, holds: Callable[[Any], object] = bool, default: object = "") -> Callable[[Values], str]:
-    return lambda values: f"{path}: {value}" if holds(value := _get(values, path, default)) else ""
+def _when(path: str, holds: Callable[[Any], object] = bool) -> Callable[[Values], str]:
+    def declared(values: Values) -> str:
+        default = defaults.literals().get(path, "")
+        value = _get(values, path, "false" if default is False else default)  # as YAML spells it
+        return f"{path}: {value}" if holds(value) else ""
+
+    return declared
 
 
 def _entries(variable: str, name: str, having: str) -> Callable[[Values], str]:
@@ -82,7 +89,7 @@ FEATURES = {
     "rotation": Feature("password rotation", _entries("postgresql_roles", "name", "rotate_days")),
     "iam-logins": Feature("IAM logins", _entries("postgresql_iam_logins", "role", "role")),
     "isolate": Feature("fencing by isolation", _when("primacy_fencing.method", lambda is_: is_ == "isolate")),
-    "no-backups": Feature("backups turned off", _when("primacy_backup", lambda on: not is_true(on), "false")),
+    "no-backups": Feature("backups turned off", _when("primacy_backup", lambda on: not is_true(on))),
     "backups": Feature("backups", _when("primacy_backup", is_true)),
     "confined": Feature("a confined PostgreSQL", _when("postgresql_confined", is_true)),
     "witness": Feature("a pair's witness", _witness),
@@ -91,9 +98,9 @@ FEATURES = {
     "automatic-undo": Feature(
         "automatic unfencing", _when("primacy_fencing.undo", lambda undo: undo == "automatic")
     ),
-    "no-check-port": Feature("the health check port turned off", _when("primacy_check_port", _is_zero, 0)),
+    "no-check-port": Feature("the health check port turned off", _when("primacy_check_port", _is_zero)),
     "secrets-directory": Feature(
-        "secrets in a directory", _when("primacy_secrets", lambda is_: is_ != "secrets-manager", "directory")
+        "secrets in a directory", _when("primacy_secrets", lambda is_: is_ != "secrets-manager")
     ),
     "postgresql-13": Feature("PostgreSQL 13", _when("postgresql_version", lambda is_: str(is_) == "13")),
     "built-partner": Feature("a partner that is already built"),

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from . import Refused
+from . import Refused, defaults
 
 Declared = Sequence[Mapping[str, Any]] | None
 _NAME = re.compile(r"[A-Za-z0-9_.-]+")  # what the names of secrets, parameters and policies all allow
@@ -20,7 +20,7 @@ def check(values: Mapping[str, Any]) -> None:
             hint = "set primacy_secrets: secrets-manager, or empty the list."
             raise Refused("ParameterRefused", f"primacy_secrets_parameters is {parameters}.", hint)
         return
-    default = [{"name": values.get("primacy_app_user") or "app", "password_file": "app"}]
+    default = [{"name": defaults.setting(values, "primacy_app_user"), "password_file": "app"}]
     declared = values.get("postgresql_roles", default) or []
     if not all(isinstance(role, Mapping) and "name" in role for role in declared):
         return  # `roles.declared` reports it

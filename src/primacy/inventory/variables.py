@@ -13,6 +13,7 @@ from . import (
     aws_s3,
     conf,
     databases,
+    defaults,
     directory,
     events,
     extensions,
@@ -79,7 +80,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
     ]
     if found:
         return found
-    version = int(values.get("postgresql_version") or 17)
+    version = int(defaults.setting(values, "postgresql_version"))
     declared = values.get("postgresql_roles")
     steps: list[Callable[[], object]] = [
         lambda: roles.declared(declared),

@@ -41,6 +41,7 @@ def test_a_removed_server_keeps_archiving_unless_the_cluster_continues_or_the_op
         {
             "hosts": "localhost",
             "gather_facts": False,
+            "roles": [str(ROLES / "primacy")],
             "vars_files": files,
             "tasks": [
                 {

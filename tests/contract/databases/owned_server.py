@@ -111,6 +111,8 @@ class Owned:
         for part in ("defaults", "files", "vars"):
             if (ROLES / name / part).exists() and not (role / part).exists():
                 (role / part).symlink_to(ROLES / name / part)
+        (role / "meta").mkdir(exist_ok=True)
+        (role / "meta/main.yml").write_text(yaml.safe_dump({"dependencies": [str(ROLES / "primacy")]}))
         text = yaml.safe_dump(list(tasks), width=1000)
         (role / "tasks/main.yml").write_text(text.replace("/usr/bin/python3", sys.executable))
         return {"ansible.builtin.include_role": {"name": str(role)}}

@@ -24,6 +24,7 @@ from ec2_lab.image import build, recipe
 from rehearsal.cluster import ROOT
 from tests.contract.archived_server import as_postgres
 from tests.contract.postgres_nodes import newest_bin_dir, until
+from tests.unit.roles.programs import SHARED_DEFAULTS
 
 ROLE = ROOT / "roles/pgpool"
 PRIMARY, STANDBY = "127.0.0.1", "127.0.0.2"
@@ -49,8 +50,8 @@ def configuration(**variables: object) -> str:
     if not AnsibleCollectionConfig.collection_finder:
         init_plugin_loader([str(ROOT / "playbooks/collections")])
     known: dict[str, Any] = {"ansible_managed": "", "primacy_audit": False, "pgpool_poolers": 1}
-    for part in ("defaults", "vars"):
-        values = yaml.safe_load((ROLE / part / "main.yml").read_text())
+    for file in (ROLE / "defaults/main.yml", ROLE / "vars/main.yml", SHARED_DEFAULTS):
+        values = yaml.safe_load(file.read_text())
         known = {k: trust_as_template(v) if isinstance(v, str) else v for k, v in values.items()} | known
     template = trust_as_template((ROLE / "templates/pgpool.conf.j2").read_text())
     return str(Templar(DataLoader(), known | variables).template(template, escape_backslashes=False))

@@ -23,7 +23,7 @@ def play(place: Path, status: int, says: str, **given: object) -> subprocess.Com
     for name, script in scripts.items():
         (place / name).write_text(f"#!/bin/sh\n{script}\n")
         (place / name).chmod(0o755)
-    known = {"upgrade__serving": ["db1", "db3", "db2"], "upgrade__version": 17}
+    known = {"upgrade__serving": ["db1", "db3", "db2"], "upgrade__version": 17, "upgrade_verify_max_rate": 50}
     known |= {"ansible_python_interpreter": sys.executable, "ansible_async_dir": str(place)}
     tasks = [{"ansible.builtin.include_tasks": str(ROLES / "upgrade/tasks/verify_data.yml")}]
     (place / "play.yml").write_text(json.dumps([{"hosts": "db1", "gather_facts": False, "tasks": tasks}]))

@@ -27,7 +27,7 @@ DERIVED = yaml.safe_load((Path(__file__).parents[3] / "roles/primacy/defaults/ma
 )
 def test_a_list_or_plain_text_chooses_the_systems(typed, prometheus, cloudwatch):
     monitoring.check({"primacy_monitoring": typed})
-    variables = {name: trust_as_template(text) for name, text in DERIVED.items()}
+    variables = {name: trust_as_template(text) for name, text in DERIVED.items() if isinstance(text, str)}
     templar = Templar(DataLoader(), variables | {"primacy_monitoring": typed})
 
     assert templar.template(variables["primacy_has_prometheus"]) is prometheus

@@ -4,6 +4,7 @@ import runpy
 from pathlib import Path
 
 ROLES = Path(__file__).resolve().parents[3] / "roles"
+SHARED_DEFAULTS = ROLES / "primacy/defaults/main/settings.yml"
 
 
 def copy_program(program: str, launcher: Path) -> Path:

@@ -17,6 +17,7 @@ PLAY = f"""
 - hosts: all
   gather_facts: false
   any_errors_fatal: true
+  roles: [{ROLE.parent}/primacy]
   vars_files: [{ROLE}/vars/main.yml]
   vars: {{teardown_cluster: shop, teardown_snapshot_within_s: 60, primacy_other_hosts: []}}
   environment:

@@ -17,6 +17,7 @@ ROLES = Path(__file__).parents[3] / "roles"
 PLAY = """
 - hosts: localhost
   gather_facts: false
+  roles: [primacy]
   vars_files: %s
   tasks:
     - ansible.builtin.copy:

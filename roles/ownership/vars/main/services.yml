@@ -5,15 +5,15 @@ ownership_services:
   table: "{{ primacy_store_table }}"
   bucket: "{{ primacy_backup | bool and primacy_backup_bucket == 'create' }}"
   copy_region: "{{ primacy_backup_copy_region }}"
-  volume_key: "{{ primacy_kms_key | default('') == 'create' }}"
+  volume_key: "{{ primacy_kms_key == 'create' }}"
   secrets: "{{ primacy_secrets == 'secrets-manager' }}"
   roles: >-
-    {{ postgresql_roles | default([{'name': primacy_app_user, 'password_file': 'app'}])
+    {{ postgresql_roles
     | primacy.primacy.roles_published([], '', primacy_secrets_parameters) if primacy_secrets == 'secrets-manager' else [] }}
   cloudwatch: "{{ primacy_has_cloudwatch }}"
   topic: "{{ primacy_has_own_topic }}"
   balancer: "{{ primacy_has_reader_balancer }}"
   writer_balancer: "{{ primacy_has_writer_balancer }}"
   writer_name: "{{ primacy_writer_name }}"
-  vpc_id: "{{ primacy_vpc_id | default('') }}"
+  vpc_id: "{{ primacy_vpc_id }}"
   secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"

@@ -1,5 +1,8 @@
 ---
 # Variables derived from the inventory. Set only those that docs/reference/settings.md describes.
+# They are also evaluated where no role's defaults are visible: in hostvars, and in plays without roles. So they fall back on this.
+primacy_defaults: "{{ lookup('primacy.primacy.defaults') }}"
+primacy_has_secrets_manager: "{{ primacy_secrets | default(primacy_defaults.primacy_secrets) == 'secrets-manager' }}"
 # The tags of what is ours, and the environment of programs that create resources (src/primacy/common/ownership.py).
 primacy_custom_tags: >-
   {%- set texts = {} -%}
@@ -9,7 +12,7 @@ primacy_custom_tags: >-
   {{ texts }}
 primacy_own_tags: "{{ primacy_custom_tags | combine({'primacy:cluster': primacy_cluster, 'primacy:region': primacy_region}) }}"
 primacy_tag_environment: "{{ {'PRIMACY_TAGS': primacy_custom_tags | to_json} }}"
-primacy_has_pacemaker: "{{ ha_stack | default('pgpool') == 'pacemaker' }}"
+primacy_has_pacemaker: "{{ ha_stack | default(primacy_defaults.ha_stack) == 'pacemaker' }}"
 # primacy_monitoring is a list, or text such as `prometheus, cloudwatch`.
 primacy_monitoring_systems: "{{ [primacy_monitoring | default([], true)] | flatten | join(' ') | lower | regex_findall('[a-z]+') }}"
 primacy_has_prometheus: "{{ 'prometheus' in primacy_monitoring_systems }}"
@@ -72,7 +75,7 @@ primacy_reader_balancer_names: >-
   {{ [lookup('ansible.builtin.file', primacy_reader_balancer_file)] | select | list
   if primacy_has_reader_balancer and primacy_reader_balancer_file is file else [] }}
 primacy_reader_balancer_services: >-
-  {{ [{'name': 'balancer', 'vip': primacy_reader_balancer_names[0], 'port': postgresql_port | default(5432) | int, 'leads_to': 'reader'}]
+  {{ [{'name': 'balancer', 'vip': primacy_reader_balancer_names[0], 'port': postgresql_port | default(primacy_defaults.postgresql_port) | int, 'leads_to': 'reader'}]
   if primacy_reader_balancer_names else [] }}
 # The same for the writer's load balancer.
 primacy_has_writer_balancer: "{{ primacy_writer_balancer | default(false) | bool }}"
@@ -81,7 +84,7 @@ primacy_writer_balancer_names: >-
   {{ [lookup('ansible.builtin.file', primacy_writer_balancer_file)] | select | list
   if primacy_has_writer_balancer and primacy_writer_balancer_file is file else [] }}
 primacy_writer_balancer_services: >-
-  {{ [{'name': 'writer-balancer', 'vip': primacy_writer_balancer_names[0], 'port': postgresql_port | default(5432) | int}]
+  {{ [{'name': 'writer-balancer', 'vip': primacy_writer_balancer_names[0], 'port': postgresql_port | default(primacy_defaults.postgresql_port) | int}]
   if primacy_writer_balancer_names else [] }}
 # Its name once clients can use it, or empty. playbooks/internal/balancer.yml writes the file.
 primacy_verified_writer_balancer: >-
@@ -98,12 +101,12 @@ primacy_pooler_addresses: >-
 # The role with which PgBouncer's pool watch logs in to learn that a switchover is starting.
 primacy_pool_watch_roles: >-
   {{ [{'name': 'primacy_pool_watch', 'password_file': 'pool-watch'}]
-  if primacy_pooler == 'pgbouncer' and pgbouncer_pool_mode | default('session') == 'transaction' else [] }}
+  if primacy_pooler == 'pgbouncer' and pgbouncer_pool_mode | default(primacy_defaults.pgbouncer_pool_mode) == 'transaction' else [] }}
 # Each declared role's password is a file in the secrets directory, generated if it is missing.
 primacy_password_files: >-
   {{ (postgresql_roles | default([], true) + primacy_pool_watch_roles) | selectattr('password_file', 'defined')
   | map(attribute='password_file') | select | list }}
-primacy_rotated_roles: "{{ postgresql_roles | default([]) | primacy.primacy.roles_rotated }}"
+primacy_rotated_roles: "{{ postgresql_roles | default([], true) | primacy.primacy.roles_rotated }}"
 # The partner as it was last described (src/primacy/controller/partner/pairing.py), or empty until it has nodes.
 primacy_pair_file: "{{ primacy_secrets_dir }}/pair.json"
 primacy_pair_record: "{{ lookup('ansible.builtin.file', primacy_pair_file) | from_json if primacy_pair_file is file else {} }}"
@@ -163,16 +166,16 @@ primacy_has_aws_s3: >-
   {{ (primacy_s3_import_buckets + primacy_s3_export_buckets) | length > 0
   or postgresql_extensions | default([], true) | map(attribute='name') | intersect(['aws_s3', 'aws_commons']) | length > 0 }}
 primacy_s3_statements: "{{ primacy_s3_import_buckets | primacy.primacy.s3_statements(primacy_s3_export_buckets, primacy_s3_kms_keys) }}"
-primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(17) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"
+primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(primacy_defaults.postgresql_version) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"
 # `primacy maintain` gives update.yml the end of its window, in seconds since 1970. Each use reads the clock again.
 primacy_window_has_closed: "{{ 0 < update_until | default(0) | int <= now().timestamp() }}"
-primacy_is_sized: "{{ primacy_sizing | default('none') == 'auto' }}"
+primacy_is_sized: "{{ primacy_sizing | default(primacy_defaults.primacy_sizing) == 'auto' }}"
 # {memory_mib, vcpus} of this host's type, looked up by playbooks/internal/check_inventory.yml. 0: unknown.
 primacy_instance_size: >-
   {{ hostvars['localhost'].check_types.result[ec2_instance_type | default(primacy_instance_types.db)].size
   | default({'memory_mib': 0, 'vcpus': 0}) }}
 primacy_extension_packages: >-
-  {{ postgresql_extensions | default([], true) | primacy.primacy.extension_packages(postgresql_version | default(17) | int,
+  {{ postgresql_extensions | default([], true) | primacy.primacy.extension_packages(postgresql_version | default(primacy_defaults.postgresql_version) | int,
   postgresql_extension_packages | default([], true)) if primacy_is_sized else [] }}
 # While this file exists, some node's pg_hba.conf may require certificates for replication, so every node must offer one.
 primacy_certificates_marker: "{{ primacy_secrets_dir }}/replication-by-certificate"

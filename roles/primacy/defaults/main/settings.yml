@@ -1,5 +1,26 @@
 ---
 # Defaults of settings. They are not in playbooks/group_vars, which would override an inventory's group_vars/all.
+# Python reads this file too, through the link src/primacy/inventory/defaults.yml.
+ha_stack: pgpool
+primacy_profile: balanced
+primacy_failsafe: true
+primacy_relay: true
+primacy_app_database: app
+primacy_app_user: app
+primacy_way_out: nat-instances
+primacy_kms_key: ""
+primacy_endpoint_urls: {}
+# Adoption of an existing server.
+postgresql_adopt_host: ""
+postgresql_adopt_data_dir: true
+postgresql_adopt_stop: false
+# The network. Without IDs, the VPC and its subnets are created.
+primacy_vpc_id: ""
+primacy_private_subnet_ids: []
+primacy_public_subnet_ids: []
+primacy_shared_route_table_ids: []
+primacy_private_cidrs: []
+primacy_public_cidrs: []
 # Networks that the nodes' security group and pg_hba.conf allow to connect to PostgreSQL.
 primacy_client_cidrs: "{{ [primacy_vpc_cidr] + ([primacy_pair.network] if primacy_pair else []) }}"
 primacy_store_table: primacy
@@ -32,18 +53,18 @@ primacy_writer_balancer: false
 primacy_vip_pool: ""
 primacy_pool_port: 9999
 primacy_endpoints: >-
-  {{ [{'name': 'writer', 'vip': primacy_vip_writer, 'port': postgresql_port | default(5432) | int}]
-  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': postgresql_port | default(5432) | int, 'leads_to': 'reader'}]
+  {{ [{'name': 'writer', 'vip': primacy_vip_writer, 'port': postgresql_port | int}]
+  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': postgresql_port | int, 'leads_to': 'reader'}]
   if primacy_vip_reader else [])
   + ([{'name': 'pool', 'vip': primacy_vip_pool, 'port': primacy_pool_port | int, 'leads_to': 'pool'}]
   if primacy_vip_pool else []) }}
 # Pacemaker promotes no node until the failed one is confirmed to be off.
 primacy_fencing: >-
   {{ {'method': 'stop-instance', 'when_unanswered': 'wait', 'undo': 'automatic'}
-  if ha_stack | default('pgpool') == 'pacemaker' else {} }}
-primacy_pooler: "{{ 'pgpool' if ha_stack | default('pgpool') == 'pgpool' else 'none' }}"
+  if ha_stack == 'pacemaker' else {} }}
+primacy_pooler: "{{ 'pgpool' if ha_stack == 'pgpool' else 'none' }}"
 # The rest is left for agents, operators and direct clients.
-primacy_pool_connections: "{{ (postgresql_max_connections | default(200, true) | int - 20) * 3 // 4 }}"
+primacy_pool_connections: "{{ (postgresql_max_connections | int - 20) * 3 // 4 }}"
 primacy_drill_window: ""
 primacy_maintenance_window: ""
 primacy_prewarm: false
@@ -78,3 +99,25 @@ primacy_pgdg: false
 primacy_pgdg_url: https://apt.postgresql.org/pub/repos/apt
 primacy_pgdg_key: ""
 primacy_pgdg_fingerprint: B97B0AFCAA1A47F044F244A07FCC7D46ACCC4CF8
+
+# Settings that are named after one role and read by several. That role's argument spec describes them.
+postgresql_version: 17
+postgresql_port: 5432
+postgresql_data_mount: /srv/postgresql
+postgresql_data_dir: "{{ postgresql_data_mount | primacy.primacy.data_dir(postgresql_version) }}"
+postgresql_max_connections: 200
+postgresql_wal_level: replica
+postgresql_client_cidrs: "{{ primacy_client_cidrs }}"
+postgresql_roles:
+  - {name: "{{ primacy_app_user }}", password_file: app}
+postgresql_databases:
+  - {name: "{{ primacy_app_database }}", owner: "{{ primacy_app_user }}"}
+failover_agent_replication_port: 5433
+failover_agent_peer_port: 8009
+pgbouncer_pool_mode: session
+# Debian's official AMIs (https://wiki.debian.org/Cloud/AmazonEC2Image).
+provision_image_owner: "136693071363"
+provision_image_name: debian-13-{arch}-*
+provision_root_volume_gib: 16
+# Also check the AWS account: quotas, instance types, the AMI and the caller's IAM permissions.
+preflight_asks_the_account: true

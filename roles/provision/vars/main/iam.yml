@@ -23,7 +23,7 @@ provision_iam_roles:
 provision_node_policies: >-
   {%- set policies = {'failover-agent': lookup('ansible.builtin.template', 'node-policy.json.j2') | from_json
   | combine({'Statement': primacy_s3_statements}, list_merge='append')} -%}
-  {%- if primacy_secrets | default('') == 'secrets-manager' -%}
+  {%- if primacy_has_secrets_manager -%}
   {{- policies.update(rotation=lookup('ansible.builtin.template', 'rotation-policy.json.j2') | from_json
   if primacy_rotated_roles else {}) -}}
   {%- endif -%}

@@ -10,14 +10,14 @@ provision_node_names: >-
 provision_node_tags: >-
   {{ ({'primacy:generation': primacy_generation | string} if primacy_generation > 1 else {})
   | combine({'primacy:role': 'db_next'} if primacy_builds_next_generation else {})
-  | combine({'primacy:copy-of': primacy_copy_of | string} if primacy_copy_of | default('') else {}) }}
+  | combine({'primacy:copy-of': primacy_copy_of | string} if primacy_copy_of else {}) }}
 provision_node_azs: >-
   {{ provision_node_names | primacy.primacy.node_zones(provision_azs, provision_node_zones, primacy_other_hosts | default([])) }}
 provision_has_replicas: "{{ (primacy_replica_names | default([]) + primacy_replica_hosts | default([])) | length > 0 }}"
 provision_machines: >-
   {{ dict(provision_node_names | zip(provision_node_azs))
   | primacy.primacy.machines(primacy_replica_names | default([]), provision_node_zones, nat=provision_nat_azs,
-  app=provision_azs[-1:] if primacy_app_host | default(true) | bool else [], quorum=provision_quorum_azs,
+  app=provision_azs[-1:] if primacy_app_host | bool else [], quorum=provision_quorum_azs,
   mon=provision_azs[-1:] if provision_has_prometheus else []) }}
 provision_has_prometheus: "{{ primacy_has_prometheus | default(false) }}"
 # A two-node Pacemaker cluster needs a quorum host in a third zone, unless the inventory already has its own.
@@ -29,7 +29,7 @@ provision_quorum_azs: >-
 provision_tags: "{{ primacy_own_tags }}"
 
 provision_data_volume_speed: >-
-  {{ {'iops': primacy_data_volume_iops | default(0) | int, 'throughput': primacy_data_volume_throughput | default(0) | int}
+  {{ {'iops': primacy_data_volume_iops | int, 'throughput': primacy_data_volume_throughput | int}
   | dict2items | selectattr('value') | items2dict }}
 # Without a key, a volume uses the account's default EBS key.
 provision_key_arn: >-

@@ -5,7 +5,7 @@ provision_security_groups: >-
   | primacy.primacy.security_groups(provision_scrapers, primacy_monitor_port | int, provision_partner_rules) }}
 # By address, because a rule cannot name a security group of another region.
 provision_partner_rules: >-
-  {{ [{'proto': 'tcp', 'ports': [failover_agent_replication_port | default(5433) | int, provision_peer_port],
+  {{ [{'proto': 'tcp', 'ports': [failover_agent_replication_port | int, provision_peer_port],
   'from': [primacy_pair.network]}] if primacy_pair | default({}) else [] }}
 # mon1's subnet, not its security group: groups are deleted in any order. Scrapes also need a certificate.
 provision_scrapers: >-
@@ -16,18 +16,18 @@ provision_needless_groups: >-
   {{ (['api'] if provision_way_out != 'endpoints' else []) + (['nat'] if provision_way_out != 'nat-instances' else [])
   + (['quorum'] if provision_ha_stack != 'pacemaker' or provision_node_count | int != 2 else [])
   + ([] if provision_has_prometheus else ['mon']) }}
-provision_peer_port: "{{ failover_agent_peer_port | default(8009) | int }}"
+provision_peer_port: "{{ failover_agent_peer_port | int }}"
 provision_all_groups:
   - name: db
     description: PostgreSQL from the VPC, replication and agents among the nodes
     rules:
       - {proto: tcp, ports: [22], from: ["{{ provision_vpc_cidr }}"]}
       - proto: tcp
-        ports: "{{ [postgresql_port | default(5432) | int] + ([provision_check_port | int] if provision_check_port | int else []) }}"
+        ports: "{{ [postgresql_port | int] + ([provision_check_port | int] if provision_check_port | int else []) }}"
         from: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"
       - {proto: tcp, ports: ["{{ provision_pool_port }}"], from: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"}
       - proto: tcp
-        ports: "{{ [failover_agent_replication_port | default(5433) | int, provision_peer_port, primacy_monitor_port | int] }}"
+        ports: "{{ [failover_agent_replication_port | int, provision_peer_port, primacy_monitor_port | int] }}"
         from: [self]
       - proto: udp
         ports: "{{ [provision_peer_port] + ([5405] if provision_ha_stack == 'pacemaker' else []) }}" # Corosync

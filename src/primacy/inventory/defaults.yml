@@ -1,0 +1,1 @@
+../../../roles/primacy/defaults/main/settings.yml
