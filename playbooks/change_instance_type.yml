@@ -33,7 +33,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Check the new instance types
-  hosts: ~^type_(db|other)$ # a regular expression avoids the warning about a missing group
+  hosts: "{{ '~^type_(db|other)$' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:
@@ -57,7 +57,7 @@
     rolling_tasks: change_node_type
 
 - name: Resize NAT instances and application hosts, one at a time
-  hosts: type_other
+  hosts: "{{ 'type_other' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -9,7 +9,7 @@
 
 # First, because the other hosts reach the package mirrors through them.
 - name: Set up the NAT instances
-  hosts: nat:&up
+  hosts: "{{ 'nat:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -72,7 +72,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Start installing clients on the application hosts, in parallel with the nodes
-  hosts: ~^app$:&up
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -143,7 +143,7 @@
   ansible.builtin.import_playbook: internal/agents.yml
 
 - name: Set up the quorum device of a two-node Pacemaker cluster
-  hosts: ~^quorum$:&up
+  hosts: "{{ 'quorum:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -221,7 +221,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Set up the application hosts
-  hosts: ~^app$:&up
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

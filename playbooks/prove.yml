@@ -66,7 +66,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Create the declared roles, databases and extensions on the primary
-  hosts: prove_primary
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -153,7 +153,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Apply the replication mode
-  hosts: prove_primary
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -164,7 +164,7 @@
         tasks_from: mode
 
 - name: Verify WAL archiving
-  hosts: prove_primary
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -179,7 +179,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Verify that a client can write through the virtual IP
-  hosts: ~^app$:&up # a regular expression avoids the warning about a missing group
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -30,7 +30,7 @@
         tasks_from: machine
 
 - name: Restore on the test instance
-  hosts: ~^proof$ # a regular expression avoids the warning about a missing group
+  hosts: "{{ 'proof' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -67,7 +67,7 @@
     primacy_has_exporters: false
 
 - name: Remove Primacy from the standbys
-  hosts: remove_standby
+  hosts: "{{ 'remove_standby' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -86,7 +86,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Remove Primacy from the primary
-  hosts: remove_primary
+  hosts: "{{ 'remove_primary' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

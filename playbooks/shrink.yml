@@ -21,7 +21,7 @@
 
 # Only nodes that this play adds to shrink_leaves are removed, so --limit cannot bypass the confirmation.
 - name: Check the remaining nodes, and ask for confirmation
-  hosts: shrink_stays:&up
+  hosts: "{{ 'shrink_stays:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -36,7 +36,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Silence Prometheus's alerts about the leaving nodes
-  hosts: "{{ 'mon:&up' if 'mon' in groups and 'up' in groups else '!all' }}" # no warning about a missing group
+  hosts: "{{ 'mon:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   gather_facts: false
   ignore_unreachable: true
@@ -93,7 +93,7 @@
 
 # Mark all of them first; otherwise one leaving node could switch over to the next.
 - name: Exclude the leaving nodes from failover
-  hosts: shrink_leaves:&up
+  hosts: "{{ 'shrink_leaves:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -109,7 +109,7 @@
       when: not ansible_check_mode
 
 - name: Remove the nodes from the cluster, one at a time
-  hosts: shrink_leaves:&up
+  hosts: "{{ 'shrink_leaves:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -128,7 +128,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Terminate the instances of the removed nodes
-  hosts: shrink_leaves
+  hosts: "{{ 'shrink_leaves' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

@@ -61,7 +61,7 @@
         teardown_confirm: "{{ teardown_confirm }}"
 
 - name: Take a final backup
-  hosts: ~^(db|db_next)$:&up
+  hosts: "{{ '~^(db|db_next)$:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -17,7 +17,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Finish the host at which an earlier run stopped
-  hosts: "{{ 'update_unfinished' if 'update_unfinished' in groups else '!all' }}"
+  hosts: "{{ 'update_unfinished' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -37,7 +37,7 @@
   ansible.builtin.import_playbook: internal/require_healthy.yml
 
 - name: Apply PostgreSQL's settings
-  hosts: update_nodes
+  hosts: "{{ 'update_nodes' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -75,7 +75,7 @@
 
 # Last, because an object of the user's can block it for good.
 - name: Update the extensions
-  hosts: update_nodes
+  hosts: "{{ 'update_nodes' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -25,7 +25,7 @@
       when: primacy_has_secrets_manager and provision__balanced is defined
 
 - name: Verify that a client can connect through the load balancers
-  hosts: ~^app$:&up
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -59,7 +59,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Verify that from a node, in a cluster without an application host
-  hosts: "{{ 'prove_primary' if 'prove_primary' in groups else '!all' }}"
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

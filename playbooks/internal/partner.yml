@@ -1,6 +1,6 @@
 ---
 - name: Attach the partner
-  hosts: "{{ 'prove_primary' if 'prove_primary' in groups else '!all' }}"
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -19,7 +19,7 @@
       when: primacy_has_secrets_manager
 
 - name: Tell the monitors not to expect Prometheus, before it stops
-  hosts: "{{ 'db:&up' if 'db' in groups and 'up' in groups else '!all' }}"
+  hosts: "{{ 'db:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -35,7 +35,7 @@
 
 # Prometheus stops before the exporters do, or it would report them.
 - name: Prepare the Prometheus host, or stop Prometheus
-  hosts: "{{ 'mon:&up' if 'mon' in groups and 'up' in groups else '!all' }}" # no warning about a missing group
+  hosts: "{{ 'mon:&up' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -93,7 +93,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Set up Prometheus and Alertmanager
-  hosts: "{{ 'prometheus_answers' if 'prometheus_answers' in groups else '!all' }}"
+  hosts: "{{ 'prometheus_answers' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

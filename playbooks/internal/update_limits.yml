@@ -35,7 +35,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Lower settings on the primary
-  hosts: update_nodes
+  hosts: "{{ 'update_nodes' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
