@@ -6,7 +6,7 @@
     timeout_s   the time limit, by default two hours
 
 Returns the program's `result`, and `changed` if that has a true `changed`; or fails with its error as `msg`.
-Check mode skips the task, unless it has `check_mode: false`.
+Its warnings are shown. Check mode skips the task, unless it has `check_mode: false`.
 """
 
 from __future__ import annotations
@@ -20,9 +20,11 @@ from typing import Any
 
 from ansible.module_utils.common.json import get_encoder
 from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
 
 SOURCE = Path(__file__).resolve().parents[2] / "src"
 TIMEOUT_S = 7200
+WARNING = "[WARNING]: "  # as primacy.controller.program.warn writes it
 
 
 class ActionModule(ActionBase):
@@ -53,14 +55,25 @@ class ActionModule(ActionBase):
             )
         except subprocess.TimeoutExpired:
             return _failed(program, f"it took longer than {timeout_s:g} s")
+        error = _without_warnings(process.stderr)
         if process.returncode == 0:
             result = json.loads(process.stdout)
             return {"changed": isinstance(result, dict) and bool(result.get("changed")), "result": result}
-        error = process.stderr.strip()
         if process.returncode == 1 and error and "Traceback (most recent call last)" not in error:
             return {"failed": True, "msg": error}
         reason = error.rpartition("\n")[2] or f"exit status {process.returncode}"
         return _failed(program, reason) | {"stderr": error}
+
+
+def _without_warnings(stderr: str) -> str:
+    """Show the program's warnings, and return the rest of its standard error."""
+    rest = []
+    for line in stderr.splitlines():
+        if line.startswith(WARNING):
+            Display().warning(line.removeprefix(WARNING))
+        else:
+            rest.append(line)
+    return "\n".join(rest).strip()
 
 
 def _failed(program: str, reason: str) -> dict[str, Any]:

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, cast
 
 import boto3
+from botocore import exceptions
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -85,6 +86,13 @@ def clients(source: Session, config: Config = PATIENT) -> Client:
 def code_of(error: Exception) -> str:
     """Return AWS's error code; empty if AWS did not answer."""
     return error.response["Error"].get("Code", "") if isinstance(error, ClientError) else ""
+
+
+def is_outage(error: Exception) -> bool:
+    """True if AWS did not answer, or failed on its side."""
+    if isinstance(error, ClientError):
+        return error.response["ResponseMetadata"]["HTTPStatusCode"] >= 500
+    return isinstance(error, exceptions.ConnectionError | exceptions.HTTPClientError)
 
 
 def unless(call: Callable[[], T], *codes: str) -> T | None:

@@ -15,9 +15,6 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
-from botocore import exceptions
-from botocore.exceptions import ClientError
-
 from primacy.common.errors import Failure
 from primacy.common.ownership import CLUSTER, REGION, Owner, Resource
 from primacy.controller import aws, backup_bucket, backup_role, program
@@ -103,11 +100,8 @@ def excusing_outage(client: Client, bucket: str, region: str) -> Iterator[list[s
     excused: list[str] = []
     try:
         yield excused
-    except (exceptions.ConnectionError, exceptions.HTTPClientError, ClientError) as error:
-        is_refusal = (
-            isinstance(error, ClientError) and error.response["ResponseMetadata"]["HTTPStatusCode"] < 500
-        )
-        if is_refusal or not destination(client("s3"), bucket).endswith(f"-{region}-copy"):
+    except aws.ERRORS as error:
+        if not aws.is_outage(error) or not destination(client("s3"), bucket).endswith(f"-{region}-copy"):
             raise
         excused.append(f"The copy of the backups in {region} was not checked: {error}")
 

@@ -13,11 +13,18 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy.common.ownership import Owner, Resource, Standing, tag_list, tags_from
 from primacy.common.wait import poll
-from primacy.controller import aws, program
+from primacy.controller import aws, program, released_policy
 from primacy.controller.aws import items, unless
-from primacy.controller.cloudwatch_layout import ALARMS, alarm_name, alarms, dashboard, is_dashboard_of
+from primacy.controller.cloudwatch_layout import (
+    ALARMS,
+    alarm_name,
+    alarms,
+    dashboard,
+    is_alarm_of,
+    is_dashboard_of,
+)
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.node.monitor.cloudwatch import names
 
@@ -137,14 +144,25 @@ class CloudWatch:
             self._cloudwatch.delete_dashboards(DashboardNames=[self._dashboard])
         if found and self._changes(f"delete {', '.join(found)}"):
             self._cloudwatch.delete_alarms(AlarmNames=found)
-        for group in [name for name, g in self._found_groups().items() if self._is_ours(self._group(g))]:
-            if not self._request.delete_logs:
-                self.notes.append(
-                    f"The log group {group} was kept, and its events expire. HINT: to delete it now, run"
-                    f" aws logs delete-log-group --region {self._request.region} --log-group-name {group}"
-                )
-            elif self._changes(f"delete {group}"):
-                self._logs.delete_log_group(logGroupName=group)
+        for group in self._found_groups().values():
+            self._remove_group(self._group(group))
+
+    def _remove_group(self, group: Resource) -> None:
+        command = f"aws logs delete-log-group --region {self._request.region} --log-group-name {group.name}"
+        if group.standing(self._owner) is Standing.UNKNOWN:
+            self.notes.append(
+                f"The log group {group.name} was kept: its tags may not be read, and nothing else shows whose"
+                f" it is. HINT: if it is this cluster's, delete it with {command}"
+            )
+        elif not self._is_ours(group):
+            return
+        elif not self._request.delete_logs:
+            self.notes.append(
+                f"The log group {group.name} was kept, and its events expire. HINT: to delete it now, run"
+                f" {command}"
+            )
+        elif self._changes(f"delete {group.name}"):
+            self._logs.delete_log_group(logGroupName=group.name)
 
     def _is_ours(self, resource: Resource) -> bool:
         if not (ours := is_ours(resource, self._owner)) and self._request.in_use:
@@ -154,19 +172,32 @@ class CloudWatch:
     def _group(self, found: LogGroupTypeDef) -> Resource:
         logs = self._logs
         arn = found["arn"].removesuffix(":*")
-        tags = logs.list_tags_for_resource(resourceArn=arn).get("tags", {})
+        listed = released_policy.if_allowed(
+            lambda: logs.list_tags_for_resource(resourceArn=arn),
+            "logs:ListTagsForResource",
+            "the log groups that have the cluster's names are used, but neither tagged nor deleted",
+        )
         return Resource(
             "log group",
             found["logGroupName"],
-            tags,
-            lambda t: logs.tag_resource(resourceArn=arn, tags=t),
+            listed.get("tags", {}) if listed else {},
+            lambda tags: logs.tag_resource(resourceArn=arn, tags=tags),
             REMEDY,
+            is_unknown=listed is None,
         )
 
     def _alarm(self, found: Alarm) -> Resource:
         api = self._cloudwatch
         arn = found["AlarmArn"]
-        tags = tags_from(api.list_tags_for_resource(ResourceARN=arn).get("Tags"))
+        listed = released_policy.if_allowed(
+            lambda: api.list_tags_for_resource(ResourceARN=arn),
+            "cloudwatch:ListTagsForResource",
+            "the cluster's alarms are recognized by their metrics, and their tags stay as they are",
+        )
+        if listed is None:
+            tags = self._owner.tags() if is_alarm_of(found, self._request.cluster) else {}
+        else:
+            tags = dict(tags_from(listed.get("Tags")))
         return Resource(
             "alarm",
             found["AlarmName"],

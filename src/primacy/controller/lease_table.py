@@ -6,12 +6,14 @@ The clusters of a region share table and stack. The table's tags and its items s
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Literal, ParamSpec, TypeVar
 
 from botocore.exceptions import ClientError
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
 from primacy.common.wait import call_with_retry
 from primacy.controller import aws, program
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
 
 MARK = {"primacy": "store"}  # on the stack of every release; CloudFormation copies it to the table
 WITHOUT_TABLE = ("CREATE_FAILED", "ROLLBACK_IN_PROGRESS", "ROLLBACK_FAILED", "ROLLBACK_COMPLETE")
+WITH_TABLE = ("CREATE_COMPLETE", "UPDATE_COMPLETE", "UPDATE_ROLLBACK_COMPLETE")
 REMEDY = "choose another primacy_store_table."
 TAGS_MAX = 50
 P = ParamSpec("P")
@@ -83,6 +86,23 @@ def find(client: Client, name: str) -> tuple[Resource | None, Resource | None]:
 
         table = Resource("DynamoDB table", name, tags, add_tags, REMEDY, bool(implied), implied)
     return table, stack
+
+
+@contextmanager
+def excusing_outage(client: Client, name: str) -> Iterator[None]:
+    """Let a run continue while DynamoDB is down, if CloudFormation shows that Primacy created the table."""
+    try:
+        yield
+    except aws.ERRORS as error:
+        if not aws.is_outage(error):
+            raise
+        stack = _describe_stack(client("cloudformation"), name)
+        if stack is None or stack["StackStatus"] not in WITH_TABLE:
+            raise
+        if not MARK.items() <= tags_from(stack.get("Tags")).items():
+            raise
+        message = f"DynamoDB does not answer, so the table {name} is left as it is."
+        program.warn(Failure("LeaseTableNotChecked", message, "run site.yml again once it answers."))
 
 
 def _by_update(_tags: Tags) -> None:
@@ -172,7 +192,10 @@ def main(region: str, table: str, cluster: str, template: str, check: bool) -> d
     )
     with aws.failing_as("LeaseTableUnavailable", hint, f"cannot set up the table {table}"):
         client = aws.clients(aws.session(region))
-        return {"changed": list(settle(client, owner, table, template, check=check))}
+        changed: list[str] = []
+        with excusing_outage(client, table):
+            changed += settle(client, owner, table, template, check=check)
+        return {"changed": changed}
 
 
 if __name__ == "__main__":

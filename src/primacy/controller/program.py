@@ -2,12 +2,25 @@
 
 from __future__ import annotations
 
+import functools
 import gc
 import json
 import sys
 from collections.abc import Callable
 
 from primacy.common.errors import Failure
+
+WARNING = "[WARNING]: "  # plugins/action/controller.py shows the lines that begin with it
+
+
+def warn(problem: Failure) -> None:
+    """Report a problem that does not stop the program, once."""
+    _print_once(WARNING + " ".join(str(problem).split()))
+
+
+@functools.cache
+def _print_once(line: str) -> None:
+    print(line, file=sys.stderr)
 
 
 def run(main: Callable[..., object]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import uuid
@@ -9,6 +10,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from types import SimpleNamespace
 
+import boto3
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
@@ -30,6 +32,8 @@ from primacy.controller.preflight import controller_policy
 from primacy.controller.reader_balancer import name_of
 from primacy.controller.secret_store import Refused, applications
 from primacy.controller.secret_store.account import Account
+from primacy.node.monitor.cloudwatch.names import LOGS
+from tests.contract.provisioning.released_policy import access_key_for, released_actions
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 
 HERE, THERE, COPIES, ACCOUNT = "eu-central-1", "eu-west-1", "eu-north-1", "123456789012"
@@ -386,6 +390,71 @@ def test_released_log_groups_and_alarms_get_their_tags(shop):
     fill_cloudwatch(shop, body, **{"primacy:cluster": shop.name})
 
     assert shop.adopts(cloudwatch=True) == ["alarm", "dashboard", "log group"]
+
+
+@pytest.fixture
+def released(lab, shop, monkeypatch):
+    """The cluster `shop`, without primacy_tags, as a controller with the policy of 345bc99b sees it."""
+    monkeypatch.delenv("PRIMACY_TAGS")
+    key = access_key_for(shop("iam"), shop("sts"), released_actions())
+    session = boto3.session.Session(aws_access_key_id=key, aws_secret_access_key="x")
+    url = f"http://127.0.0.1:{lab.port}"
+    clients = functools.cache(lambda service, region: session.client(service, region, endpoint_url=url))
+    seen = Cluster(clients, shop.name, HERE, shop.root)
+    seen.owner = Owner(shop.name, HERE)
+    return seen
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+def test_with_hidden_tags_an_alarm_is_deleted_only_if_it_watches_the_cluster(shop, released, is_own):
+    watched = alarms(shop.name if is_own else "crm", "")[0]
+    shop("cloudwatch").put_metric_alarm(**watched | {"AlarmName": alarms(shop.name, "")[0]["AlarmName"]})
+
+    released.cloudwatch().remove()
+
+    assert shop.foreign(cloudwatch=True) == ([] if is_own else ["alarm"])
+
+
+def test_with_hidden_tags_a_log_group_is_used_but_never_deleted(shop, released):
+    shop.cloudwatch().prepare()
+
+    released.cloudwatch(retention_days=7).prepare()
+    released.cloudwatch(delete_logs=True).remove()
+
+    groups = shop("logs").describe_log_groups(logGroupNamePrefix=f"/primacy/{shop.name}/")["logGroups"]
+    assert [group["retentionInDays"] for group in groups] == [7] * len(LOGS)
+
+
+def test_with_hidden_tags_a_parameter_that_no_policy_names_is_not_overwritten(shop, released):
+    name = f"/primacy/{shop.name}/roles/app"
+    shop("ssm").put_parameter(Name=name, Value="theirs", Type="String")
+
+    with pytest.raises(Taken):
+        released.publish()
+
+    assert shop("ssm").get_parameter(Name=name)["Parameter"]["Value"] == "theirs"
+
+
+def test_a_policy_is_created_without_tags_only_if_the_next_run_will_recognize_it(shop, released):
+    with pytest.raises(ClientError, match="AccessDenied"):
+        released.publish(prefix=f"{shop.name}-west")
+
+    assert released.publish() == ["app"]
+    assert released.publish() == []
+    assert shop.foreign(**ROLES) == []
+
+
+@pytest.mark.parametrize("has_table", [True, False])
+def test_an_outage_of_dynamodb_is_tolerated_only_once_the_table_exists(shop, has_table, monkeypatch):
+    def is_down(**_):
+        raise EndpointConnectionError(endpoint_url="dynamodb")
+
+    if has_table:
+        list(lease_table.settle(shop, shop.owner, shop.name, TEMPLATE))
+    monkeypatch.setattr(shop("dynamodb"), "describe_table", is_down)
+
+    with contextlib.nullcontext() if has_table else pytest.raises(EndpointConnectionError):
+        assert shop.found(table=shop.name) == []
 
 
 def test_a_released_balancer_is_tagged_and_a_foreign_target_group_is_refused(lab, shop):

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from primacy.common.ownership import Owner
-from primacy.controller import aws, program
+from primacy.controller import aws, program, released_policy
 from primacy.controller.aws import Client
 from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
 from primacy.controller.network.dependents import Dependents
@@ -29,7 +29,12 @@ def run(client: Client, owner: Owner, step: str, request: dict[str, Any]) -> dic
         wanted = (request["services"], request["subnets"], request["group"])
         done = _apply(endpoints.interface_changes(vpc, owner, *wanted), check=check)
         if issuers := request.get("issuers"):
-            done["zones"] = issuer_zones.apply(client("route53"), vpc, owner, issuers, check=check)
+            zones = released_policy.if_allowed(
+                lambda: issuer_zones.apply(client("route53"), vpc, owner, issuers, check=check),
+                "an action on Route 53's hosted zones",
+                "the nodes may be unable to reach the issuers of IAM logins' tokens",
+            )
+            done["zones"] = zones or []
             done["changed"] |= bool(done["zones"])
         return done
     if not vpc.all(VPC):  # a named VPC may have been deleted since an earlier teardown

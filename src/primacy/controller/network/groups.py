@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
+from primacy.controller import released_policy
 from primacy.controller.aws import code_of, items, once_visible, where
 from primacy.controller.network.vpc import GROUP, Part, Vpc, contains, tagged
 
@@ -112,9 +113,8 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
     ids, revoked, changed = {}, [], False
     for group in groups:
         planned, name = plan(vpc, owner, group, vpc.blocks()), f"{owner.cluster}-{group['name']}"
-        changed |= bool(planned.missing or planned.stale)
-        revoked += [f"{name}: {rule}" for rule in sorted(planned.stale)]
         group_id = planned.group_id
+        stale = sorted(planned.stale)
         if not check:
             group_id = (
                 group_id
@@ -126,13 +126,19 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
                     TagSpecifications=tagged("security-group", owner, name),
                 )["GroupId"]
             )
-            _change_rules(vpc.ec2, owner, group_id, planned)
+            stale = _change_rules(vpc.ec2, owner, group_id, planned)
+        changed |= bool(planned.missing or stale)
+        revoked += [f"{name}: {rule}" for rule in stale]
         ids[group["name"]] = group_id
     return {"changed": changed, "ids": ids, "revoked": revoked}
 
 
-def _change_rules(ec2: EC2Client, owner: Owner, group_id: str, planned: Plan) -> None:
-    """Add first if the quota allows it, so that a network that moves to a wider rule is never shut out."""
+def _change_rules(ec2: EC2Client, owner: Owner, group_id: str, planned: Plan) -> list[Rule]:
+    """Return the rules that were revoked.
+
+    It adds first if the quota allows it, so that a network that moves to a wider rule is never shut out.
+    """
+    stale = sorted(planned.stale)
 
     def authorize() -> None:
         if planned.missing:
@@ -143,11 +149,12 @@ def _change_rules(ec2: EC2Client, owner: Owner, group_id: str, planned: Plan) ->
                 TagSpecifications=tagged("security-group-rule", owner),
             )
 
-    def revoke() -> None:
-        if planned.stale:
+    def revoke() -> list[Rule]:
+        if stale:
             ec2.revoke_security_group_ingress(
                 GroupId=group_id, SecurityGroupRuleIds=list(planned.stale.values())
             )
+        return stale
 
     try:
         authorize()
@@ -156,8 +163,9 @@ def _change_rules(ec2: EC2Client, owner: Owner, group_id: str, planned: Plan) ->
             raise
         revoke()
         authorize()
-    else:
-        revoke()
+        return stale
+    consequence = f"{group_id} still admits {', '.join(map(str, stale))}"
+    return released_policy.if_allowed(revoke, "ec2:RevokeSecurityGroupIngress", consequence) or []
 
 
 def _permission(group_id: str, rule: Rule) -> IpPermissionTypeDef:

@@ -11,7 +11,7 @@ from primacy.common.ownership import Owner, Standing
 from primacy.controller import aws, program
 from primacy.controller.aws import Client
 from primacy.controller.ownership import iam, network, services
-from primacy.controller.ownership.guard import Taken
+from primacy.controller.ownership.guard import Taken, complete_tags
 
 FINDERS = {"network": network.resources, "iam": iam.resources, "services": services.resources}
 
@@ -20,8 +20,8 @@ def run(client: Client, owner: Owner, request: dict[str, Any], *, tags: bool) ->
     found = [one for part, finder in FINDERS.items() for one in finder(client, owner, request[part])]
     problems = [str(Taken(one, owner)) for one in found if one.standing(owner) is Standing.FOREIGN]
     untagged = [one for one in found if one.missing_tags(owner)] if not problems else []
-    for resource in untagged if tags else ():
-        resource.add_tags(resource.missing_tags(owner))
+    if tags:
+        untagged = [one for one in untagged if complete_tags(one, owner)]
     return {
         "problems": problems,
         "untagged": [f"{one.kind} {one.name}" for one in untagged],

@@ -47,8 +47,8 @@ def refuse_foreign(owner: Owner, *resources: Resource | None) -> None:
 
 
 def complete_tags(resource: Resource | None, owner: Owner) -> bool:
-    """Add the missing tags. True if there were any."""
+    """Add the missing tags. True if any were added."""
     missing = resource.missing_tags(owner) if resource else {}
-    if resource and missing:
-        resource.add_tags(missing)
-    return bool(missing)
+    if not (resource and missing):
+        return False
+    return resource.add_tags(missing) is not False

@@ -31,7 +31,8 @@ def resources(client: Client, owner: Owner, request: Request) -> Iterator[Resour
 
 
 def _table(client: Client, _owner: Owner, request: Request) -> Found:
-    yield from lease_table.find(client, request["table"])
+    with lease_table.excusing_outage(client, request["table"]):
+        yield from lease_table.find(client, request["table"])
 
 
 def _bucket(client: Client, owner: Owner, request: Request) -> Found:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, tag_list, tags_from
+from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, Tags, tag_list, tags_from
+from primacy.controller import released_policy
 from primacy.controller.aws import items, unless
 from primacy.controller.ownership.guard import is_ours
 
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
     from mypy_boto3_ssm import SSMClient
     from mypy_boto3_ssm.type_defs import ListTagsForResourceRequestTypeDef
 
+TAGGING_POLICIES = ("iam:TagPolicy", "the applications' IAM policies")
+TAGGING_PARAMETERS = ("ssm:AddTagsToResource", "the parameters")
 _SECRET = re.compile(r':secretsmanager:([a-z0-9-]+):\d+:secret:(primacy/([^/"]+)/roles/([^"]+))-\?{6}"')
 
 
@@ -40,6 +44,11 @@ def policy_path(iam_path: str, cluster: str) -> str:
     return f"{iam_path}primacy/{cluster}/"
 
 
+def has_released_names(name: str, path: str, cluster: str, role: str) -> bool:
+    """True if a policy of this name and path is recognized without tags."""
+    return (name, path) == (policy_name(cluster, role), policy_path("/", cluster))
+
+
 def list_policies(iam: IAMClient) -> dict[str, PolicyTypeDef]:
     """Return the account's policies by lowercase name, which is unique whatever their paths."""
     pages = iam.get_paginator("list_policies").paginate(Scope="Local", PaginationConfig={"PageSize": 1000})
@@ -55,13 +64,18 @@ def find_policy(iam: IAMClient, listed: PolicyTypeDef | None) -> Policy | None:
     version = iam.get_policy_version(PolicyArn=arn, VersionId=listed["DefaultVersionId"])["PolicyVersion"]
     found = _SECRET.search(json.dumps(version["Document"]))
     region, secret, cluster, role = found.groups() if found else ("",) * 4
-    released = (policy_name(cluster, role), policy_path("/", cluster))
-    is_released = (listed["PolicyName"], listed["Path"]) == released
+    is_released = has_released_names(listed["PolicyName"], listed["Path"], cluster, role)
+
+    def add_tags(tags: Tags) -> bool:
+        owner = Owner.from_environment(cluster, region)
+        call = partial(iam.tag_policy, PolicyArn=arn, Tags=tag_list(tags))
+        return released_policy.tag(owner, call, *TAGGING_POLICIES) is not None
+
     resource = Resource(
         "IAM policy",
         listed["PolicyName"],
         tags_from(iam.list_policy_tags(PolicyArn=arn)["Tags"]),
-        lambda tags: iam.tag_policy(PolicyArn=arn, Tags=tag_list(tags)),
+        add_tags,
         "IAM's names are unique in an account, so choose another primacy_iam_prefix.",
         implied_tags={CLUSTER: cluster, REGION: region} if is_released else {},
     )
@@ -70,16 +84,33 @@ def find_policy(iam: IAMClient, listed: PolicyTypeDef | None) -> Policy | None:
 
 def find_parameter(ssm: SSMClient, owner: Owner, secret: str, policy: Policy | None) -> Resource | None:
     """A released parameter has no tags, but its role's policy named it before it was created."""
-    named: ListTagsForResourceRequestTypeDef = {"ResourceType": "Parameter", "ResourceId": f"/{secret}"}
-    found = unless(lambda: ssm.list_tags_for_resource(**named), "InvalidResourceId")
+    name = f"/{secret}"
+    named: ListTagsForResourceRequestTypeDef = {"ResourceType": "Parameter", "ResourceId": name}
+    is_named = policy and policy.names_a_parameter and is_ours(policy.resource, owner)
+
+    def read_tags() -> Tags:
+        listed = released_policy.if_allowed(
+            lambda: ssm.list_tags_for_resource(**named),
+            "ssm:ListTagsForResource",
+            "the cluster's parameters are recognized by its IAM policies, and their tags stay as they are",
+        )
+        if listed is not None:
+            return tags_from(listed["TagList"])
+        ssm.get_parameter(Name=name)  # raises if there is none
+        return owner.tags() if is_named else {}
+
+    def add_tags(tags: Tags) -> bool:
+        call = partial(ssm.add_tags_to_resource, **named, Tags=tag_list(tags))
+        return released_policy.tag(owner, call, *TAGGING_PARAMETERS) is not None
+
+    found = unless(read_tags, "InvalidResourceId", "ParameterNotFound")
     if found is None:
         return None
-    is_named = policy and policy.names_a_parameter and is_ours(policy.resource, owner)
     return Resource(
         "parameter",
-        f"/{secret}",
-        tags_from(found["TagList"]),
-        lambda tags: ssm.add_tags_to_resource(**named, Tags=tag_list(tags)),
+        name,
+        found,
+        add_tags,
         "remove the role from primacy_secrets_parameters, or choose another primacy_cluster.",
         implied_tags={CLUSTER: owner.cluster} if is_named else {},
     )
