@@ -18,6 +18,7 @@ class FilterModule:
             "pool_backlog": pooling.backlog_multiplier,
             "pgpool_lines": refusing(pooling.pgpool_lines),
             "pgpool_splits": refusing(pooling.pgpool_splits),
+            "pgpool_splits_by_default": pooling.pgpool_splits_by_default,
             "pgpool_user_redirects": refusing(pooling.pgpool_user_redirects),
             "pgbouncer_lines": refusing(pooling.pgbouncer_lines),
             "pooler_hba_lines": refusing(pooler_hba.lines),

@@ -5,7 +5,8 @@ pgpool_secrets_dir: "{{ primacy_secrets_dir }}"
 pgpool_writer: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | map(attribute='vip') | first }}"
 pgpool_readers: "{{ primacy_endpoints | selectattr('name', 'equalto', 'reader') | list }}"
 # Roles whose reads go to the readers. A failed read does not abort their transactions.
-pgpool_split_roles: []
+# Unset: none, but a pooler that splits every role's reads continues to (tasks/splitting.yml).
+pgpool_split_roles: null
 # The writer's share of the reads.
 pgpool_writer_weight: "{{ 0 if pgpool_readers else 1 }}"
 # The CA that signed the servers' certificates.

@@ -1,6 +1,9 @@
 ---
-- name: Report readers that get no reads
-  ansible.builtin.import_tasks: report_readers.yml
+- name: Decide whose reads are split
+  ansible.builtin.import_tasks: splitting.yml
+  vars:
+    pgpool__root: ""
+    pgpool__peers: "{{ primacy_pool_hosts | reject('equalto', inventory_hostname) | list }}"
 
 - name: Write the pgpool configuration, pool_hba.conf and the unit
   file_set:

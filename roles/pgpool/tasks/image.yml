@@ -1,7 +1,10 @@
 ---
 # Writes the build context into pgpool_image_dir: the same files as on a host, except the certificate and key.
-- name: Report readers that get no reads
-  ansible.builtin.import_tasks: report_readers.yml
+- name: Decide whose reads are split
+  ansible.builtin.import_tasks: splitting.yml
+  vars:
+    pgpool__root: "{{ pgpool_image_dir | expanduser }}/root"
+    pgpool__peers: []
 
 - name: Write the Dockerfile
   file_set:

@@ -46,10 +46,29 @@ def backlog_multiplier(clients: int, served: int) -> int:
     return -(-int(clients) // int(served))
 
 
-def pgpool_lines(settings: Settings) -> list[str]:
-    """Render settings for pgpool.conf, but not the user redirects. Raises Refused for the role's own."""
-    others = {name: value for name, value in (settings or {}).items() if name != _BY_USER}
-    return _lines("pgpool_settings", others, conf.quoted)
+def pgpool_lines(settings: Settings, *, with_user_redirects: bool = False) -> list[str]:
+    """Render settings for pgpool.conf. Raises Refused for the role's own.
+
+    The user redirects are normally left to `pgpool_user_redirects`.
+    """
+    rendered = dict(settings or {})
+    if not with_user_redirects:
+        rendered.pop(_BY_USER, None)
+    return _lines("pgpool_settings", rendered, conf.quoted)
+
+
+def pgpool_splits_by_default(installed_conf: str) -> bool:
+    """Return whether a pgpool.conf splits every role's reads, as before `pgpool_split_roles` existed.
+
+    Since then, the role's load_balance_mode is directly followed by the list of users. Later lines of either
+    name come from pgpool_settings.
+    """
+    found = re.search(r"^load_balance_mode = (\w+)\n(.*)", installed_conf, re.MULTILINE)
+    if found is None:
+        return False
+
+    mode, next_line = found.groups()
+    return mode == "on" and not next_line.startswith(_BY_USER)
 
 
 def pgpool_splits(split_roles: Sequence[str] | None, settings: Settings) -> bool:

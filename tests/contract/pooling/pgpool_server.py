@@ -45,15 +45,21 @@ GRANT ALL ON items, notes TO PUBLIC
 """
 
 
-def configuration(**variables: object) -> str:
-    """Return pgpool.conf as the role writes it for an inventory with these variables."""
+def configuration(release: str = "", **variables: object) -> str:
+    """Return pgpool.conf as the role, or that of a release, writes it for these inventory variables."""
+
+    def read(path: str) -> str:
+        if not release:
+            return (ROLE / path).read_text()
+        return subprocess.check_output(("git", "show", f"{release}:roles/pgpool/{path}"), cwd=ROOT, text=True)
+
     if not AnsibleCollectionConfig.collection_finder:
         init_plugin_loader([str(ROOT / "playbooks/collections")])
     known: dict[str, Any] = {"ansible_managed": "", "primacy_audit": False, "pgpool_poolers": 1}
-    for file in (ROLE / "defaults/main.yml", ROLE / "vars/main.yml", SHARED_DEFAULTS):
-        values = yaml.safe_load(file.read_text())
+    for text in (read("defaults/main.yml"), read("vars/main.yml"), SHARED_DEFAULTS.read_text()):
+        values = yaml.safe_load(text)
         known = {k: trust_as_template(v) if isinstance(v, str) else v for k, v in values.items()} | known
-    template = trust_as_template((ROLE / "templates/pgpool.conf.j2").read_text())
+    template = trust_as_template(read("templates/pgpool.conf.j2"))
     return str(Templar(DataLoader(), known | variables).template(template, escape_backslashes=False))
 
 
@@ -72,10 +78,10 @@ class Servers:
         return psycopg.connect(host=PRIMARY, port=self.port, user="postgres", autocommit=True)
 
     @contextmanager
-    def pgpool(self, **variables: object) -> Iterator[int]:
+    def pgpool(self, **variables: Any) -> Iterator[int]:
         """Run pgpool, without TLS and passwords, and yield its port."""
         port, conf = free_port(), self.place / "pgpool.conf"
-        inventory = {
+        inventory: dict[str, Any] = {
             "pgpool_writer": PRIMARY,
             "pgpool_readers": [{"host": STANDBY}],
             "pgpool_postgres_port": self.port,
