@@ -376,6 +376,15 @@ argument_specs:
         elements: str
         default: "`[]`"
         description: Roles whose login is also published as a SecureString in Parameter Store.
+      primacy_secrets_host:
+        type: str
+        default: "`name`, but published secrets keep their virtual IP"
+        choices: ["", name, vip]
+        description:
+          - >-
+            The `host` in the [applications' secrets](../how-to/settings-and-secrets.md#logins-for-applications): `name` for the writer's
+            DNS name or load balancer if it has one, or `vip` for its virtual IP.
+          - Writes a new version of each secret.
       primacy_secrets_dir:
         type: path
         default: "`inventory/NAME/.secrets`"

@@ -15,7 +15,10 @@ from primacy.common.errors import Failure
 from primacy.controller.secret_store import applications
 from primacy.controller.secret_store.account import Account
 from primacy.inventory import Refused, hba, roles, rotation, secret_store
+from primacy.node.rotation import secret
 
+VIP = "172.16.52.1"
+NAME = "shop.db.internal"
 OF_APP = "primacy/main/roles/app"
 POLICY = "arn:aws:iam::123456789012:policy/primacy/main/primacy-main.app"
 WITH_A_PARAMETER, ROTATING = APP | {"has_parameter": True}, APP | {"rotates": True}
@@ -35,7 +38,7 @@ def test_secret_and_parameter_have_the_shape_of_rds_and_follow_the_directory(
     first.write({"passwords/app": "two\n", "ca.crt": "x" * 5000})
     assert first.step("publish", WITH_A_PARAMETER)
 
-    where = {"engine": "postgres", "host": "172.16.52.1", "port": 5432, "dbname": "shop"}
+    where = {"engine": "postgres", "host": "172.16.52.1", "dns_name": "", "port": 5432, "dbname": "shop"}
     assert first.login("app") == where | {"username": "app", "password": "two", "ca": "x" * 5000}
     parameter = lab.client("ssm").get_parameter(Name=f"/{OF_APP}", WithDecryption=True)["Parameter"]
     assert (parameter["Type"], json.loads(parameter["Value"])) == ("SecureString", first.login("app"))
@@ -143,6 +146,44 @@ def test_the_host_is_the_writers_load_balancer_unless_it_has_a_dns_name(lab: Lab
         hosts.append(first.login("app")["host"])
 
     assert hosts == ["writer-shop.elb.example", "shop.db.internal"]
+
+
+def as_released(controller: Controller, role: str, host: str) -> None:
+    """Rewrite a secret as 345bc99b and c2989b77 wrote it."""
+    login = controller.login(role) | {"host": host}
+    del login["dns_name"]
+    controller.manager.put_secret_value(SecretId=f"primacy/main/roles/{role}", SecretString=json.dumps(login))
+
+
+@pytest.mark.parametrize(
+    ("published", "choice", "host"),
+    [(VIP, "", VIP), (NAME, "", NAME), (VIP, "name", NAME), (NAME, "vip", VIP)],
+)
+def test_a_released_secret_keeps_its_host_until_the_inventory_chooses(
+    first: Controller, published: str, choice: str, host: str
+) -> None:
+    first.step("publish", ROTATING)
+    as_released(first, "app", published)
+    new_role = APP | {"name": "web"}
+
+    first.step("publish", ROTATING, writer_name=NAME, host_choice=choice)
+    first.step("publish", ROTATING, new_role, writer_name=NAME, host_choice=choice)
+
+    for role in ("app", "web"):
+        assert (first.login(role)["host"], first.login(role)["dns_name"]) == (host, NAME)
+
+
+def test_a_kept_host_outlasts_the_nodes_rotation(first: Controller) -> None:
+    first.step("publish", ROTATING)
+    as_released(first, "app", VIP)
+    first.step("publish", ROTATING, writer_name=NAME)
+
+    on_node = secret.Secret(first.manager, OF_APP)
+    current = on_node.read()[secret.CURRENT]
+    on_node.publish(on_node.stage(current, "app_a", "new", now=1e9), current)
+
+    assert not first.step("publish", ROTATING, writer_name=NAME)
+    assert [first.login("app")[key] for key in ("username", "host", "dns_name")] == ["app_a", VIP, NAME]
 
 
 def checked(controller: Controller, **keys: Any) -> bool | str:

@@ -1,4 +1,4 @@
-"""The applications' secret names the writer's load balancer only while it serves."""
+"""The playbooks publish the writer's load balancer only while it serves, and keep a released `host`."""
 
 from __future__ import annotations
 
@@ -8,10 +8,17 @@ import pytest
 import yaml
 from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.roles.region import ROOT, Region
-from tests.unit.secrets.controllers import Controller
+from tests.unit.secrets.controllers import APP, Controller
+from tests.unit.secrets.test_applications import NAME, VIP, as_released
 
 pytestmark = pytest.mark.playbook
 
+PUBLISH = """
+- hosts: localhost
+  gather_facts: false
+  tasks:
+    - ansible.builtin.include_role: {name: cluster_secrets, tasks_from: publish}
+"""
 # The steps of site.yml in its order, without those on hosts.
 SITE = """
 - hosts: localhost
@@ -56,3 +63,27 @@ def test_the_secret_follows_the_registration_and_the_deletion(
 
     assert first.login("app")["host"] == settings["primacy_vip_writer"]
     assert (elb.describe_load_balancers()["LoadBalancers"], list(first.root.glob("writer-*"))) == ([], [])
+
+
+def test_the_playbook_warns_while_a_released_secret_keeps_its_virtual_ip(
+    lab: Lab, first: Controller, tmp_path: Path
+) -> None:
+    first.step("publish", APP)
+    as_released(first, "app", VIP)
+    region = Region(lab, tmp_path)
+    (tmp_path / "publish.yml").write_text(PUBLISH)
+    settings = {
+        "primacy_cluster": "main",
+        "primacy_secrets": "secrets-manager",
+        "primacy_secrets_dir": str(first.root),
+        "primacy_vip_writer": VIP,
+        "primacy_writer_dns": {"name": NAME},
+    }
+
+    assert "SecretHostKept" in region.run(tmp_path / "publish.yml", **settings)
+    assert first.login("app")["host"] == VIP
+
+    assert "SecretHostKept" not in region.run(
+        tmp_path / "publish.yml", **settings, primacy_secrets_host="name"
+    )
+    assert first.login("app")["host"] == NAME

@@ -37,6 +37,7 @@ primacy_deletion_protection: false
 primacy_copy_of: ""
 primacy_secrets: directory
 primacy_secrets_parameters: []
+primacy_secrets_host: ""
 primacy_check_port: 0
 primacy_replicas: {}
 primacy_monitor_port: "{{ 8012 if primacy_check_port | int == 8011 else 8011 }}"

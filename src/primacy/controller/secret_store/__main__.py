@@ -1,8 +1,8 @@
 """Run one step for roles/cluster_secrets. The result never contains a secret.
 
 The request has `region`, `cluster`, `directory`, `check_mode`, and for the steps that need them `roles`,
-`endpoints`, `writer_name`, `writer_balancer`, `iam_prefix`, `iam_path`, `checks_permissions`, the fields of
-`applications.Server`, and the arguments of `applications.check`.
+`endpoints`, `writer_name`, `writer_balancer`, `host_choice`, `iam_prefix`, `iam_path`, `checks_permissions`,
+the fields of `applications.Server`, and the arguments of `applications.check`.
 """
 
 from __future__ import annotations
@@ -34,22 +34,34 @@ def run(step: str, copy: WorkingCopy, request: dict[str, Any]) -> bool:
     if step == "publish":
         # An outdated copy would publish an old password over a new one.
         copy.check_current()
-        writer = next(one for one in request["endpoints"] if one.get("leads_to", "primary") == "primary")
-        # Only the name follows a switchover between regions, and the virtual IP does not cross a peering.
-        host = request.get("writer_name") or request.get("writer_balancer") or writer["vip"]
         names = applications.Names(
             request.get("iam_prefix") or copy.account.cluster, request.get("iam_path") or "/"
         )
-        server = applications.Server(
-            host, int(writer["port"]), request.get("has_passwords", True), request.get("locked_out", ())
-        )
-        return bool(applications.publish(copy.account, copy.root, roles, server, names))
+        return bool(applications.publish(copy.account, copy.root, roles, _server(request), names))
     if step == "move-out":
         return moves.move_out(copy, roles)
     return {"store": WorkingCopy.store, "move-in": moves.move_in, "delete": moves.delete}[step](copy)
 
 
-def main(step: str, region: str, cluster: str, directory: str, **request: Any) -> dict[str, bool]:
+def _server(request: dict[str, Any]) -> applications.Server:
+    """Describe the server to publish. `host_choice` is `primacy_secrets_host`."""
+    writer = next(one for one in request["endpoints"] if one.get("leads_to", "primary") == "primary")
+    dns_name = request.get("writer_name") or ""
+    choice = request.get("host_choice")
+
+    # Only the name follows a switchover between regions, and the virtual IP does not cross a peering.
+    name = dns_name or request.get("writer_balancer")
+    return applications.Server(
+        host=name if name and choice != "vip" else writer["vip"],
+        port=int(writer["port"]),
+        dns_name=dns_name,
+        kept_host=writer["vip"] if dns_name and not choice else "",
+        has_passwords=request.get("has_passwords", True),
+        locked_out=request.get("locked_out", ()),
+    )
+
+
+def main(step: str, region: str, cluster: str, directory: str, **request: Any) -> dict[str, Any]:
     try:
         account = Account(aws.session(region), cluster)
         if step == "check":
@@ -57,7 +69,11 @@ def main(step: str, region: str, cluster: str, directory: str, **request: Any) -
             ends = applications.check(account, roles, request["without_login"], request["ending"])
             return {"changed": False, "ends_a_rotation": ends}
         with opened(account, Path(directory)) as copy:
-            return {"changed": run(step, copy, request)}
+            result: dict[str, Any] = {"changed": run(step, copy, request)}
+        if step == "publish" and _server(request).kept_host:
+            roles = [applications.Role(**role) for role in request["roles"]]
+            result["keeping_the_vip"] = applications.roles_keeping_the_vip(account, roles)
+        return result
     except (*aws.ERRORS, OSError) as error:
         raise Failure(
             "SecretsUnavailable",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import json
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -52,6 +53,8 @@ class Server:
 
     host: str
     port: int
+    dns_name: str = ""
+    kept_host: str = ""  # instead of `host`, for the roles that `roles_keeping_the_vip` returns
     has_passwords: bool = True  # this run has applied the directory's
     locked_out: Collection[str] = ()  # the roles that cannot log in
 
@@ -89,6 +92,32 @@ def check(
     return found
 
 
+def roles_keeping_the_vip(account: Account, roles: list[Role]) -> list[str]:
+    """Return the roles whose `host` stays the virtual IP, although the cluster has a DNS name.
+
+    Earlier releases published the virtual IP in any case. A role without a secret follows the others.
+    """
+    keeping = []
+    unpublished = []
+    for role in roles:
+        secret = account.secret(f"roles/{role.name}")
+        current = secret.read() if secret.describe() else None  # refuses a foreign one
+        if current is None:
+            unpublished.append(role.name)
+        elif _prefers_the_vip(json.loads(current.value)):
+            keeping.append(role.name)
+    return keeping + unpublished if keeping else []
+
+
+def _prefers_the_vip(login: dict[str, Any]) -> bool:
+    """An empty `dns_name` shows that there was no name to publish. Earlier releases omit the field."""
+    try:
+        ipaddress.ip_address(login.get("host", ""))
+    except ValueError:
+        return False
+    return login.get("dns_name") != ""
+
+
 def publish(account: Account, root: Path, roles: list[Role], server: Server, names: Names) -> list[str]:
     """Write what differs, and return the names of the roles for which something did. Raises Taken.
 
@@ -96,12 +125,14 @@ def publish(account: Account, root: Path, roles: list[Role], server: Server, nam
     """
     iam, owner, changed = account.client("iam"), account.owner, []
     policies = published.list_policies(iam)
+    keeping = roles_keeping_the_vip(account, roles) if server.kept_host else []
     for role in roles:
         if not (root / "passwords" / role.password_file).is_file():
             continue  # declared since site.yml last ran, so PostgreSQL does not have it either
         login = {
             "engine": "postgres",
-            "host": server.host,
+            "host": server.kept_host if role.name in keeping else server.host,
+            "dns_name": server.dns_name,
             "port": server.port,
             "dbname": role.dbname,
             "username": role.name,
