@@ -61,7 +61,7 @@
   when:
     - primacy_pooler == 'pgpool' and not ansible_check_mode
     - pgpool_readers | default(primacy_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0
-    - pgpool_split_roles | default([]) | primacy.primacy.pgpool_splits(pgpool_settings | default({}))
+    - pgpool_split_roles | default([], true) | primacy.primacy.pgpool_splits(pgpool_settings | default({}))
 
 - name: Warn of settings that harm pgpool's sessions
   ansible.builtin.debug:

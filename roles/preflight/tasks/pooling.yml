@@ -47,5 +47,5 @@
       {{ postgresql_hba_entries | default([]) | primacy.primacy.pooler_hba_warnings(preflight_pooler)
       + (pgpool_settings | default({}) | primacy.primacy.pgpool_warnings(postgresql_settings | default({}),
       pgpool_readers | default(preflight_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0
-      and pgpool_split_roles | default([]) | primacy.primacy.pgpool_splits(pgpool_settings | default({})))
+      and pgpool_split_roles | default([], true) | primacy.primacy.pgpool_splits(pgpool_settings | default({})))
       if preflight_pooler == 'pgpool' else []) }}
