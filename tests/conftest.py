@@ -5,10 +5,13 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import sys
+from pathlib import Path
 
 import pytest
 from hypothesis import settings
 
+from .runner import machine
 from .support.unsafe import UNSAFE, Unsafe
 
 # A busy machine is no defect: an example may take as long as it takes, and a failing one can be replayed.
@@ -18,6 +21,10 @@ settings.load_profile("primacy")
 # Without keys the SDK would ask the metadata service of the machine that the tests run on.
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
+# Tests start the venv's programs by name, also if it is not activated.
+if (_programs := str(Path(sys.executable).parent)) not in os.get_exec_path():
+    os.environ["PATH"] = os.pathsep.join((_programs, *os.get_exec_path()))
+
 # A shell starts background jobs with SIGINT ignored, and the programs under test would inherit that.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -26,6 +33,25 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 UNSAFE_STATUS = 70
 _unsafe: list[str] = []
 _uncollected: list[str] = []
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--fail-unmet", action="store_true", help="fail the tests that this machine cannot run")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Skip a test whose marks require something that this machine lacks."""
+    requirements = [requirement for mark in item.iter_markers("needs") for requirement in mark.args]
+    if item.get_closest_marker("lab") or item.get_closest_marker("long"):
+        requirements.insert(0, machine.LAB)
+
+    for reason in filter(None, map(machine.lacks, requirements)):
+        if item.config.getoption("--fail-unmet"):
+            pytest.fail(reason, pytrace=False)
+        item.user_properties.append((machine.UNMET, reason))
+        item.add_marker(pytest.mark.skip(reason=reason))  # unlike pytest.skip(), it reports the test's place
+        return
 
 
 def pytest_collection_finish() -> None:

@@ -26,6 +26,7 @@ from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed
 from primacy.common.wait import poll
 from primacy.node.ctl.doctor.host import observe_with_retries
+from tests.runner import machine
 from tests.support.certificates import Authority
 
 from .namespaces import entered, node_with_neighbours
@@ -41,8 +42,10 @@ SOON_S = 180.0
 
 
 def newest_bin_dir() -> Path:
-    """Fails the test where there is none: a promise that was not tried must not look kept."""
+    """As root, fails the test where there is none: a promise that was not tried must not look kept."""
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda p: int(p.parts[4]))
+    if not found and (reason := machine.lacks(machine.ROOT_USER)):
+        pytest.skip(reason, allow_module_level=True)  # some files call this before their marks apply
     if not found:
         pytest.fail("no PostgreSQL server programs below /usr/lib/postgresql; ./run test installs them")
     return found[-1].parent

@@ -12,11 +12,12 @@ import sys
 from pathlib import Path
 from typing import NoReturn
 
-from . import checkout, fixed, owners, plans, times
+from . import checkout, fixed, machine, owners, plans, times
 from .features import FEATURES, ROOT, SCENARIOS
 from .jobs import PYTEST, Job
+from .left_out import LeftOut
 from .results import WHOLE, Results
-from .resume import Keeper, Options, resume
+from .resume import FAILED, UNFINISHED, Keeper, Options, resume
 from .run import Run, new_logs
 
 PARTS = ("quick", "changed", "full", "lab", "roles", "long", "features")
@@ -57,7 +58,21 @@ def run(jobs: list[Job], part: str = WHOLE, budget_s: float = 0) -> int:
     results, keep = Results(), lambda _: None
     with contextlib.suppress(checkout.GitFailed):
         keep = Keeper(results)
-    return int(not Run(jobs, results, keep, part).to_the_end(budget_s=budget_s))
+
+    left_out = LeftOut()
+    this_run = Run(left_out.runnable_jobs(jobs), results, keep, part)
+    has_passed = this_run.to_the_end(budget_s=budget_s)
+    left_out.add_skipped(this_run.records)
+    return conclude(0 if has_passed else FAILED, left_out)
+
+
+def conclude(status: int, left_out: LeftOut, if_incomplete: int = 0) -> int:
+    """Name what this machine could not run, and return the exit status."""
+    for line in left_out.report():
+        print(line)
+    if left_out and machine.is_ci():
+        return FAILED
+    return status or (if_incomplete if left_out else 0)
 
 
 def resumable(part: str, words: list[str]) -> int:
@@ -91,7 +106,10 @@ def resumable(part: str, words: list[str]) -> int:
         if words:
             only_pytest(with_files(files, words))
         plan = functools.partial(plans.of_files, needs_success=part == "changed")
-        return resume(files, plan, options, Results())
+        left_out = LeftOut()
+        runnable = left_out.runnable_files(files)
+        status = resume(runnable, plan, options, Results(), on_records=left_out.add_skipped)
+        return conclude(status, left_out, if_incomplete=0 if options.dry_run else UNFINISHED)
     except checkout.GitFailed as error:
         refuse(
             str(error), f"`./run test {part}` needs a Git clone{' with that commit' * bool(options.since)}"
@@ -141,8 +159,10 @@ def with_files(files: list[str], words: list[str]) -> list[str]:
 
 
 def only_pytest(words: list[str]) -> NoReturn:
+    strict = ["--fail-unmet"] if machine.is_ci() else []
+    command = [*PYTEST, "-o", "testpaths=tests", *strict, *words]  # a bare `pytest` has only the unit tests
     sys.stdout.flush()
-    os.execve(PYTEST[0], [*PYTEST, *words], os.environ | {times.FILE: str(new_logs() / times.TIMES)})  # noqa: S606
+    os.execve(PYTEST[0], command, os.environ | {times.FILE: str(new_logs() / times.TIMES)})  # noqa: S606
 
 
 if __name__ == "__main__":

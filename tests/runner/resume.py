@@ -13,6 +13,7 @@ from .features import ROOT
 from .jobs import Job
 from .results import PASSED, Results
 from .run import Run
+from .times import Record
 
 FAILED, UNFINISHED = 1, 3  # exit statuses
 
@@ -58,6 +59,7 @@ def resume(
     options: Options,
     results: Results,
     root: Path = ROOT,
+    on_records: Callable[[list[Record]], None] = lambda _: None,
 ) -> int:
     """Run those of `files` that are left, report what still is, and return the exit status."""
     keep = Keeper(results, root)
@@ -76,6 +78,7 @@ def resume(
         print(f"{len(left)} of {len(files)} files are left to run on tree {keep.tree}")
         run = Run(plan(left), results, keep, root=root)
         run.to_the_end(options.minutes * 60)
+        on_records(run.records)
         outcomes, has_failed = earlier | results.outcomes(keep.tree), run.has_failed
     left = [file for file in files if outcomes.get(file) not in PASSED]
     if not left and not has_failed:

@@ -56,7 +56,7 @@ class Run:
         self._running = [Running(job, self._logs, root) for job in jobs]
         self._part = part
         self._estimate = progress.Estimate(results.durations(part), whole=part in (WHOLE, "lab"))
-        self._records: list[times.Record] = []
+        self.records: list[times.Record] = []
         self._kept: dict[str, str] = {}
         self._began, self._stop_at_s = time.monotonic(), math.inf
 
@@ -112,13 +112,13 @@ class Run:
             if left and self._elapsed_s() - shown_at_s >= PROGRESS_EVERY_S:
                 shown_at_s = self._elapsed_s()
                 files = [file for one in self._running for step in one.job.steps for file in step.files]
-                done = f"{len(self._records)} tests, {len(self._outcomes())} of {len(files)} files done"
+                done = f"{len(self.records)} tests, {len(self._outcomes())} of {len(files)} files done"
                 names = ", ".join(one.job.name for one in left if one.verdict == "running")
                 self._say(f"{done}; {self._time_left(left)} left; running: {names}")
 
     def _read_records(self) -> None:
-        for record in times.read(self._logs / times.TIMES, skip=len(self._records)):
-            self._records.append(record)
+        for record in times.read(self._logs / times.TIMES, skip=len(self.records)):
+            self.records.append(record)
             if record.outcome == "failed":
                 self._say(f"failed, try {record.attempt}: {record.test}")
         outcomes = self._outcomes().items() - self._kept.items()
@@ -127,7 +127,7 @@ class Run:
             self._kept |= new
 
     def _outcomes(self) -> dict[str, str]:
-        states = progress.by_file(self._records)
+        states = progress.by_file(self.records)
         found = {file: state.outcome for file, state in states.items() if state.outcome}
         for one in self._running:
             files = (file for step, _ in one.passed for file in step.files)
@@ -144,12 +144,12 @@ class Run:
         found: dict[str, float] = {}
         for step, wall_s in (passed for one in self._running for passed in one.passed):
             found |= dict.fromkeys(step.files, wall_s if len(step.files) == 1 else 0.0)
-        states = progress.by_file(self._records)
+        states = progress.by_file(self.records)
         return found | {file: state.wall_s for file, state in states.items() if state.outcome in PASSED}
 
     def _time_left(self, jobs: list[Running]) -> str:
         return report.roughly(
-            self._estimate.of_jobs((o.rest() for o in jobs), progress.by_file(self._records))
+            self._estimate.of_jobs((o.rest() for o in jobs), progress.by_file(self.records))
         )
 
     def _remove_labs(self) -> None:
@@ -171,8 +171,8 @@ class Run:
         budget = f", with a budget of {report.minutes(budget_s)} on two cores" if budget_s else ""
         took = "Stopped after" if any(one.verdict == "stopped" for one in self._running) else "Took"
         print(f"\n{took} {report.minutes(self._elapsed_s())}{budget}. Failed jobs: {failed}")
-        print(*report.summary(self._records, times.read(self._results.second_tries)), sep="\n")
-        for record in report.second_tries(self._records):
+        print(*report.summary(self.records, times.read(self._results.second_tries)), sep="\n")
+        for record in report.second_tries(self.records):
             record.append_to(self._results.second_tries)
 
     def _elapsed_s(self) -> float:

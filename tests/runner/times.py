@@ -21,6 +21,7 @@ import pytest
 from ec2_lab.daemon import Process
 from ec2_lab.hosts.cgroups import lab_cgroup
 from ec2_lab.model import LabPaths
+from tests.runner.machine import UNMET
 from tests.support.unsafe import UNSAFE
 
 # Set by the runner; without the first, nothing is recorded.
@@ -43,6 +44,7 @@ class Record:
     error: str = ""
     tests_in_file: int = 1  # as selected for this attempt
     unsafe: bool = False
+    unmet: str = ""  # why this machine cannot run the test
 
     @property
     def file(self) -> str:
@@ -120,6 +122,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
                 crash.message.partition("\n")[0][:200] if crash else "",
                 _tests_by_file[item.path],
                 UNSAFE in item.user_properties,
+                str(dict(item.user_properties).get(UNMET, "")),
             ).append_to(Path(file))
             if decisive.failed:
                 _log_failure(reports[-1], decisive, Path(file).with_name(FAILURES))

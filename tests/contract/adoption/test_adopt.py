@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 import tempfile
@@ -19,7 +18,7 @@ from primacy.node.ctl import adopt
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.unit.roles.programs import ROLES
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import tempfile
 import time
@@ -22,7 +21,7 @@ from tests.contract.failover.test_killed_starts import killed_at
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, all_received, look, two_nodes, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 # Away while there is a file `away`. It takes a segment again that it has, and refuses another of that name.
 TAKE = "if test -e {0}/%f; then cmp -s %p {0}/%f; else cp %p {0}/.%f && mv {0}/.%f {0}/%f; fi"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import pwd
 import shlex
 import shutil
@@ -29,10 +28,7 @@ from tests.contract.namespaces import node_with_neighbours
 from tests.contract.postgres_nodes import USER, Node, certificates, make_node, newest_bin_dir, until
 from tests.support.seals import SealsNothing
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-]
+pytestmark = pytest.mark.lab
 
 SOURCES = Path(__file__).parents[3] / "src"
 HELD = HeldLease(

@@ -24,6 +24,8 @@ from primacy.node.ctl import main as ctl
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
 from tests.unit.backup.test_turns import Referee
 
+pytestmark = pytest.mark.needs("root")
+
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:

@@ -14,6 +14,8 @@ from rehearsal.benchmarks.archive import agent, archive_command
 from rehearsal.waiting import wait_for
 from tests.contract.archived_server import CLUSTER, archived_server
 
+pytestmark = pytest.mark.needs("root")
+
 SOON_S = 20  # less than an upload's own time limit
 
 

@@ -5,9 +5,13 @@ from __future__ import annotations
 import re
 import shutil
 
+import pytest
+
 from rehearsal.cluster import ROOT
 from rehearsal.waiting import wait_for
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
+
+pytestmark = pytest.mark.needs("root")
 
 PRINTED = re.compile(r"^    runuser -u postgres -- (pgbackrest .*)$", re.M)
 ARCHIVED = "select last_archived_wal from pg_stat_archiver"

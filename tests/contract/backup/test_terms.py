@@ -27,7 +27,7 @@ from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
 from tests.unit.backup.test_turns import Referee
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 
 class Cluster:

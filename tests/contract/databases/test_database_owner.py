@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import sys
 from dataclasses import replace
 from types import SimpleNamespace
@@ -31,7 +30,7 @@ from tests.support.postgres_plan import PLAN
 from tests.unit.roles.programs import ROLES
 
 __all__ = ["owned", "planted"]
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 Json = dict[str, Any]
 PERMITTED: Any = SimpleNamespace(why_stop=lambda **_: "", term=0)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import time
 from dataclasses import replace
@@ -33,7 +32,7 @@ from tests.contract.postgres_nodes import until
 from tests.support.postgres_plan import PLAN
 
 __all__ = ["owned", "planted"]
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 # The directory is left out: it has no part in the sessions.
 LDAP_SYNC = """

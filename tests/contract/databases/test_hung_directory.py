@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import select
 import shutil
 import socket
@@ -19,7 +18,7 @@ from tests.contract.databases.test_settings_rendered import as_postgres, free_po
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.unit.roles.programs import ROLES
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 PATIENCE_S = 40  # without timeouts, a login waits for as long as the listener is open
 METHODS = {

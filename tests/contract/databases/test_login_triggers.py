@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 import psycopg
 import pytest
 
@@ -14,7 +12,7 @@ from primacy.node.backup import markers, runner
 from primacy.node.backup.settings import Settings
 from tests.contract.upgrade.linked_nodes import create, node
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 TRIGGER = """
 CREATE TABLE logins (name text);

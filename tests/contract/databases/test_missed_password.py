@@ -16,7 +16,7 @@ from failover_agent.core.model import Unknown
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 
 class Pair:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 
 import pytest
@@ -11,7 +10,7 @@ from failover_agent.errors import LoginRefused, PasswordRefused
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 HARM = {
     "connect revoked": ["REVOKE CONNECT ON DATABASE postgres FROM PUBLIC"],

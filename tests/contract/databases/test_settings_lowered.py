@@ -6,7 +6,6 @@ ends such a start with "recovery aborted because of insufficient parameter setti
 
 from __future__ import annotations
 
-import os
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,7 +19,7 @@ from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, look, two_nodes, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 STOP_S = 30.0
 SETTINGS = tuple(REQUIRED.values())

@@ -162,6 +162,7 @@ def free_port() -> int:
 CERTIFICATES = {"ca": "ca.crt", "cert": "node.crt", "key": "node.key"}
 
 
+@pytest.mark.needs("root")
 def test_the_server_that_is_here_takes_every_setting(started: Started) -> None:
     wrong = started.ask(
         "select name, error from pg_file_settings"
@@ -173,6 +174,7 @@ def test_the_server_that_is_here_takes_every_setting(started: Started) -> None:
     assert started.ask("select current_setting('wal_log_hints'), current_setting('work_mem')") == "on|8MB"
 
 
+@pytest.mark.needs("root")
 def test_subscribers_and_slow_readers_have_postgresqls_own_patience(started: Started) -> None:
     given = "select count(*) from pg_file_settings where name = 'tcp_user_timeout'"
 
@@ -180,11 +182,13 @@ def test_subscribers_and_slow_readers_have_postgresqls_own_patience(started: Sta
     assert started.ask(given) == "0"
 
 
+@pytest.mark.needs("root")
 def test_the_server_that_is_here_takes_every_line_of_who_may_come_in(started: Started) -> None:
     assert started.ask("select error from pg_hba_file_rules where error is not null") == ""
     assert started.ask("select count(*) > 5 from pg_hba_file_rules") == "t"
 
 
+@pytest.mark.needs("root")
 def test_a_declared_role_may_take_backups_and_no_other(started: Started) -> None:
     for role in ("backup", "stranger"):
         started.ask(f"create role {role} login replication password 'se-cret'")
@@ -198,6 +202,7 @@ def test_a_declared_role_may_take_backups_and_no_other(started: Started) -> None
     assert come("stranger") == ""
 
 
+@pytest.mark.needs("root")
 def test_a_wrong_password_is_logged_with_the_address_of_the_client(started: Started) -> None:
     way = f"host=127.0.0.1 port={started.port} user=backup password=wrong sslmode=require replication=1"
 

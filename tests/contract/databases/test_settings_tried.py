@@ -19,6 +19,8 @@ from tests.contract.role_files import GIVEN, TEMPLATES, render
 from tests.support.certificates import Authority
 from tests.unit.roles.programs import ROLES
 
+pytestmark = pytest.mark.needs("root")
+
 NOWHERE = "/nowhere/postgresql"
 VERSION = int(newest_bin_dir().parts[4])
 TYPED = {

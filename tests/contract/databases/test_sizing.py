@@ -29,7 +29,6 @@ VERSION = int(BIN.parts[4])
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0, reason="only root can run servers as the user postgres"),
     pytest.mark.skipif(
         not (BIN.parent / "lib/pg_cron.so").exists(),
         reason="the test loads pg_cron: install postgresql-VERSION-cron",

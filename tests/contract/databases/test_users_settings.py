@@ -23,7 +23,7 @@ from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes, look, taken, until
 from tests.unit.roles.programs import ROLES
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 SETTINGS = {
     "default_transaction_isolation": "serializable",

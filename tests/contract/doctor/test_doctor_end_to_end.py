@@ -5,7 +5,6 @@ What this world lacks is known and left out: systemd's units, and EC2's DryRun (
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 
 import pytest
@@ -24,10 +23,7 @@ from tests.contract.postgres_nodes import SOON_S, until
 
 __all__ = ["world"]
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-]
+pytestmark = pytest.mark.lab
 
 NOT_HERE = {"UnitDown", "ApiRefused"}
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from collections.abc import Iterator
 from dataclasses import replace
@@ -39,10 +38,7 @@ from failover_agent.errors import (
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes, look
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-]
+pytestmark = pytest.mark.lab
 
 WRONG = "not-the-password"
 ROLES = {REPLICATOR: "replication_secret", REWINDER: "rewind_secret"}

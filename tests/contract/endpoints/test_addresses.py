@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -12,7 +11,7 @@ from failover_agent.ports import Addresses
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 from tests.support.machine import Dummy
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 VIPS = ["172.16.52.1", "fd99::1"]
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import select
 import socket
 
@@ -14,7 +13,7 @@ from failover_agent.core.network.connection_reset import Connection
 from tests.contract.failover.test_gate_leaving import bind, route_vips_to
 from tests.contract.gate_net import NODE, PORT, VIP, VIP_IPV6, Net, echo, now, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 TCP_REPAIR = 19
 OTHER_PORT = 9999

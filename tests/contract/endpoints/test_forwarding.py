@@ -27,7 +27,7 @@ from primacy.common import sockets
 from primacy.hosts import plain_server
 from tests.contract.namespaces import entered, ip
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 VIP, PORT, SOON_S = "172.16.52.2", 5432, 20.0
 HOSTS = {"db1": "10.9.1.2", "db2": "10.9.2.2", "db3": "10.9.3.2", "app": "10.9.4.2"}

@@ -41,7 +41,7 @@ from tests.contract.postgres_nodes import (
     until,
 )
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 API = "10.9.1.2"
 VIP = "172.16.52.1"

@@ -19,10 +19,7 @@ from tests.contract.postgres_nodes import Node, unanswered, until
 from .test_agents import World, world  # noqa: F401  # a fixture is asked for by its name
 from .test_probes import fill, mount
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-]
+pytestmark = pytest.mark.lab
 
 LIVENESS = {
     "stuck_after_s": 12,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
@@ -25,7 +24,7 @@ from tests.contract.failover.test_stopping import (  # noqa: F401  # fixtures
 )
 from tests.contract.postgres_nodes import Node, look, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 REDO = "SELECT redo_lsn FROM pg_control_checkpoint()"
 

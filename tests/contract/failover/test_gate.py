@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import socket
 import subprocess
 import threading
@@ -34,7 +33,7 @@ from tests.contract.gate_net import (
 )
 from tests.contract.namespaces import entered
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 
 def test_a_shut_gate_refuses_everybody_at_once_also_loopback_and_members(net: Net) -> None:

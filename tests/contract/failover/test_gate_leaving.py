@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 
 import pytest
@@ -24,7 +23,7 @@ from tests.contract.gate_net import (
 )
 from tests.contract.namespaces import entered, ip
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 DEVICE = "lo"
 POOLERS_PORT = 9999

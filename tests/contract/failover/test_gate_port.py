@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import socket
 import threading
 from collections.abc import Callable, Iterator
@@ -16,7 +15,7 @@ from failover_agent.ports import Gate
 from tests.contract.gate_net import SHUT, Net, gated_net, now
 from tests.support.machine import HandClock, KernelGate
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 SHORT_S, LONG_S = 2.0, 60.0
 

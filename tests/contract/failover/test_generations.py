@@ -27,7 +27,7 @@ from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import MEMBERS, USER, Node, until
 
 __all__ = ["world"]
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 
 @contextmanager

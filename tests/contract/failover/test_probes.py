@@ -34,10 +34,7 @@ from tests.contract.postgres_nodes import (
     until,
 )
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-]
+pytestmark = pytest.mark.lab
 
 LIMITS = Limits(stuck_after_s=6.5, storage_hung_after_s=4.5, ballast_bytes=2 * FULL_BYTES)
 VOLUME_MIB = 640

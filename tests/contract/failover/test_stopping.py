@@ -25,7 +25,7 @@ from primacy.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 SOON_S = 60.0
 STOP_S = 60.0  # more than any bound below allows, so that keeping to it shows

@@ -13,6 +13,8 @@ from psycopg import errors
 
 from .s3_server import BUCKET, REGION, Server, exported, imported, running
 
+pytestmark = pytest.mark.needs("root")
+
 Session = psycopg.Connection[Any]
 URI = f"aws_commons.create_s3_uri('{BUCKET}', 'file', '{REGION}')"
 AWKWARD = r"""

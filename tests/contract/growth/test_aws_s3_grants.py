@@ -15,6 +15,8 @@ from rehearsal.cluster import ROOT
 
 from .s3_server import BUCKET, GRANT, Server, exported, running
 
+pytestmark = pytest.mark.needs("root")
+
 Session = psycopg.Connection[Any]
 RELEASED = "345bc99b:roles/postgresql/files/aws_s3/aws_s3--1.2.sql"
 URI, KEYS = "aws_commons._s3_uri_1", "aws_commons._aws_credentials_1"

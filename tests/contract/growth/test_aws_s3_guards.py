@@ -22,6 +22,8 @@ from tests.contract.postgres_nodes import SOON_S, until
 
 from .s3_server import BUCKET, REGION, Environ, Server, exported, imported, running
 
+pytestmark = pytest.mark.needs("root")
+
 Session = psycopg.Connection[Any]
 IMPORT = "SELECT aws_s3.table_import_from_s3('t', '', '', %s, %s, %s, %s, %s)"
 EXPORT = "SELECT aws_s3.query_export_to_s3('SELECT 1', %s, 'file', NULL)"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from pathlib import Path
 
@@ -18,7 +17,7 @@ from tests.contract.postgres_nodes import all_received, until
 
 __all__ = ["world"]
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 SLOTS = "SELECT slot_name, active FROM pg_replication_slots"
 FETCH_S = 1  # for each segment, so that the replay outlasts CONNECT_S

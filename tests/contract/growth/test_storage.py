@@ -27,7 +27,7 @@ from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_rights import Node
 from tests.unit.ec2_lab.test_api_volume_changes import age, data_volume
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 
 @dataclass

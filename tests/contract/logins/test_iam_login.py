@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import subprocess
 import sys
@@ -22,7 +21,7 @@ from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.support.iam_tokens import PRINCIPAL, SETTINGS, claims, jwks, signed
 from tests.unit.ec2_lab.api_lab import served
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def issuer(_environ: Any, start_response: Any) -> list[bytes]:

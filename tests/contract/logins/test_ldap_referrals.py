@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -15,7 +14,7 @@ from tests.contract.databases.test_hung_directory import PATIENCE_S, Server, pla
 from tests.unit.roles.programs import ROLES
 
 __all__ = ["place"]
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 BIND, SEARCH = 0x60, 0x63
 BOUND, ENTRY, DONE, REFERENCE = 0x61, 0x64, 0x65, 0x73

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import socket
 import subprocess
@@ -27,7 +26,7 @@ HAS_TOOLS = Path("/usr/sbin/slapd").exists() and Path("/usr/lib/python3/dist-pac
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0 or not HAS_TOOLS, reason="needs root, slapd and python3-ldap"),
+    pytest.mark.skipif(not HAS_TOOLS, reason="needs slapd and python3-ldap"),
 ]
 
 LIBRARIES = str(Path(psycopg.__file__).parents[1])

@@ -20,7 +20,7 @@ from primacy.node.monitor.alerts import metrics
 from primacy.node.monitor.alerts.database import Database
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 PRIMARY, STANDBY = 5432, 5433
 

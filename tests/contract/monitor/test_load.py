@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import subprocess
 import time
@@ -27,7 +26,7 @@ from tests.contract.postgres_nodes import Node, until
 from tests.unit.roles.programs import ROLES
 
 __all__ = ["one_node"]
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 SECRET = "planted-9f3a"
 

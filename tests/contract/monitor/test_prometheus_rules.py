@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import pytest
 import yaml
 
 from primacy.node.monitor.alerts.table import ALERTS
@@ -232,12 +233,14 @@ def promtool(folder: Path, *groups: Sequence[Case]) -> subprocess.CompletedProce
     return subprocess.run(("promtool", "test", "rules", file), capture_output=True, text=True)
 
 
+@pytest.mark.needs("promtool")
 def test_every_case_raises_exactly_its_alerts(tmp_path: Path) -> None:
     done = promtool(tmp_path, CASES, [NO_TARGETS])
 
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.needs("promtool")
 def test_an_unexpected_alert_fails_its_case(tmp_path: Path) -> None:
     brief = Case("long-lock", "it comes and goes", {LOCK: [0, 1, 0]})
 

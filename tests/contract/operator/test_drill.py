@@ -31,7 +31,7 @@ from tests.support.certificates import Authority
 from tests.support.memory import MemoryLeaseStore
 from tests.support.postgres_plan import PLAN
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 NAMES = ("db1", "db2", "db3")
 SWITCHOVER = Plan("switchover", "db1", "db3", "db1", "db2", epoch=1, mode="quorum", hold_s=0, notices=["now"])

@@ -15,9 +15,11 @@ from primacy.cli.page.command import page as command
 from primacy.cli.page.feed import Feed
 from primacy.cli.page.server import serving
 from tests.support import pair_status
-from tests.support.browser import chromium, opened
+from tests.support.browser import CHROMIUM, chromium, opened
 
 from .page_nodes import Nodes
+
+pytestmark = pytest.mark.needs(CHROMIUM)
 
 MARKUP = ' </script><!-- <b id="planted">&amp; "ü" \u2028</b>'
 STALE = re.compile(r"\bstale\b")

@@ -28,7 +28,7 @@ from tests.support.certificates import Authority
 from tests.support.memory import MemoryLeaseStore
 from tests.support.postgres_plan import PLAN
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 ADDRESSES = {"shop": "127.0.0.1", "far": "127.0.0.2"}
 REGION = Plan("region", "db1", "db1", "db1", "far.db1", epoch=1, mode="async", hold_s=2, notices=["now"])

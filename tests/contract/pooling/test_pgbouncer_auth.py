@@ -10,6 +10,8 @@ import pytest
 from primacy.hosts import pgbouncer_auth
 from tests.contract.databases.test_declared_objects import server
 
+pytestmark = pytest.mark.needs("root")
+
 __all__ = ["server"]
 
 Server = psycopg.Connection[Any]

@@ -19,7 +19,7 @@ from primacy.hosts.pool_watch.watch import End, LoginRefused
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import MEMBERS, Node, empty_nodes, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 PORT = 5433  # the gate lets members come here
 LIMIT_S = 0.5

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import socket
 from collections.abc import Iterator
 
@@ -12,7 +11,7 @@ from primacy.hosts.pool_watch import server, silence
 from primacy.hosts.pool_watch.silence import BLOCK_AFTER_S, Silence
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 READER, OTHER, PORT = "10.99.0.1", "10.99.0.2", 5432
 WAIT_S = 0.2

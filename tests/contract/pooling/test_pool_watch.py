@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import signal
 import socket
 import ssl
@@ -24,7 +23,6 @@ from tests.support.certificates import Authority, certify
 
 HOST = "127.0.0.1"
 VIP = "172.16.52.1"
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 pytestmark = pytest.mark.lab
 
 
@@ -108,7 +106,6 @@ def test_a_connection_that_the_server_closes_is_reported_as_an_orderly_end(postg
     assert held.wait() is End.IN_ORDER
 
 
-@needs_root
 def test_a_reset_connection_is_reported_as_reset(postgres: Postgres) -> None:
     held = server.Connection(HOST, postgres.port)
 
@@ -117,7 +114,6 @@ def test_a_reset_connection_is_reported_as_reset(postgres: Postgres) -> None:
     assert held.wait() is End.RESET
 
 
-@needs_root
 def test_listed_connections_are_terminated_at_once_and_later_ones_are_kept(postgres: Postgres) -> None:
     before = socket.create_connection((HOST, postgres.port))
     found = sockets.leading_to(HOST, postgres.port)
@@ -130,7 +126,6 @@ def test_listed_connections_are_terminated_at_once_and_later_ones_are_kept(postg
     assert sockets.end(found) == 0
 
 
-@needs_root
 def test_without_cap_net_admin_the_process_that_holds_a_connection_is_killed(postgres: Postgres) -> None:
     """As in a container without CAP_NET_ADMIN."""
     place = f"'{HOST}', {postgres.port}"
@@ -147,7 +142,6 @@ def test_without_cap_net_admin_the_process_that_holds_a_connection_is_killed(pos
         assert pooler.wait() == -signal.SIGKILL
 
 
-@needs_root
 def test_an_idle_server_is_not_taken_for_unreachable(postgres: Postgres) -> None:
     """Its kernel answers the watch's probes."""
     held = server.Connection(HOST, postgres.port)
@@ -156,7 +150,6 @@ def test_an_idle_server_is_not_taken_for_unreachable(postgres: Postgres) -> None
     assert held.wait() is End.IN_ORDER
 
 
-@needs_root
 def test_removing_the_address_from_this_host_ends_its_connections_promptly(authority: Authority) -> None:
     """No packet tells of it: on a primary, the pooler's connections to the virtual address are its own."""
     with node_with_neighbours("pw") as (node, _, _), entered(node):

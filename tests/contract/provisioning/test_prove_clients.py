@@ -20,7 +20,7 @@ import yaml
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.unit.roles.region import ROOT
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("root")]
 
 PASSWORD = "a $b' \\c"
 PLAYS = [

@@ -27,7 +27,7 @@ from tests.contract.postgres_nodes import MEMBERS, USER, until
 from tests.support.certificates import Authority
 
 __all__ = ["world"]
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 CLUSTERS = {"db1": "east", "db2": "west"}  # by host
 CUT = """table inet cut {

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -25,7 +24,7 @@ from tests.contract.postgres_nodes import USER, empty_nodes, look
 from tests.contract.replication.test_tablespaces import Pair, fill, pair_with_spaces
 from tests.unit.core.test_region_rules import holding, view
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 MIB = 1 << 20
 SMALL = "wal_keep_size=0\nmax_slot_wal_keep_size=20GB\nmin_wal_size=32MB\nmax_wal_size=32MB\n"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from dataclasses import replace
 
 import pytest
@@ -17,7 +16,7 @@ from tests.contract.postgres_nodes import MEMBERS, Node, look, until
 from tests.contract.replication.test_timelines import follows, pair
 
 __all__ = ["pair"]
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 FAR = "far.db2"
 

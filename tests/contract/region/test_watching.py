@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 import time
 from contextlib import closing
 
@@ -35,7 +34,7 @@ from tests.support.memory import MemoryLeaseStore
 from .test_pair_of_agents import CUT, attach, nft_in_west, order, streams
 
 __all__ = ["world"]
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 EAST, WEST = "db1", "db2"  # the hosts
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 import pytest
 
 from failover_agent.adapters.postgres.data_dir.interrupted import is_half_rewound
@@ -12,10 +10,7 @@ from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import empty_nodes, look, until
 from tests.contract.replication.test_postgres import bootstrap, caught_up, clone, promote, quiet
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="only root can create the nodes' namespaces and cgroups"),
-]
+pytestmark = pytest.mark.lab
 
 
 def test_without_the_new_primarys_first_wal_its_data_is_not_overwritten_and_a_clone_follows() -> None:

@@ -21,7 +21,7 @@ from failover_agent.errors import DataDirectoryRefused, LeaseMovedOn, PostgresFa
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, all_received, empty_nodes, look, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture(scope="module")

@@ -6,7 +6,6 @@ test_postgres.py looks closer at the real one; this keeps the worlds of the unit
 from __future__ import annotations
 
 import contextlib
-import os
 import tempfile
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -25,7 +24,7 @@ from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import two_nodes
 from tests.support.world import World
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 SOON_S = 60.0
 PROMOTE_S = 60.0

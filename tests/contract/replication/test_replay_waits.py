@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import tempfile
 import threading
 from collections.abc import Iterator
@@ -17,7 +16,7 @@ from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, look, two_nodes, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 STOP_S = 30.0
 NEW_SEGMENT = "SELECT pg_logical_emit_message(true, 'a', repeat('b', 100)); SELECT pg_switch_wal()"

@@ -21,7 +21,7 @@ from tests.contract.replication.test_tablespaces import (
     primary_with_tablespace,
 )
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 KILLED = 9
 

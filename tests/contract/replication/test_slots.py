@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,7 +23,7 @@ from primacy.node.ctl.doctor.unprotected_commits import outside
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, two_nodes, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 SEGMENT = 16 << 20
 SMALL = (

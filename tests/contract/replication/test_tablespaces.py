@@ -6,7 +6,6 @@ Both nodes have them at the same path: db2 sees a folder of its own there, in a 
 from __future__ import annotations
 
 import ctypes
-import os
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
@@ -23,7 +22,7 @@ from failover_agent.errors import AgentError, TablespaceFolderMissing
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, empty_nodes, look, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 T = TypeVar("T")
 CLONE_NEWNS = 0x00020000

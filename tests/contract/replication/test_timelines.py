@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -22,10 +21,7 @@ from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, all_received, look, two_nodes, until
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-]
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture

@@ -6,7 +6,6 @@ A repository of files takes the place of S3, which the nodes' network namespaces
 from __future__ import annotations
 
 import json
-import os
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -23,7 +22,7 @@ from tests.contract.replication.test_tablespaces import fill, pair_with_spaces, 
 from . import test_in_place
 from .test_in_place import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 cluster = test_in_place.cluster
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 from dataclasses import replace
 
 import psycopg
@@ -24,10 +23,7 @@ from tests.contract.restore.test_delayed_standby import follow
 from tests.contract.restore.test_in_place import in_place_cluster
 from tests.unit.core.test_election import ITEM
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="only root can run servers as the user postgres"),
-]
+pytestmark = pytest.mark.lab
 
 ODD = "o\"dd %s'; role"
 AT_THE_TARGET = f"""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 import sys
@@ -28,7 +27,7 @@ from tests.contract.archived_server import as_postgres
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, two_nodes, until
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 
 @dataclass

@@ -21,6 +21,8 @@ from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
 from tests.contract.restore.failing_fetches import failing_fetches
 
+pytestmark = pytest.mark.needs("root")
+
 SUBSCRIPTION = (
     "create subscription feed connection 'host=/nowhere dbname=source' publication news"
     " with (connect = false, slot_name = 'feed'); alter subscription feed enable"

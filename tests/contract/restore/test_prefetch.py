@@ -6,6 +6,8 @@ from failover_agent.adapters.fetch_wal import PREFETCHED
 from failover_agent.adapters.postgres.rebuild.executor import FETCH
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
 
+pytestmark = pytest.mark.needs("root")
+
 
 @pytest.fixture
 def server():

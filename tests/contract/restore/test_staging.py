@@ -8,7 +8,7 @@ from failover_agent.errors import RestoreFailed
 from tests.contract.archived_server import archived_server
 from tests.contract.restore.test_new_cluster import SUBSCRIPTION, query, restore
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 LATEST = {"time": "latest"}
 PRODUCTION = """

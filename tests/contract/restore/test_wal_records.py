@@ -2,12 +2,16 @@
 
 import re
 
+import pytest
+
 from failover_agent.core.replication import lsn
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import times
 from primacy.node.backup.restore.archived_wal import ArchivedWal
 from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
+
+pytestmark = pytest.mark.needs("root")
 
 DUMPED = re.compile(r"tx: +(\d+), lsn: (\S+), .*desc: (COMMIT|ABORT|PREPARE|RESTORE_POINT)\S* (.*)")
 # Commits of every length, so that page and segment headers interrupt each part of some.

@@ -36,7 +36,7 @@ from tests.support.certificates import Authority
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
 __all__ = ["module"]
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 STEPS = ("password-staged", "password-set", "password-tested", "password-published")
 # The program, killed as soon as it has reported the event in argv[1].

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import uuid
 from collections.abc import Iterator
@@ -23,7 +22,7 @@ from tests.contract.upgrade.test_checks import (
     value,
 )
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 FUNCTION = "CREATE FUNCTION {}(text) RETURNS text IMMUTABLE LANGUAGE plpgsql {} AS 'BEGIN RETURN {}; END';"
 PLANTED = f"""

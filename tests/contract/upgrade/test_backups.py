@@ -23,7 +23,7 @@ from primacy.node.ctl.backup import backup as backup_command
 from tests.contract.archived_server import CLUSTER, as_postgres
 from tests.contract.upgrade.archived_upgrade import Upgrade, upgrade_of_archived_server
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 FOREVER_US = 1 << 62
 
 

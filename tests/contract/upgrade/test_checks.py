@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import multiprocessing
-import os
 import shutil
 import subprocess
 import tempfile
@@ -24,7 +23,7 @@ from primacy.node.upgrade.scratch import Scratch
 from primacy.node.upgrade.target import Target
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 Report = dict[str, Any]
 SUBSCRIBE = "CREATE SUBSCRIPTION feed CONNECTION 'host=/nonexistent' PUBLICATION p WITH (connect = false);"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -14,11 +13,7 @@ from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_
 from tests.contract.upgrade.test_checks import check, objects, refusals, value
 from tests.contract.upgrade.test_linking import quiet, switch_both
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0, reason="only root can run servers as the user postgres"),
-]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 LOOKALIKE = '\nALTER TABLE ONLY "public"."t" ALTER COLUMN "n" SET (pg_attver=1);\n'
 SCHEMA = f"""

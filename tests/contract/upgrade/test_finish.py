@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import subprocess
 import sys
@@ -22,7 +21,7 @@ from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.upgrade.test_checks import check, refusals, target_of, value
 from tests.unit.test_config import GOOD
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 FULL = Path(__file__).parents[2] / "long/databases/full.sql"
 SHOP = "My Shop 50% off"

@@ -19,7 +19,7 @@ from failover_agent.errors import PostgresFailed, UpgradeFailed
 from primacy.common.wait import poll
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 FULL = Path(__file__).parents[2] / "long/databases/full.sql"
 SHOP = "My Shop 50% off"

@@ -29,7 +29,7 @@ from tests.contract.replication.test_tablespaces import Died, contents, die, fol
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
 from tests.contract.upgrade.test_linking import ROWS, quiet, switch_both
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def location(one: Node) -> Path:

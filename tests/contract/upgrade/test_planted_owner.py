@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 import pytest
 
 from primacy.node.upgrade.finish import Finish
@@ -13,7 +11,7 @@ from tests.contract.upgrade.linked_nodes import create, node
 from tests.contract.upgrade.test_checks import check, refusals, target_of
 from tests.contract.upgrade.test_finish import upgrade
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 # ANALYZE, REINDEX and amcheck must call this function, and may do so only as the table's owner.
 INDEX = """

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,7 +15,7 @@ from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.errors import UpgradeFailed
 from tests.contract.upgrade.linked_nodes import Node, create, node
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 @pytest.fixture

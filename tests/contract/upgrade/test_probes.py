@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import os
-
 import pytest
 
 from primacy.node.upgrade import probes, suspects
 from tests.contract.upgrade.linked_nodes import create, node
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 SCHEMA = """
 CREATE EXTENSION unaccent;

@@ -12,7 +12,7 @@ from tests.contract.replication.test_tablespaces import Died, die
 from tests.contract.upgrade.linked_nodes import create, node
 from tests.contract.upgrade.test_old_tablespaces import Host
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 SLOTS = "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots"
 LOGICAL = "SELECT pg_create_logical_replication_slot('{}', 'pgoutput');"

@@ -17,7 +17,7 @@ from primacy.node.backup.runner import BackupRunner, Permission
 from tests.contract.archived_server import CLUSTER, as_postgres
 from tests.contract.upgrade.archived_upgrade import upgrade_of_archived_server
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 KEPT = ("old", "new", "repo")
 # Kills its caller after each command that succeeded.
 KILLING = '#!/bin/sh\n{} "$@" || exit\nkill -KILL $PPID\n'

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -15,7 +14,7 @@ from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.upgrade.test_checks import Report, check, objects, refusals, target_of, value
 from tests.contract.upgrade.test_finish import upgrade
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 BUILTIN = ("--encoding=UTF8", "--locale=C.UTF-8", "--locale-provider=builtin", "--builtin-locale=C.UTF-8")
 CAPITAL, SMALL = r"U&'\A7CBmer'", r"U&'\0264mer'"  # Unicode 16 made them a pair

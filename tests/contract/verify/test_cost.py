@@ -11,7 +11,7 @@ import pytest
 
 from tests.contract.verify.servers import Servers, servers
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 # One row a page: 800 MB for little WAL.
 FILL = "CREATE TABLE t WITH (fillfactor = 10) AS SELECT repeat('x', 400) FROM generate_series(1, 100000)"

@@ -20,7 +20,7 @@ from tests.contract.upgrade import test_old_tablespaces as upgraded
 from tests.contract.upgrade.linked_nodes import node
 from tests.contract.verify.servers import PAGE, Servers, found, let_rewinder_read, servers, states
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 SEGMENT_BYTES = 1 << 30
 ALL_EQUAL = dict.fromkeys(("db1", "db2", "db3"), "equal")

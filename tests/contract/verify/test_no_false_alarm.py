@@ -18,7 +18,7 @@ from primacy.common import programs
 from tests.contract.upgrade.linked_nodes import Node
 from tests.contract.verify.servers import VERSION, Servers, found, servers
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 RUNS = int(os.environ.get("VERIFY_RUNS", "20"))
 FILE_COPY = " STRATEGY file_copy" if VERSION >= 15 else ""

@@ -22,7 +22,7 @@ from tests.contract.postgres_nodes import until
 
 __all__ = ["world"]
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def ctl(world: World, name: str, *args: str) -> subprocess.CompletedProcess[str]:

@@ -48,10 +48,7 @@ from .vpc_world import (
     with_routes,
 )
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root"),
-]
+pytestmark = pytest.mark.lab
 
 IP_RECVERR = 11  # <linux/in.h>; without it a socket hears of hard errors only
 DB1, DB2, APP1 = ADDRESSES["db1"], ADDRESSES["db2"], ADDRESSES["app1"]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import os
 from collections.abc import Iterator
 
 import pytest
@@ -12,10 +11,7 @@ from ec2_lab.model import AclEntry, Direction, Network, NetworkAcl
 
 from .vpc_world import ADDRESSES, CIDR, NETWORK, PORT, VPC, World, gets_no_echo
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root"),
-]
+pytestmark = pytest.mark.lab
 
 DB1, DB2, APP1 = ADDRESSES["db1"], ADDRESSES["db2"], ADDRESSES["app1"]
 IN, OUT = Direction.INGRESS, Direction.EGRESS

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import socket
 from collections import Counter
 from collections.abc import Iterator
@@ -15,10 +14,7 @@ from rehearsal.waiting import wait_for
 
 from .vpc_world import ADDRESSES, ANSWER_S, NETWORK, PORT, World, echo, interface, open_to_all
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root"),
-]
+pytestmark = pytest.mark.lab
 
 APP1, ADDRESS, NAME = ADDRESSES["app1"], "10.0.11.4", "reader.elb.test"
 NODE = replace(

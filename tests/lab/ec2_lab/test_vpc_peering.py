@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterator
 from dataclasses import replace
@@ -45,10 +44,7 @@ from .vpc_world import (
     with_routes,
 )
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root"),
-]
+pytestmark = pytest.mark.lab
 
 DB1, DB2, FAR, FAR_CIDR = ADDRESSES["db1"], ADDRESSES["db2"], "10.1.11.10", "10.1.0.0/16"
 INTERFACE = Interface(

@@ -15,10 +15,7 @@ from tests.runner.features import LAB_PREFIX
 
 from .vpc_world import ADDRESSES, ANSWER_S, PORT, World, eni
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root"),
-]
+pytestmark = pytest.mark.lab
 
 APP1 = Host("app1", "i-1", eni("app1"), "subnet-a", (ADDRESSES["app1"],), "", True, ("sg-app",))
 

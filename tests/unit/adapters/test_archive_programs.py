@@ -168,7 +168,7 @@ def test_a_restore_tells_the_size_of_the_segments_that_are_here(
     assert not (tmp_path / "fetched").exists()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to be somebody else")
+@pytest.mark.needs("root")
 def test_postgresql_may_ask_about_its_wal_and_nothing_else(referee: Referee) -> None:
     nobody = 65534
     with tempfile.TemporaryDirectory() as place:

@@ -46,6 +46,7 @@ def test_a_poll_does_not_mistake_a_hung_server_for_a_stopped_one(monkeypatch) ->
         Cluster(LAB).try_query("db1", "select")
 
 
+@pytest.mark.needs("pgrep")
 def test_processes_tells_no_match_from_a_failure(monkeypatch) -> None:
     monkeypatch.setattr(enter, "command_in", lambda _paths, _host, argv: list(argv))
     name = uuid.uuid4().hex

@@ -24,16 +24,16 @@ def told(name):
         asked.write(name + " ")
     return Path("asked").read_text().split().count(name)
 
-@pytest.mark.lab
+@pytest.mark.chosen
 def test_good():
     told("good")
 
-@pytest.mark.lab
+@pytest.mark.chosen
 def test_other():
     if told("other") <= {fails}:
         raise {error}
 
-def test_without_a_lab():
+def test_not_chosen():
     told("elsewhere")
 """
 
@@ -42,7 +42,7 @@ def test_without_a_lab():
 def run(tmp_path, monkeypatch):
     """Runs a test file as a job."""
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
-    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = lab\naddopts = -p tests.runner.times\n")
+    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = chosen\naddopts = -p tests.runner.times\n")
     (tmp_path / "conftest.py").write_text(CONFTEST)
 
     def run(tests, *words, workers=1):
@@ -71,7 +71,7 @@ def run(tmp_path, monkeypatch):
 def test_what_failed_is_run_once_more_by_itself_and_what_was_unsafe_is_not(
     run, tmp_path, workers, fails, error, status, asked
 ):
-    job, records = run(CASE.format(fails=fails, error=error), "-m", "lab", workers=workers)
+    job, records = run(CASE.format(fails=fails, error=error), "-m", "chosen", workers=workers)
 
     log = job.log.read_text()
     assert job.status == status, log

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import os
 import ssl
 import threading
 import time
@@ -350,7 +349,7 @@ def test_an_order_that_no_node_could_carry_out_is_refused_with_every_field(
     assert str(next(iter(body.values()), "")) in told["why"]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root may use the control socket")
+@pytest.mark.needs("root")
 def test_people_ask_through_the_socket_of_their_node(doorway: Listener) -> None:
     control = ControlClient(doorway.place / "control.sock")
 
@@ -367,7 +366,7 @@ def test_people_ask_through_the_socket_of_their_node(doorway: Listener) -> None:
     assert "db9" in refused.value.args[0]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root may use the control socket")
+@pytest.mark.needs("root")
 def test_a_pause_is_ordered_through_the_socket_and_a_refusal_comes_back_with_its_fields(
     doorway: Listener,
 ) -> None:
