@@ -33,3 +33,4 @@ build_ignore:
   - src/ec2_lab
   - tests
   - tools
+  - uv.lock

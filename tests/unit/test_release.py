@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 from importlib.metadata import distributions
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -95,6 +96,7 @@ def test_the_wheel_installs_only_commands_whose_code_it_has() -> None:
     assert modules <= set(FILES)
 
 
+@pytest.mark.skipif(not find_spec("pip"), reason="needs pip, which `uv sync` does not install")
 def test_pip_installs_the_wheel_with_its_commands_and_dependencies(tmp_path: Path) -> None:
     build(ROOT, FILES, RELEASE, tmp_path / "cache")
     (wheel,) = (tmp_path / "cache").iterdir()
