@@ -12,6 +12,8 @@ from ec2_lab.image import debs, mirror, recipe
 from ec2_lab.updates import kernel
 from ec2_lab.updates.publish import publish
 
+pytestmark = pytest.mark.needs("dpkg-deb")
+
 PACKAGES = {"pgpool2": "libpgpool2 (= 1:4-2)", "libpgpool2": "libc6", "rsync": "libc6"}
 
 

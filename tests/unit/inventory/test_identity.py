@@ -17,6 +17,8 @@ from primacy.controller.partner import shared_secrets
 from primacy.controller.secret_store import directory
 from primacy.inventory import identity
 
+pytestmark = pytest.mark.needs("openssl")
+
 HERE, THERE = "eu-central-1", "eu-west-1"
 SHOP = {"cluster": "shop", "region": HERE}
 # What each kind of directory has, beside a CA that was made for the cluster `first`.
@@ -108,6 +110,7 @@ def test_a_command_refuses_another_clusters_instances_and_secrets(tmp_path: Path
             inventory.parse({"db1": values})
 
 
+@pytest.mark.needs("git")
 def test_git_ignores_a_standbys_first_secrets_and_no_local_file_is_packed(tmp_path: Path) -> None:
     subprocess.run(["git", "init", "-q", tmp_path], check=True)
     place = tmp_path / ".secrets"

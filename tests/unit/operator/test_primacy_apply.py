@@ -71,6 +71,7 @@ def log_of(place: Path) -> Path:
 
 
 @pytest.mark.playbook
+@pytest.mark.needs("git")
 def test_a_run_prints_its_phases_and_each_message_once_and_logs_the_rest(tmp_path: Path) -> None:
     warning = {"debug": {"msg": "Late. HINT: run `primacy status`."}}
     site(

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from tests.unit.roles.region import ROOT, PlayFailed, empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 
 @pytest.mark.parametrize("python", ["3.11", "3.13"])  # of Debian 12 and 13

@@ -17,6 +17,8 @@ from primacy.common.errors import Failure
 from primacy.controller import authority
 from primacy.inventory import outdated_secrets
 
+pytestmark = pytest.mark.needs("openssl")
+
 WISH = {"nodes": {"db1": ["10.0.0.1"]}, "replicators": {"db1": []}, "names": ["db.example.com"]}
 STEPS = ("trust", "sign", "drop", "finish")
 

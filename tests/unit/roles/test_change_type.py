@@ -14,7 +14,7 @@ from ec2_lab.api import rules
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 
 def change(region: Region, instance: str, wanted: str) -> None:

@@ -11,7 +11,7 @@ from tests.unit.roles.test_egress_kinds import WISH
 
 from primacy.controller.cloudwatch_layout import alarms
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 ON: dict[str, Any] = {"primacy_monitoring": ["cloudwatch"]}
 

@@ -192,6 +192,7 @@ def test_a_released_inventory_with_the_name_changed_in_one_file_reaches_no_host(
     assert "ChangeRefused: primacy_cluster is 'staging'" in commanded.stderr
 
 
+@pytest.mark.needs("git")
 def test_secrets_are_ignored_by_git_and_refused_for_another_region(region: Region, tmp_path: Path) -> None:
     inventory = copy(tmp_path, "shop")
     subprocess.run(["git", "init", "-q", tmp_path], check=True)

@@ -18,6 +18,8 @@ from primacy.controller.network.__main__ import run
 from primacy.controller.preflight.connect_endpoint import ConnectEndpoint
 from primacy.controller.preflight.findings import Problem
 
+pytestmark = pytest.mark.needs("ssh-keygen")
+
 CIDR = "10.0.0.0/16"
 TUNNEL = '-o ProxyCommand="aws ec2-instance-connect open-tunnel --instance-id {{ primacy_instance.id }}"'
 

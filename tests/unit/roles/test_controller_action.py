@@ -9,7 +9,7 @@ import pytest
 from tests.support.certificates import Authority
 from tests.unit.roles.region import empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 PLAY = """
 - hosts: localhost

@@ -11,7 +11,7 @@ from tests.unit.roles.region import Region, empty_region
 from ec2_lab.model import API_ADDRESS
 from primacy.controller.network.vpc import Vpc
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 ZONES = ["eu-central-1a", "eu-central-1b"]
 # Nodes in the first zone alone; the second one goes out through it.

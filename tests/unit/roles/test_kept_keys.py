@@ -11,7 +11,7 @@ from tests.unit.roles.region import ROOT, empty_region
 from primacy.common.ownership import Owner
 from primacy.controller.ownership import keys
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 PLAY = """
 - hosts: localhost

@@ -12,7 +12,7 @@ from tests.unit.ec2_lab.api_lab import VIP
 from tests.unit.roles.named_vpc import EVERYWHERE, ZONES, Before
 from tests.unit.roles.region import PlayFailed, Region, empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 
 @pytest.fixture

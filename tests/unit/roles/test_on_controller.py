@@ -10,7 +10,7 @@ from tests.unit.roles.region import ROOT, Region, empty_region
 
 from rehearsal.cluster import SPEEDUPS
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 TOOLS, KINDS = ROOT / "tools", ("action", "connection")
 PLAY = """

@@ -81,6 +81,7 @@ def test_the_backup_unit_keeps_its_restrictions_and_needs_no_agent() -> None:
 @pytest.mark.parametrize(
     ("window", "begins"), [("", "*-*-* 00/6:00:00 UTC"), ("02:00-04:00", "*-*-* 02:00:00 UTC")]
 )
+@pytest.mark.needs("systemd-analyze")
 def test_backups_begin_when_the_window_opens_or_every_six_hours(window: str, begins: str) -> None:
     timer = plain.backup_timer(window)
 

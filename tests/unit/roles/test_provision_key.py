@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from tests.unit.roles.region import empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 
 def test_an_edited_key_policy_is_kept(tmp_path: Path) -> None:

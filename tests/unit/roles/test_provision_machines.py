@@ -10,7 +10,7 @@ import pytest
 from tests.unit.ec2_lab.api_fakes import until
 from tests.unit.roles.region import Region, empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 DB = {"name": "db1", "role": "db", "az": "eu-central-1a"}
 NAT = {"name": "nat-a", "role": "nat", "az": "eu-central-1a"}

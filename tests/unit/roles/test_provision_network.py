@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from tests.unit.roles.region import Region, empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 ZONES = ["eu-central-1a", "eu-central-1b"]
 ISOLATE = {"method": "isolate"}

@@ -13,7 +13,7 @@ import yaml
 from tests.unit.inventory.test_changes import AGENT, NODE
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 CLUSTER = yaml.safe_load((ROOT / "inventory/lab/group_vars/all/cluster.yml").read_text())
 ZONES = {key: CLUSTER[key][:2] for key in ("primacy_azs", "primacy_private_cidrs", "primacy_public_cidrs")}

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from tests.unit.roles.region import empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 
 def test_a_vpc_is_deleted_although_a_subnet_is_isolated(tmp_path: Path) -> None:

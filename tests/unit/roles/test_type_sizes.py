@@ -9,7 +9,7 @@ import pytest
 import yaml
 from tests.unit.roles.region import ROOT, PlayFailed, empty_region
 
-pytestmark = pytest.mark.playbook
+pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 
 NODE = {"ansible_connection": "local", "ec2_instance_type": "r6i.8xlarge"}
 SIZED = {

@@ -5,6 +5,8 @@ import subprocess
 import pytest
 from tests.runner import checkout
 
+pytestmark = pytest.mark.needs("git")
+
 
 def git(place, *words):
     author = ("-c", "user.name=Test", "-c", "user.email=test@example.org")

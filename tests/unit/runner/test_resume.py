@@ -12,6 +12,8 @@ from tests.runner.jobs import Job, Step
 from tests.runner.results import Results
 from tests.runner.resume import FAILED, UNFINISHED, Options, resume
 
+pytestmark = pytest.mark.needs("git", "setpriv")
+
 FILES = ["test_a.py", "test_b.py", "test_c.py"]
 # Each test does what the file `orders` says for it, which Git ignores.
 CASE = """

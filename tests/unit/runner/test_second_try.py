@@ -5,6 +5,8 @@ from tests.runner import plans, report, times
 from tests.runner.features import ROOT
 from tests.runner.jobs import Job, Running
 
+pytestmark = pytest.mark.needs("setpriv")
+
 CONFTEST = """
 from tests.conftest import *
 """

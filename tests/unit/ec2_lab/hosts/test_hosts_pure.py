@@ -106,6 +106,7 @@ def test_a_hosts_state_survives_the_process(tmp_path: Path, monkeypatch: pytest.
     assert state.read(paths, "i-1") is None
 
 
+@pytest.mark.needs("dpkg-deb")
 def test_the_mirrors_index_names_every_package(tmp_path: Path) -> None:
     control = tmp_path / "pkg/DEBIAN/control"
     control.parent.mkdir(parents=True)
