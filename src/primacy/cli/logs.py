@@ -120,10 +120,9 @@ def _since_us(_: click.Context, __: click.Parameter, text: str) -> int:
     from primacy.node.backup.restore import times
 
     now_us = times.from_seconds(time.time())
-    today = f"{datetime.now(UTC):%Y-%m-%d}"
-    for reading in (text, f"{text.lstrip('-')} ago", f"{today} {text}", f"{text} 00:00"):
+    for reading in (text, f"{text.lstrip('-')} ago", f"{text} 00:00"):
         with contextlib.suppress(ValueError):
-            if (since_us := times.parse(reading, now_us)) > now_us:
+            if (since_us := times.parse_past(reading, now_us)) > now_us:
                 raise click.BadParameter(f"{times.show(since_us)} is in the future; the default zone is UTC")
             return max(since_us, 0)
     raise click.BadParameter(f"cannot read {text!r}; write 10m, 2h, 3d, 16:40 or {times.EXAMPLE}")

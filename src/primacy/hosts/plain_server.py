@@ -304,7 +304,8 @@ def backup_unit(text: str) -> str:
 
 def backup_timer(window: str) -> str:
     """Return the timer for a UTC `window` such as 02:00-04:00; if that is empty, for every six hours."""
-    begins = window.split("-")[0] or "00/6:00"
+    opens = re.search(r"\d+:\d+", window)
+    begins = opens[0] if opens else "00/6:00"
     return (
         f"{HEADER}[Unit]\nDescription=Backs PostgreSQL up to S3\n\n"
         f"[Timer]\nOnCalendar=*-*-* {begins}:00 UTC\nRandomizedDelaySec=5min\n\n"

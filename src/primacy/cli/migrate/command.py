@@ -12,6 +12,7 @@ from typing import Any
 
 import click
 
+from primacy.cli import arguments
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.migrate import generations, report, source, steps
@@ -31,7 +32,7 @@ with_yes = click.option("--yes", is_flag=True, help="Do it. Without this, only s
 with_timeout = click.option(
     "--timeout",
     "timeout_s",
-    type=click.FloatRange(0.1, 3600),
+    type=arguments.seconds(0.1, 3600),
     default=10.0,
     show_default=True,
     metavar="SECONDS",

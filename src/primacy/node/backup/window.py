@@ -8,8 +8,11 @@ from dataclasses import dataclass, replace
 DAY_S = 86400
 SHORTEST_WINDOW_S = 1800
 _DAYS = ("thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday")  # from 1970-01-01
-_WINDOW = re.compile(r"([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)")
-_AS_IN_RDS = re.compile(r"(\w+):(\d\d:\d\d)-(\w+):(\d\d:\d\d)")  # accepted if shorter than a day
+_CLOCK = r"([01]?\d|2[0-3]):([0-5]\d)"
+_WINDOW = re.compile(rf"\s*{_CLOCK}\s*(?:[-\u2013]|to)\s*{_CLOCK}(?:\s*UTC)?\s*", re.IGNORECASE)
+_WEEKLY = re.compile(r"\s*(?:([a-z]+)[.,:]?\s*)?(\d.*)")
+_TWELVE_HOURS = re.compile(r"(?<![\d:])(0?[1-9]|1[0-2])(:\d\d)? ?([ap])m")
+_AS_IN_RDS = re.compile(r"([a-z]+):(\d\d?:\d\d)-([a-z]+):(\d\d?:\d\d)")  # accepted if shorter than a day
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,11 +60,20 @@ def parse_weekly_window(text: str) -> Window:
     if found := _AS_IN_RDS.fullmatch(text.strip().lower()):
         first, opens, last, closes = found.groups()
         names = [name[:3] for name in _DAYS]
-        if first in names and last == names[(names.index(first) + (closes < opens)) % len(names)]:
+        if (
+            first in names
+            and last == names[(names.index(first) + (closes.zfill(5) < opens.zfill(5))) % len(names)]
+        ):
             text = f"{first} {opens}-{closes}"
-    day, _, hours = text.strip().rpartition(" ")
-    days = [i for i, name in enumerate(_DAYS) if day.strip().lower() in (name, name[:3])]
+    found = _WEEKLY.fullmatch(_TWELVE_HOURS.sub(_of_24_hours, text.lower()))
+    day, hours = found.groups("") if found else ("", "")
+    days = [i for i, name in enumerate(_DAYS) if len(day) >= 3 and f"{name}s".startswith(day)]
     if not _WINDOW.fullmatch(hours) or (day and not days):
         raise ValueError(f"{text!r} is not a window such as Sun 03:00-04:00")
     daily = parse_window(hours)
     return replace(daily, opens_s=daily.opens_s + days[0] * DAY_S, every_s=7 * DAY_S) if days else daily
+
+
+def _of_24_hours(found: re.Match[str]) -> str:
+    hour = int(found[1]) % 12 + (12 if found[3] == "p" else 0)
+    return f"{hour}{found[2] or ':00'}"

@@ -78,6 +78,28 @@ def parse_future(text: str, now_us: int) -> int:
     return time_us
 
 
+def parse_past(text: str, now_us: int) -> int:
+    """Parse a time that may also be `3:00`, `3am CET` or `yesterday 16:40`. Raises ValueError.
+
+    A time of day means its last occurrence.
+    """
+    plain = " ".join(text.split()).strip("'\"")
+    day, _, rest = plain.partition(" ")
+    days_ago = {"today": [0], "yesterday": [1]}.get(day.lower())
+    found = _TIME_OF_DAY.fullmatch(rest if days_ago else plain)
+    if not found or found["day"]:
+        return parse(text, now_us)
+
+    now = datetime.fromtimestamp(now_us // US, UTC)
+    zone = found["zone"] or "UTC"
+    today = (now + _offset(zone, now.replace(hour=12, tzinfo=None))).date()
+    clock = f"{found['hour']}{found['rest'] or ':00'}{found['half'] or ''}"
+    for back in days_ago or [0, 1]:
+        if (time_us := parse(f"{today - timedelta(days=back)} {clock} {zone}", now_us)) <= now_us:
+            break
+    return time_us
+
+
 def _next(found: re.Match[str], now_us: int) -> int:
     now, zone = datetime.fromtimestamp(now_us // US, UTC), found["zone"] or "UTC"
     today = (now + _offset(zone, now.replace(hour=12, tzinfo=None))).date()
