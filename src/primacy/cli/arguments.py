@@ -59,6 +59,27 @@ class Quantity(click.ParamType):
         return int(number)
 
 
+class Spelled(click.ParamType):
+    """One of several words, in any case."""
+
+    name = "choice"
+
+    def __init__(self, words: Mapping[str, str]) -> None:
+        """Each word has a regular expression for its other spellings."""
+        self.choices = list(words)
+        self._words = words
+
+    def get_metavar(self, *_: object, **__: object) -> str:  # Click 8.2 has added an argument
+        return "|".join(self.choices)
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        typed = str(value).strip().lower()
+        for word, others in self._words.items():
+            if typed == word or (others and re.fullmatch(others, typed)):
+                return word
+        raise click.BadParameter(f"{value!r} is not one of {', '.join(self.choices)}", ctx, param)
+
+
 def gib(low: int, high: int) -> Quantity:
     return Quantity("size", _IN_GIB, "GiB", low, high)
 

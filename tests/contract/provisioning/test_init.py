@@ -92,10 +92,14 @@ def test_new_subnets_in_an_existing_vpc_overlap_none_and_the_clients_get_routes(
 def test_a_terminal_is_asked_only_for_what_the_options_leave_open(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(command, "_is_terminal", lambda: True)
 
-    asked = init("shop", "--storage-gib=50", answers="\nr7i.xlarge\n\na@example.com, b@example.com\n")
+    asked = init(
+        "shop", "--storage-gib=50", answers="\nr7i.xlarge\n\na@example.com, b@example.com\nPgBouncer\n\n"
+    )
 
     options = ("--storage-gib=50", "--instance-type=r7i.xlarge", "--alerts=a@example.com,b@example.com")
-    given = init("crm", *options, "--region=eu-central-1", "--vpc=new")
+    given = init(
+        "crm", *options, "--region=eu-central-1", "--vpc=new", "--pooler=pgbouncer", "--ha-stack=agents"
+    )
     assert asked == given | {"primacy_cluster": "shop"}
 
 
@@ -120,6 +124,7 @@ def test_an_existing_topic_is_used_as_it_is() -> None:
         (f"{'s' * 30} {ALERTS}", "at most 29"),
         ("taken --development", "already has instances"),
         ("shop", "--alerts is missing"),
+        ("shop --development --ha-stack=pacemaker", "--ha-stack pacemaker cannot be used with --development"),
         ("shop --alerts=ops", "'ops'"),
         ("shop --alerts=arn:aws:sns:us-east-1:123456789012:db", "us-east-1"),
         (f"shop {ALERTS} --region=Frankfurt", "'Frankfurt'"),

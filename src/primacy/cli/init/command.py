@@ -14,15 +14,17 @@ from typing import Any, TypeVar
 
 import click
 
+from primacy.cli import arguments
 from primacy.cli.errors import Failure
 from primacy.cli.init import files
-from primacy.cli.run_ansible import PLAYBOOKS
 from primacy.cli.text import note
 from primacy.inventory import Refused, events, storage
 
 BUCKET_NAME_MAX = 63
 FC = TypeVar("FC", bound=Callable[..., Any])
-GIB = click.IntRange(8, storage.MAX_GIB - 1)
+GIB = arguments.gib(8, storage.MAX_GIB - 1)
+POOLER = arguments.Spelled({"none": "no|off", "pgbouncer": "", "pgpool": "pgpool[- ]?(ii|2)"})
+STACK = arguments.Spelled({"agents": "agent", "pacemaker": ""})
 
 
 def _list_option(name: str, metavar: str, text: str) -> Callable[[FC], FC]:
@@ -39,13 +41,21 @@ def _list_option(name: str, metavar: str, text: str) -> Callable[[FC], FC]:
 @click.option("--production/--development", default=True, help="Three protected nodes (default), or one.")
 @click.option("--region", help="The AWS region. Default: AWS_REGION or AWS_DEFAULT_REGION.")
 @click.option("--instance-type", metavar="TYPE", help="Of the nodes. Default: m7i.large, or t3.small.")
-@click.option("--storage-gib", type=GIB, metavar="N", help="Each node's data volume. Default: 100, or 20.")
+@click.option(
+    "--storage-gib",
+    "--storage",
+    type=GIB,
+    metavar="SIZE",
+    help="Each data volume, such as 500GB or 1TB. Default: 100 GiB, or 20.",
+)
 @click.option("--vpc", metavar="new|ID", help="The VPC to build in. Default: new.")
 @click.option("--cidr", type=IPv4Network, metavar="BLOCK", help="Of a new VPC. Default: an unused /16.")
 @_list_option("--zones", "ZONE,...", "A new VPC's zones. With them, AWS is not asked anything.")
 @_list_option("--subnets", "ID,...", "One private subnet per zone. Default: new ones.")
 @_list_option("--client-subnets", "ID,...", "The subnets of that VPC in which applications run.")
 @_list_option("--alerts", "TO,...", "Email addresses, other subscribers, a topic ARN, or none.")
+@click.option("--pooler", type=POOLER, help="The connection pooler on the nodes. Default: none.")
+@click.option("--ha-stack", "--failover", type=STACK, help="What controls failover. Default: agents.")
 @click.option("--directory", type=click.Path(path_type=Path), help="Where to write. Default: inventory/NAME.")
 def init(name: str, directory: Path | None, **given: Any) -> None:
     """Write the inventory of a new cluster NAME. It reads the account's networks, and changes nothing in AWS.
@@ -70,10 +80,9 @@ def init(name: str, directory: Path | None, **given: Any) -> None:
         note("Slack is not told when all nodes are down: add an email address to primacy_sns_subscriptions")
     if "https://" in str(settings):
         note("keep cluster.yml out of Git, or encrypt its URLs with `ansible-vault encrypt_string`")
-    place, site = shlex.quote(str(directory)), PLAYBOOKS / "site.yml"
-    playbook = shlex.quote(os.path.relpath(site)) if site.is_file() else "primacy.primacy.site"
+    place = shlex.quote(str(directory))
     click.echo(f"Wrote {directory}/group_vars/all/cluster.yml. Next:\n")
-    click.echo(f"    primacy -i {place} plan\n    ansible-playbook {playbook} -i {place}")
+    click.echo(f"    primacy -i {place} plan\n    primacy -i {place} apply")
 
 
 def _is_terminal() -> bool:
@@ -93,12 +102,17 @@ def _completed(given: dict[str, Any]) -> SimpleNamespace:
     ask("instance_type", "Instance type of the nodes", "m7i.large" if given["production"] else "t3.small")
     ask("storage_gib", "Storage in GiB", 100 if given["production"] else 20, GIB)
     ask("vpc", "ID of your applications' VPC, or new", "new")
+    for name in ("region", "instance_type", "vpc"):  # AWS has them in lower case
+        given[name] = given[name] and given[name].strip().lower()
     if given["vpc"] != "new":
         ask("subnets", "IDs of private subnets for the nodes (empty: create them)", "")
         ask("client_subnets", "IDs of the applications' subnets", "")
     if given["production"]:
         ask("alerts", "Email addresses for alerts, or none", None)
         _require(r".*\w.*", given["alerts"], "--alerts", "an email address such as ops@example.com, or none")
+    ask("pooler", "Connection pooler: none, pgbouncer or pgpool (pgpool-II)", "none", POOLER)
+    if given["production"]:
+        ask("ha_stack", "Failover controlled by: agents or pacemaker", "agents", STACK)
     lists = ("zones", "subnets", "client_subnets", "alerts")
     return SimpleNamespace(**given | {key: (given[key] or "").replace(",", " ").split() for key in lists})
 
@@ -110,7 +124,12 @@ def _settings(name: str, options: SimpleNamespace) -> dict[str, Any]:
     _require(r"[a-z][\w-]*\.[\w-]+", options.instance_type, "--instance-type", "a type such as m7i.large")
     if is_production and len(name) > (most := BUCKET_NAME_MAX - len(f"primacy--123456789012-{region}")):
         raise Failure("BadArgument", f"'{name}' is too long for a bucket", f"Use at most {most} characters.")
-    targets = [] if options.alerts == ["none"] else options.alerts
+    if options.ha_stack == "pacemaker" and not is_production:
+        message = (
+            "--ha-stack pacemaker cannot be used with --development: one node has no peer to fail over to"
+        )
+        raise Failure("BadArgument", message, "Omit --ha-stack, or use --production.")
+    targets = [] if [one.lower() for one in options.alerts] in (["none"], ["no"], ["off"]) else options.alerts
     alerts = files.of_alerts(targets) if is_production or targets else {}
     try:
         events.check({**alerts, "primacy_region": region})
@@ -119,13 +138,14 @@ def _settings(name: str, options: SimpleNamespace) -> dict[str, Any]:
     types = {"db": options.instance_type, "nat": "t3.micro" if is_production else "t3.nano"}
     network = _network(name, options, [types["db"]] if options.subnets else list(types.values()))
     database = files.of_database(types, options.storage_gib, is_production=is_production)
+    database |= files.of_software(options.pooler, options.ha_stack)
     return {"primacy_cluster": name, "primacy_region": region, **network, **database, **alerts}
 
 
 def _network(name: str, options: SimpleNamespace, types: list[str]) -> dict[str, Any]:
     from primacy.cli.init import network  # imports boto3
 
-    vpc, region, zones = options.vpc, options.region, list(dict.fromkeys(options.zones))
+    vpc, region, zones = options.vpc, options.region, list(dict.fromkeys(map(str.lower, options.zones)))
     _require(r"new|vpc-[0-9a-f]+", vpc, "--vpc", "new, or a VPC's ID")
     if (options.subnets or options.client_subnets) if vpc == "new" else (options.cidr or zones):
         hint = "Use --cidr and --zones for a new VPC, and --subnets and --client-subnets with --vpc ID."
@@ -141,8 +161,10 @@ def _network(name: str, options: SimpleNamespace, types: list[str]) -> dict[str,
     if options.production and len(found["primacy_azs"]) < 2:
         hint = "Name zones or subnets in three zones, or choose another --instance-type."
         raise Failure("BadArgument", f"all three nodes would be in {found['primacy_azs'][0]}", hint)
-    writer, reader = network.virtual_ips(there, found["primacy_vpc_cidr"])
-    return found | {"primacy_vip_writer": writer, "primacy_vip_reader": reader if options.production else ""}
+    writer, reader, pool = network.virtual_ips(there, found["primacy_vpc_cidr"])
+    found |= {"primacy_vip_writer": writer, "primacy_vip_reader": reader if options.production else ""}
+    has_several_poolers = options.production and options.pooler != "none"
+    return found | ({"primacy_vip_pool": pool} if has_several_poolers else {})
 
 
 def _require(pattern: str, value: str | None, option: str, expected: str) -> None:

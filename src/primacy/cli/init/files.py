@@ -16,7 +16,7 @@ from primacy.inventory.storage import MAX_GIB
 EXAMPLE = Path(__file__).with_name("example")  # links to the files of inventory/example that need no editing
 COPIED = {"aws_ec2.yml": ".", "controller.yml": ".", "connection.yml": "group_vars/all"}
 SLACK = "https://hooks.slack.com/"
-HEAD = "---\n# All settings: docs/reference/settings.md. After a change, run `primacy plan` and site.yml.\n"
+HEAD = "---\n# All settings: docs/reference/settings.md. After a change, run `primacy plan` and `apply`.\n"
 # A comment, after an empty line, for the setting that it precedes.
 COMMENTS = {
     "primacy_vpc_id": "An existing VPC. The cluster deletes only what it has added.",
@@ -25,6 +25,8 @@ COMMENTS = {
     "primacy_node_count": "Instances and volumes.",
     "primacy_app_database": "The application's database, and its owner.",
     "primacy_backup": "Protection.",
+    "primacy_pooler": "The connection pooler: none, pgbouncer or pgpool (docs/how-to/pooling.md).",
+    "ha_stack": "To change this once the cluster is built, run change_stack.yml.",
     "primacy_maintenance_window": "In UTC. Nothing happens in it until you schedule `primacy maintain`.",
     "primacy_sns_topic": "Alerts. CloudWatch's alarm reports when all nodes are down.",
 }
@@ -45,7 +47,6 @@ def of_database(types: Mapping[str, str], gib: int, *, is_production: bool) -> d
         "primacy_sizing": "auto",
         "primacy_data_volume_gib": gib,
         "primacy_app_host": False,
-        "primacy_pooler": "none",
         "primacy_app_database": "app",
         "primacy_app_user": "app",
         "primacy_backup": is_production,
@@ -58,6 +59,10 @@ def of_database(types: Mapping[str, str], gib: int, *, is_production: bool) -> d
         "primacy_maintenance_window": "Sun 03:00-05:00",
     }
     return common | (protection if is_production else {})
+
+
+def of_software(pooler: str, stack: str | None) -> dict[str, Any]:
+    return {"primacy_pooler": pooler} | ({"ha_stack": stack} if stack == "pacemaker" else {})
 
 
 def of_alerts(targets: Sequence[str]) -> dict[str, Any]:

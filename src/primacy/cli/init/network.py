@@ -103,11 +103,11 @@ def in_existing_vpc(region: Region, vpc_id: str, subnet_ids: list[str], client_i
 
 
 def virtual_ips(region: Region, vpc_cidr: str) -> list[str]:
-    """Return two addresses that the region neither uses nor routes, or else two that preflight warns of."""
+    """Return three addresses that the region neither uses nor routes, or some that preflight warns of."""
     own = IPv4Network(vpc_cidr)
     addresses = [IPv4Network(one) for block in VIP_BLOCKS if not block.overlaps(own) for one in block.hosts()]
-    free = [*islice(_free(addresses, region.taken()), 2), *addresses[-2:]]
-    return [str(one.network_address) for one in free[:2]]
+    free = [*islice(_free(addresses, region.taken()), 3), *addresses[-3:]]
+    return [str(one.network_address) for one in free[:3]]
 
 
 def _new_subnets(zones: Sequence[str], cidr: IPv4Network, taken: Sequence[IPv4Network]) -> Json:
