@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 HEALTHY_S = 900.0
 ORDER_S = 120.0
+REPEAT_S = 15.0
 COMMAND_S = 240.0  # longer than the monitor's TimeoutStartSec
 AGAIN = "Remove the cause, then run `primacy stop --yes` or `primacy start`; in a pair, with --partner."
 TIMER = "/etc/systemd/system/failover-monitor.timer"
@@ -68,6 +69,21 @@ class Side:
             names = ", ".join(self.record.instances[one][0] for one in ids)
             progress(f"{'Starting' if on else 'Stopping'} {names} of {self.cluster.name}")
             self.power.switch(ids, on=on)
+
+
+class Waiting:
+    """Says what a loop waits for whenever that changes, but at most every REPEAT_S."""
+
+    def __init__(self, heading: str, quiet_s: float = 0) -> None:
+        self._heading = heading
+        self._told: list[str] = []
+        self._next_at = time.monotonic() + quiet_s
+
+    def tell(self, awaited: list[str]) -> None:
+        if awaited != self._told and time.monotonic() >= self._next_at:
+            progress(f"{self._heading}: {', '.join(awaited)}")
+            self._told = awaited
+            self._next_at = time.monotonic() + REPEAT_S
 
 
 @click.command(short_help="Stop all of the cluster's instances, without alerts.")
@@ -197,15 +213,17 @@ def _resume_failover(side: Side) -> None:
 
 
 def _start_monitors(side: Side) -> None:
+    progress(f"Starting the monitors of {side.cluster.name}")
     _run(side, _running_nodes, "sh", "-c", UNMUTE, f"{side.record.at:.0f}")
 
 
 def _finish_start(side: Side) -> None:
     settled = {*side.power.running(), *side.nodes}  # a node that is off again may have been fenced
+    waiting = Waiting("Waiting for these alarms to end before they are unmuted")
     try:
         side.switch([one for one in side.record.instances if one not in settled], on=True)
     finally:
-        for alarm in side.power.unmute(side.record.alarms):
+        for alarm in side.power.unmute(side.record.alarms, waiting.tell):
             note(f"the alarm {alarm} has not returned to OK")
     side.power.forget()
     paused = " Failover is still paused, as before the stop." if side.record.was_paused else ""
@@ -214,6 +232,7 @@ def _finish_start(side: Side) -> None:
 
 def _await_healthy(cluster: Cluster, timeout_s: float, hint: str) -> Any:
     """Return the status, once there is one routed primary and all standbys stream."""
+    waiting = Waiting("  still waiting", quiet_s=REPEAT_S)
     for _ in poll(timeout_s, 2):
         try:
             status = pair.status_of(cluster)
@@ -222,6 +241,7 @@ def _await_healthy(cluster: Cluster, timeout_s: float, hint: str) -> Any:
             problems = [failure.message]
         if not problems:
             return status
+        waiting.tell(problems)
     raise Failure("ClusterNotWhole", f"{cluster.name} is not healthy: {', '.join(problems)}", hint)
 
 

@@ -7,7 +7,7 @@ interrupted one. It has a partition of its own, `CLUSTER#stop`, which `forget_cl
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING
 
@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, tag_of
-from primacy.common.wait import poll, wait_until
+from primacy.common.wait import poll
 from primacy.controller import aws, cloudwatch, read_cluster
 from primacy.controller.network import routes
 from primacy.controller.network.dependents import Dependents
@@ -120,18 +120,26 @@ class Power:
         if alarms:
             self._client("cloudwatch").disable_alarm_actions(AlarmNames=list(alarms))
 
-    def unmute(self, alarms: Collection[str]) -> list[str]:
-        """Enable the actions once the alarms are over, whose end would notify too. Returns those left."""
+    def unmute(self, alarms: Collection[str], on_wait: Callable[[list[str]], None]) -> list[str]:
+        """Enable each alarm's actions once it is over, because its end would notify too.
 
-        def firing() -> list[str]:
+        `on_wait` is told which alarms this waits for. Returns those that have not ended in ALARMS_S.
+        """
+        muted = sorted(alarms)
+        for _ in poll(ALARMS_S, POLL_S) if muted else ():
             found = self._alarms().items()
-            return [n for n, one in found if n in alarms and one["OKActions"] and one["StateValue"] != "OK"]
+            firing = {name for name, one in found if one["OKActions"] and one["StateValue"] != "OK"}
+            self._enable([name for name in muted if name not in firing])
+            muted = [name for name in muted if name in firing]
+            if not muted:
+                break
+            on_wait(muted)
+        self._enable(muted)
+        return muted
 
-        if not alarms:
-            return []
-        wait_until(lambda: not firing(), ALARMS_S, POLL_S)
-        self._client("cloudwatch").enable_alarm_actions(AlarmNames=list(alarms))
-        return firing()
+    def _enable(self, alarms: list[str]) -> None:
+        if alarms:
+            self._client("cloudwatch").enable_alarm_actions(AlarmNames=alarms)
 
     def _instances(self) -> list[InstanceTypeDef]:
         return read_cluster.instances(self._ec2, self._owner.cluster)
