@@ -10,19 +10,23 @@ import os
 import shutil
 import tempfile
 from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 import yaml
 
-from primacy.cli import operations
+from primacy.cli import hints, operations
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, not_written, reported
 from primacy.cli.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, play, render
-from primacy.cli.text import note, printable, progress
-from primacy.common.ownership import Owner
+from primacy.cli.text import note, printable, progress, say
+from primacy.common.ownership import Owner, tag_of
 from primacy.inventory import copies, defaults, definitions, features
+
+if TYPE_CHECKING:
+    from primacy.controller.copy_routes import Route
 
 RENDER_S = 120.0
 PLUGIN = "primacy.primacy.cluster"
@@ -33,6 +37,7 @@ OF_SOURCE = (*copies.READ, "ec2_owner_id", "primacy_backup_bucket", "primacy_bac
 OF_COPY = ("primacy_cluster", "primacy_copy_of", "primacy_region", "primacy_secrets", "primacy_secrets_dir")
 GIB = "primacy_data_volume_gib"
 MASK_HELP = "Run this SQL script before clients are admitted, also at every refresh."
+CHECK_CREDENTIALS = "Check your AWS credentials, and repeat the command."
 Values = Mapping[str, Any]
 
 
@@ -47,9 +52,26 @@ def _scripts(_context: click.Context, _option: click.Parameter, given: Sequence[
     return found
 
 
+def _with_date(_context: click.Context, _option: click.Parameter, typed: str) -> str:
+    """Return a time such as 3:00 with its date. The plan explains what is wrong with one that is no time."""
+    from primacy.node.backup.restore import times
+
+    try:
+        return times.show(times.parse_past(typed, times.from_seconds(datetime.now(UTC).timestamp())))
+    except ValueError:
+        return typed
+
+
 @click.command(short_help="Create or refresh a copy for staging, from the backups.")
 @click.argument("new")
-@click.option("--to", "time", default="", metavar="TIME", help="Target time. Default: the archive's end.")
+@click.option(
+    "--to",
+    "time",
+    default="",
+    metavar="TIME",
+    callback=_with_date,
+    help="Target time, such as 3:00 or '2 hours ago', in UTC. Default: the archive's end.",
+)
 @click.option("--mask", multiple=True, metavar="DATABASE=FILE", callback=_scripts, help=MASK_HELP)
 @click.option("--directory", type=Path, metavar="PATH", help="For the inventory. Default: beside this one.")
 @click.option("--inventory-only", is_flag=True, help="Only write the inventory, so that you can edit it.")
@@ -81,6 +103,7 @@ def clone(cluster: Cluster, /, new: str, *, time: str, directory: Path | None, *
         raise Failure("RestoreRefused", f"the copy {new} already has data", hint)
     masking = _masking(directory, copy, options["mask"])
     volumes, restore = _plan(cluster, values, copy, time)
+    routes = _added_routes(copy) if options["refresh"] else []
     if options["refresh"] and not options["yes"]:
         what = f"the instances of {new} would be terminated, and its data deleted: {', '.join(volumes)}"
         raise Failure("NotConfirmed", what, "Confirm that with --yes.")
@@ -95,10 +118,47 @@ def clone(cluster: Cluster, /, new: str, *, time: str, directory: Path | None, *
         click.echo(printable(f"Edit {directory}, then run this command without --inventory-only."))
         return
     if options["refresh"]:
-        _delete(directory, copy, volumes, secrets)
+        _delete(directory, copy, volumes, secrets, routes)
     progress(f"Restoring {cluster.name} into {new}")
-    play("restore", [str(directory)], "-e", json.dumps(restore))
-    click.echo(printable(f"{new} is a copy of {cluster.name}. See `primacy -i {directory} ctl status`."))
+    play("restore", [str(directory)], "-e", json.dumps(restore), say=say)
+    _restore_routes(copy, secrets)
+    say(
+        f"{new} is a copy of {cluster.name}. `primacy {hints.options([str(directory)])} psql` connects to it."
+    )
+    if address := _node_address(copy):
+        say(f"From a peered VPC, use the host {address} instead (docs/how-to/staging.md#connect-to-a-copy).")
+
+
+def _added_routes(copy: Values) -> list[Route]:
+    """Return and name the routes to other networks, such as a peering's, that a refresh would delete."""
+    from primacy.controller import aws, copy_routes  # slow to import
+
+    with reported(), aws.failing_as("AwsCallFailed", CHECK_CREDENTIALS):
+        routes = copy_routes.added(aws.client("ec2", copy["primacy_region"]), str(copy["primacy_cluster"]))
+    for route in routes:
+        note(f"the route {route} is deleted with its table, and created again after the restore")
+    return routes
+
+
+def _restore_routes(copy: Values, secrets: Path) -> None:
+    from primacy.controller import aws, copy_routes  # slow to import
+
+    hint = f"The copy is complete. Create the routes in {secrets / copy_routes.FILE} yourself."
+    with reported(), aws.failing_as("AwsCallFailed", hint):
+        ec2 = aws.client("ec2", copy["primacy_region"])
+        for sentence in copy_routes.restore(ec2, str(copy["primacy_cluster"]), secrets):
+            note(sentence)
+
+
+def _node_address(copy: Values) -> str:
+    """Return the private address of the copy's node. Unlike a virtual IP, it crosses a peering."""
+    from primacy.controller import aws, read_cluster  # slow to import
+
+    with reported(), aws.failing_as("AwsCallFailed", "The copy is complete. Check your AWS credentials."):
+        found = read_cluster.instances(
+            aws.client("ec2", copy["primacy_region"]), str(copy["primacy_cluster"])
+        )
+    return ",".join(one["PrivateIpAddress"] for one in found if tag_of(one, "primacy:role") == "db")
 
 
 def _largest_volume_gib(cluster: Cluster) -> int:
@@ -137,7 +197,7 @@ def _plan(cluster: Cluster, values: Values, copy: Values, time: str) -> tuple[li
     bucket, generation = defaults.setting(values, "primacy_backup_bucket"), cluster.nodes[0].generation
     if bucket == "create":
         bucket = Owner(cluster.name, cluster.region).bucket(values["ec2_owner_id"])
-    with reported(), aws.failing_as("AwsCallFailed", "Check your AWS credentials, and repeat the command."):
+    with reported(), aws.failing_as("AwsCallFailed", CHECK_CREDENTIALS):
         volumes = in_aws.data_volumes(aws.client("ec2", region), new, cluster.name)
         where = {"region": region, "buckets": [bucket], "cluster": cluster.name, "generation": generation}
         version = str(defaults.setting(copy, "postgresql_version"))
@@ -157,8 +217,13 @@ def _plan(cluster: Cluster, values: Values, copy: Values, time: str) -> tuple[li
     }
 
 
-def _delete(directory: Path, copy: Values, volumes: Sequence[str], secrets: Path) -> None:
+def _delete(
+    directory: Path, copy: Values, volumes: Sequence[str], secrets: Path, routes: Sequence[Route]
+) -> None:
     """Tear the copy down. Its passwords and its CA stay, unless they are in Secrets Manager."""
+    from primacy.controller import copy_routes  # slow to import
+
+    copy_routes.remember(secrets, routes)
     progress(f"Deleting {copy['primacy_cluster']}")
     request = {
         "teardown_confirm": str(copy["primacy_cluster"]),

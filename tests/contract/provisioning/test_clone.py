@@ -87,7 +87,7 @@ def test_a_copy_has_a_valid_inventory_of_its_own_and_a_refresh_deletes_only_its_
         monkeypatch.setenv(name, value)
     monkeypatch.setattr("primacy.cli.inventory._fetch_secrets", lambda _: None)
     monkeypatch.setattr(
-        clone, "play", lambda name, _sources, _e, given: played.append((name, json.loads(given)))
+        clone, "play", lambda name, _sources, _e, given, **_: played.append((name, json.loads(given)))
     )
     monkeypatch.setattr(plan_restore, "main", lambda *_, **__: {"refused": "", "answer": {"summary": ""}})
 
