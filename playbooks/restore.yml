@@ -103,5 +103,9 @@
         tasks_from: report
       when: not ansible_check_mode
 
+    - name: Summarize the cluster
+      ansible.builtin.include_role: {name: primacy, tasks_from: closing}
+      when: not ansible_check_mode
+
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

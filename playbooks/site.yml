@@ -41,12 +41,7 @@
   gather_facts: false
   tasks:
     - name: Summarize the cluster
-      ansible.builtin.include_role: {name: primacy, tasks_from: summary}
-
-    - name: Report the connection strings, and what is unprotected
-      ansible.builtin.debug:
-        msg: "{{ primacy__summary | primacy.primacy.closing_lines }}"
-      when: not ansible_check_mode
+      ansible.builtin.include_role: {name: primacy, tasks_from: closing}
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

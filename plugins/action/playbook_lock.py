@@ -1,8 +1,7 @@
 """Takes or releases the playbook lock, through the process src/primacy/controller/lock_keeper.py.
 
 `state: held` needs `region`, `table` and `cluster`, and takes `is_optional` and `deletes_lock`. It returns
-the keeper's `state`, the run's `playbook` and, if it has started one, the `keeper`. `state: released` needs
-nothing else. Neither is a change.
+the keeper's `state` and the run's `playbook`. `state: released` needs nothing else. Neither is a change.
 """
 
 from __future__ import annotations
@@ -19,6 +18,7 @@ from typing import Any
 from ansible import constants, context
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import emit
 from ansible_collections.primacy.primacy.src.primacy.common.wait import wait_until
 from ansible_collections.primacy.primacy.src.primacy.controller import processes
 
@@ -55,7 +55,8 @@ class ActionModule(ActionBase):
         if message:
             Display().warning(message)
         record.write_text(json.dumps(found))
-        return {"changed": False, "state": state, "playbook": _playbook(), "keeper": found["keeper"]}
+        emit("lock", keeper=found["keeper"])
+        return {"changed": False, "state": state, "playbook": _playbook()}
 
 
 def _playbook() -> str:

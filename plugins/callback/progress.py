@@ -1,89 +1,92 @@
-"""Prints Ansible's default output, and between its lines the events that `primacy` reports as progress."""
+"""Prints Ansible's default output, and tells `primacy` the events that it reports as progress."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ansible.plugins.callback import default
-from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import MARK
+from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import emit
+
+try:
+    from ansible.module_utils.secrets import mask_secrets
+except ImportError:  # before ansible-core 2.22
+    mask_secrets = str
 
 DOCUMENTATION = """
 name: progress
 type: stdout
 short_description: The default output, with events for the command `primacy`
 description:
-  - Each event is one line, a JSON object after a mark. C(primacy) keeps the other lines in a log.
+  - Appends plays, tasks, messages and failures to the file in C(PRIMACY_EVENTS_FILE).
 extends_documentation_fragment: [default_callback, result_format_callback]
 """
-STDERR_LINES = 8
+PRINTED_LINES = 8
+Result = Mapping[str, Any]
 
 
 class CallbackModule(default.CallbackModule):
-    """Ansible's entry point for this plugin."""
+    """Ansible's entry point for this plugin. It reads a result before its base class removes fields."""
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "stdout"
     CALLBACK_NAME = "primacy.primacy.progress"
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
+        emit("play", name=play.get_name().strip())
         super().v2_playbook_on_play_start(play)
-        self._emit("play", name=play.get_name().strip())
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
+        emit("task", name=_name_of(task))
         super().v2_playbook_on_task_start(task, is_conditional)
-        self._emit("task", name=_name_of(task))
 
     def v2_playbook_on_handler_task_start(self, task: Any) -> None:
+        emit("task", name=_name_of(task))
         super().v2_playbook_on_handler_task_start(task)
-        self._emit("task", name=_name_of(task))
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        # First, because the default callback removes fields from the result.
-        module = result.task.action.rpartition(".")[2]
-        found = result.result
-        messages = (
-            [line for one in _items(found) for line in _lines(one.get("msg"))] if module == "debug" else []
-        )
-        self._emit("ok", is_change=bool(found.get("changed")), messages=messages)
-        if module == "playbook_lock" and found.get("keeper"):
-            self._emit("lock", keeper=found["keeper"])
+        is_message = result.task.action.rpartition(".")[2] == "debug"
+        messages = [_field(one, "msg") for one in _items(result.result)] if is_message else []
+        emit("ok", is_change=result.is_changed(), messages=list(_lines(messages)))
         super().v2_runner_on_ok(result)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         if not ignore_errors:
-            self._emit_failure(result, is_unreachable=False)
+            _emit_failure(result, is_unreachable=False)
         super().v2_runner_on_failed(result, ignore_errors)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         if not result.task.ignore_unreachable:
-            self._emit_failure(result, is_unreachable=True)
+            _emit_failure(result, is_unreachable=True)
         super().v2_runner_on_unreachable(result)
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
+        emit("end", rescued={host: stats.summarize(host)["rescued"] for host in stats.processed})
         super().v2_playbook_on_stats(stats)
-        self._emit("end", rescued={host: stats.summarize(host)["rescued"] for host in stats.processed})
 
-    def _emit_failure(self, result: Any, *, is_unreachable: bool) -> None:
-        failed = [one for one in _items(result.result) if one.get("failed") or one.get("unreachable")]
-        text = _reason(failed[0] if failed else result.result)
-        task = _name_of(result.task)
-        self._emit("failure", host=result.host.name, task=task, text=text, is_unreachable=is_unreachable)
 
-    def _emit(self, kind: str, **fields: object) -> None:
-        self._display.display(MARK + json.dumps({"kind": kind, **fields}), screen_only=True)
+def _emit_failure(result: Any, *, is_unreachable: bool) -> None:
+    failed = [one for one in _items(result.result) if _field(one, "failed") or _field(one, "unreachable")]
+    text = _reason(failed[0] if failed else result.result)
+    emit(
+        "failure", host=result.host.name, task=_name_of(result.task), text=text, is_unreachable=is_unreachable
+    )
+
+
+def _field(result: Result, name: str) -> Any:
+    """Return a field of a result, whose keys Ansible may have masked."""
+    return result.get(name, result.get(mask_secrets(name)))
 
 
 def _name_of(task: Any) -> str:
     """Return the task's name without its role's."""
-    return str(task.get_name().rpartition(" : ")[2].strip())
+    return str(mask_secrets(task.get_name().rpartition(" : ")[2].strip()))
 
 
-def _items(result: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def _items(result: Result) -> list[Result]:
     """Return the results of a loop's items that ran, or else the result itself."""
-    items = [one for one in result.get("results") or () if isinstance(one, Mapping)]
-    return [one for one in items if not one.get("skipped")] if items else [result]
+    items = [one for one in _field(result, "results") or () if isinstance(one, Mapping)]
+    return [one for one in items if not _field(one, "skipped")] if items else [result]
 
 
 def _lines(message: object) -> Iterator[str]:
@@ -97,9 +100,9 @@ def _lines(message: object) -> Iterator[str]:
         yield from str(message).strip().splitlines()
 
 
-def _reason(result: Mapping[str, Any]) -> str:
+def _reason(result: Result) -> str:
     """Return a failed task's message, and the end of what its program printed."""
-    message = list(_lines(result.get("msg") or result.get("censored")))
-    streams = (result.get(name) for name in ("stderr", "module_stderr", "stdout", "module_stdout"))
-    printed = list(_lines(next(filter(None, streams), None)))[-STDERR_LINES:]
-    return "\n".join([*message, *(line for line in printed if line not in "\n".join(message))])
+    message = "\n".join(_lines(_field(result, "msg") or _field(result, "censored")))
+    streams = (_field(result, name) for name in ("stderr", "module_stderr", "stdout", "module_stdout"))
+    printed = list(_lines(next(filter(None, streams), None)))[-PRINTED_LINES:]
+    return "\n".join([message, *(line for line in printed if line not in message)]).strip()

@@ -27,6 +27,7 @@ from primacy.cli.playbook.process import Process
 from primacy.cli.playbook.report import Report
 from primacy.cli.playbook.screen import Screen
 from primacy.cli.text import printable, progress
+from primacy.common import playbook_events
 from primacy.common.wait import wait_until
 from primacy.controller import processes
 
@@ -102,43 +103,62 @@ def play(
     """
     is_verbose = is_verbose or as_typed
     is_dry_run = "--check" in options
-    argv = playbook_argv(name, sources, *options)
-    process = Process(argv, os.environ if as_typed else {**_environment(sources), **more_env}, PLAYBOOK_S)
     screen = Screen()
-    report = Report(
-        name, sources, None if is_verbose else screen, None if is_dry_run else say, is_dry_run=is_dry_run
-    )
-
+    shown_on = None if is_verbose else screen
+    report = Report(name, sources, shown_on, None if is_dry_run else say, is_dry_run=is_dry_run)
+    argv = playbook_argv(name, sources, *options)
     log = logs.create(name)
     keeps_log = not (as_typed or is_dry_run)
     if keeps_log:
         progress(f"Running {name}.yml. Its output is in {log}")
-    with log.open("w", encoding="utf-8", buffering=1) as file:
 
-        def take(line: str) -> None:
-            text = report.read(line)
-            file.write(text)
-            if text and is_verbose:
-                click.echo(printable(hints.addressed(text.rstrip("\n"), sources)))
-
-        try:
-            status = process.run(take, report.show_life)
-        finally:
-            screen.erase_status()
-    # The lock's keeper releases it when Ansible has ended, and a CI job's container may end with us.
-    wait_until(lambda: not processes.is_running(report.keeper), RELEASE_S, RELEASE_POLL_S)
-
-    if process.signal == signal.SIGINT:
-        raise Canceled(
-            f"{name}.yml was interrupted", f"Repeat the command to continue. Its output is in {log}"
-        )
-    if process.signal:
-        raise SystemExit(128 + process.signal)
+    env = os.environ if as_typed else {**_environment(sources), **more_env}
+    try:
+        status = _follow(argv, env, report, log, is_verbose=is_verbose)
+    except KeyboardInterrupt:
+        hint = f"Repeat the command to continue. Its output is in {log}"
+        raise Canceled(f"{name}.yml was interrupted", hint) from None
+    finally:
+        screen.erase_status()
+        # The lock's keeper releases it once Ansible has ended, and a CI job's container may end with us.
+        wait_until(lambda: not processes.is_running(report.keeper), RELEASE_S, RELEASE_POLL_S)
     if status:
         raise _failure(name, report, log)
+
+    for line in report.summary:
+        say(hints.addressed(line, sources))
     if not keeps_log:
         log.unlink()
     return Outcome(report.changes, screen.elapsed)
+
+
+def _follow(
+    argv: Sequence[str], env: Mapping[str, str], report: Report, log: Path, *, is_verbose: bool
+) -> int:
+    """Return Ansible's exit status. A signal to this process takes effect when Ansible has ended."""
+    with (
+        log.open("w", encoding="utf-8", buffering=1) as output,
+        tempfile.NamedTemporaryFile(prefix="primacy-events-") as events,
+    ):
+
+        def take_events() -> None:
+            for event in playbook_events.unread(events):
+                report.take(event)
+            report.show_life()
+
+        def take_line(line: str) -> None:
+            output.write(line)
+            report.read(line)
+            if is_verbose:
+                click.echo(printable(hints.addressed(line.rstrip("\n"), report.sources)))
+
+        process = Process(argv, {**env, playbook_events.VARIABLE: events.name}, PLAYBOOK_S)
+        status = process.run(take_line, take_events)
+    if process.signal == signal.SIGINT:
+        raise KeyboardInterrupt
+    if process.signal:
+        raise SystemExit(128 + process.signal)
+    return status
 
 
 def _environment(sources: Sequence[str]) -> dict[str, str]:
@@ -157,6 +177,8 @@ def _environment(sources: Sequence[str]) -> dict[str, str]:
 
 def _failure(name: str, report: Report, log: Path) -> Failure:
     output = log.read_text(encoding="utf-8")
+    if not report.has_failures:
+        installation.raise_if_ansible_crashed(output)
     complaints = re.findall(r"^\[(?:ERROR|WARNING)\]: .*", output, re.MULTILINE)
     if cause := setup_failure("\n".join(complaints)):
         return cause

@@ -94,7 +94,7 @@ def test_a_run_prints_its_phases_and_each_message_once_and_logs_the_rest(tmp_pat
     ]
     assert str(log) in err
     assert "with 1 change." in err
-    assert ("TASK [Write]" in log.read_text(), '"kind"' in log.read_text()) == (True, False)
+    assert "TASK [Write]" in log.read_text()
     assert stat.S_IMODE(log.stat().st_mode) == 0o600
     subprocess.run(["git", "init", "-q", "state"], cwd=tmp_path, check=True)
     assert subprocess.check_output(["git", "status", "--porcelain"], cwd=tmp_path / "state") == b""
@@ -126,16 +126,17 @@ def test_the_error_is_the_first_that_the_playbook_did_not_handle(tmp_path: Path)
 def test_a_vault_password_is_asked_for_and_written_nowhere(
     tmp_path: Path, words: list[str], works: bool
 ) -> None:
-    site(tmp_path, {FIRST: [{"debug": {"msg": "{{ hidden }}"}}]})
+    site(tmp_path, {FIRST: [{"primacy.primacy.report": {"lines": ["{{ hidden }} here"]}}]})
     password = "it's $ecret"
     (tmp_path / "password").write_text(password)
-    (tmp_path / "vault.yml").write_text(json.dumps({"hidden": "found"}))
+    (tmp_path / "vault.yml").write_text(json.dumps({"hidden": "found", "short": "e"}))
     encrypt = [PROGRAMS / "ansible-vault", "encrypt", "--vault-password-file=password", "vault.yml"]
     subprocess.run(encrypt, cwd=tmp_path, check=True, capture_output=True, input=b"")
 
     status, out, err = apply(tmp_path, "-e", "@vault.yml", *words, typed=f"{password}\n")
 
-    assert (status == 0, "found" in out, "--ask-vault-pass" in err) == (works, works, not works)
+    assert (status == 0, "found here" in out, "--ask-vault-pass" in err) == (works, works, not works)
+    assert ("Check the inventory" in err) == works
     assert not any(password in file.read_text() for file in tmp_path.glob("state/primacy/*"))
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -11,9 +10,8 @@ from typing import Any
 from primacy.cli import hints
 from primacy.cli.playbook import phases
 from primacy.cli.playbook.screen import Screen
-from primacy.common.playbook_events import MARK
 
-Event = Mapping[str, Any]  # from plugins/callback/progress.py
+Event = Mapping[str, Any]  # of primacy.common.playbook_events
 WARNING = "[WARNING]: "
 # Ansible repeats an inventory's error for each plugin that it has tried. The playbooks report it themselves.
 NOISE = re.compile(r"Failed to parse inventory with|Unable to parse .* as an inventory source")
@@ -38,6 +36,7 @@ class Report:
     ) -> None:
         """`say` prints the playbook's messages. Without it, they and the warnings are left out."""
         self.changes = 0
+        self.summary: list[str] = []
         self.keeper = ""  # the process that renews the playbook lock
         self._playbook = playbook
         self.sources = sources
@@ -50,18 +49,14 @@ class Report:
         self._failures: list[Event] = []
         self._rescued: Mapping[str, int] | None = None  # by host; known only if the playbook has ended
 
-    def read(self, line: str) -> str:
-        """Take a line of output, and return what is Ansible's own in it."""
-        text, mark, rest = line.partition(MARK)
-        if mark:
-            try:
-                event = json.loads(rest)
-            except ValueError:  # cut off by a signal
-                return line
-            self._take(event)
-        elif line.startswith(WARNING) and not NOISE.search(line):
+    @property
+    def has_failures(self) -> bool:
+        return bool(self._failures)
+
+    def read(self, line: str) -> None:
+        """Take a line of Ansible's output."""
+        if line.startswith(WARNING) and not NOISE.search(line):
             self._warn(line.removeprefix(WARNING).strip())
-        return text
 
     def show_life(self) -> None:
         if self._screen:
@@ -77,7 +72,7 @@ class Report:
         reason, _, hint = text.partition(HINT)
         return reason.strip(), hint[:1].upper() + hint[1:]
 
-    def _take(self, event: Event) -> None:
+    def take(self, event: Event) -> None:
         match event["kind"]:
             case "play":
                 self._next_phase = phases.begun_by(event["name"], self._playbook)
@@ -90,6 +85,8 @@ class Report:
                     self._tell(message)
             case "failure":
                 self._failures.append(event)
+            case "summary":
+                self.summary += event["lines"]
             case "lock":
                 self.keeper = event["keeper"]
             case "end":
