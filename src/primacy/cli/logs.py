@@ -120,7 +120,7 @@ def _since_us(_: click.Context, __: click.Parameter, text: str) -> int:
     from primacy.node.backup.restore import times
 
     now_us = times.from_seconds(time.time())
-    for reading in (text, f"{text.lstrip('-')} ago", f"{text} 00:00"):
+    for reading in (text, f"{text.lstrip('-')} ago", text and f"{text} 00:00"):
         with contextlib.suppress(ValueError):
             if (since_us := times.parse_past(reading, now_us)) > now_us:
                 raise click.BadParameter(f"{times.show(since_us)} is in the future; the default zone is UTC")

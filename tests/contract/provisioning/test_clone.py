@@ -18,7 +18,7 @@ from primacy.cli.main import main
 from primacy.cli.run_ansible import playbook_argv
 from primacy.common import errors
 from primacy.common.ownership import Owner
-from primacy.controller import copies, machines, plan_restore, read_cluster
+from primacy.controller import copies, copy_routes, machines, plan_restore, read_cluster
 from primacy.inventory.copies import TAG
 from tests.contract.provisioning.governed import DB1, REGION, Account, account
 from tests.unit.roles.region import ROOT
@@ -129,3 +129,38 @@ def test_a_copy_has_a_valid_inventory_of_its_own_and_a_refresh_deletes_only_its_
     assert played[1][1]["teardown_data_volumes"] == [volume]
     assert [file.parts[-3] for file in tmp_path.glob("*/.secrets/system-identifier")] == ["shop"]
     assert yaml.safe_load((copy / clone.MASKING).read_text()) == {"restore_masking": {"app": "../mask.sql"}}
+
+
+@pytest.mark.slow
+def test_the_routes_that_were_added_to_a_copy_outlive_their_table(account: Account, tmp_path: Path) -> None:
+    ec2 = account.ec2
+    own, theirs = (ec2.create_vpc(CidrBlock=f"10.{number}.0.0/16")["Vpc"]["VpcId"] for number in (200, 201))
+    peering = ec2.create_vpc_peering_connection(VpcId=own, PeerVpcId=theirs)["VpcPeeringConnection"]
+    target = {"VpcPeeringConnectionId": peering["VpcPeeringConnectionId"]}
+    ec2.accept_vpc_peering_connection(**target)
+    gateway = ec2.create_internet_gateway()["InternetGateway"]["InternetGatewayId"]
+    ec2.attach_internet_gateway(InternetGatewayId=gateway, VpcId=own)
+
+    def table(name: str) -> str:
+        tags = [{"Key": "primacy:cluster", "Value": "peered"}, {"Key": "Name", "Value": name}]
+        made = ec2.create_route_table(
+            VpcId=own, TagSpecifications=[{"ResourceType": "route-table", "Tags": tags}]
+        )
+        return str(made["RouteTable"]["RouteTableId"])
+
+    old = [table("private-a"), table("private-b")]
+    for one in old:
+        ec2.create_route(RouteTableId=one, DestinationCidrBlock="10.201.0.0/16", **target)
+        ec2.create_route(RouteTableId=one, DestinationCidrBlock="0.0.0.0/0", GatewayId=gateway)
+    copy_routes.remember(tmp_path, copy_routes.added(ec2, "peered"))
+    for one in old:
+        ec2.delete_route_table(RouteTableId=one)
+    copy_routes.remember(tmp_path, copy_routes.added(ec2, "peered"))  # a refresh that is repeated
+    new = table("private-a")
+
+    lost = copy_routes.restore(ec2, "peered", tmp_path)
+
+    (found,) = ec2.describe_route_tables(RouteTableIds=[new])["RouteTables"]
+    routes = {one["DestinationCidrBlock"]: one.get("VpcPeeringConnectionId") for one in found["Routes"]}
+    assert routes == {"10.200.0.0/16": None, "10.201.0.0/16": target["VpcPeeringConnectionId"]}
+    assert ["private-b" in sentence for sentence in lost] == [True]

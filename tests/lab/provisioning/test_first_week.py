@@ -29,7 +29,7 @@ from tests.support.installed import ROOT
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 SOON_S, RUN_S = 300.0, 3600.0
-SITE = ("ansible-playbook", "primacy.primacy.site", "-i", "inventory/shop")
+SITE = ("primacy", "apply", "-i", "inventory/shop")
 
 
 @dataclass
@@ -54,6 +54,7 @@ class Laptop:
         own = {
             "PATH": f"{self.home}/venv/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "ANSIBLE_COLLECTIONS_PATH": str(self.home / "collections"),
+            "XDG_STATE_HOME": str(self.home / "state"),
             "XDG_CACHE_HOME": str(self.home / "cache"),
         }
         done = subprocess.run(
@@ -118,8 +119,8 @@ def test_the_plan_lists_what_is_created_and_a_second_plan_is_empty(built: Simple
 
 
 def test_the_closing_message_has_a_connection_string_that_works(built: SimpleNamespace) -> None:
-    closing = built.output.rpartition("Report the connection strings")[2]
-    uri = closing.partition('"writer: ')[2].partition('"')[0]
+    closing = built.output
+    uri = closing.partition("writer: ")[2].split()[0]
     on_node = uri.replace(f"{built.lab.secrets.resolve()}/ca.crt", "/etc/primacy/tls/ca.crt")
     password = (built.lab.secrets / "passwords/app").read_text().strip()
 
@@ -127,6 +128,12 @@ def test_the_closing_message_has_a_connection_string_that_works(built: SimpleNam
     answer = built.lab.execute(Cluster(built.lab).successor(), "env", f"PGPASSWORD={password}", *query)
 
     assert (answer.strip(), "UNPROTECTED" in closing) == ("app|f", False)
+
+
+def test_ansible_warns_of_nothing(built: SimpleNamespace) -> None:
+    (log,) = built.laptop.home.glob("state/primacy/site-*.log")
+
+    assert [line for line in log.read_text().splitlines() if "WARNING]" in line] == []
 
 
 def test_a_plan_tells_a_reload_from_a_restart(built: SimpleNamespace) -> None:

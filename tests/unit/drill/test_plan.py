@@ -161,7 +161,18 @@ def at(moment: str) -> float:
     return datetime.fromisoformat(f"{moment}Z").timestamp()
 
 
-@pytest.mark.parametrize("typed", ["Sun 23:30-00:30", "sunday  23:30-00:30 ", "sun:23:30-Mon:00:30"])
+@pytest.mark.parametrize(
+    "typed",
+    [
+        "Sun 23:30-00:30",
+        "sunday  23:30-00:30 ",
+        "sun:23:30-Mon:00:30",
+        "sun:23:30-mon:0:30",
+        "Sun 23:30-0:30",
+        "Sundays, 23:30 \u2013 0:30 UTC",
+        "Sun 11:30pm to 12:30 AM",
+    ],
+)
 def test_a_weekly_window_opens_on_its_day_and_may_span_midnight(typed: str) -> None:
     window, opens = parse_weekly_window(typed), at("2026-12-27T23:30")
 

@@ -58,3 +58,34 @@ def test_an_overlapping_block_is_noted(cidr: str, overlaps: bool, capsys: pytest
     network.in_new_vpc(region, IPv4Network(cidr))
 
     assert ("10.0.0.0/16" in capsys.readouterr().err) == overlaps
+
+
+def init_with(place: Path, typed: str) -> Result:
+    offline = f"--region EU-Central-1 --zones {','.join(ZONES)} --alerts None"
+    return CliRunner().invoke(main, f"init shop --directory {place} {offline} {typed}")
+
+
+@pytest.mark.parametrize(
+    ("typed", "expected"),
+    [
+        ("", {"primacy_sns_subscriptions": [], "primacy_pooler": "none", "primacy_vip_pool": None}),
+        ("--storage-gib 150", {"primacy_data_volume_gib": 150}),
+        ("--storage-gib 150GB", {"primacy_data_volume_gib": 150}),
+        ("--storage-gib '150 GiB'", {"primacy_data_volume_gib": 150}),
+        ("--storage 1.5 tb", {"primacy_data_volume_gib": 1536}),
+        ("--pooler pgpool-II", {"primacy_pooler": "pgpool", "primacy_vip_pool": "172.16.52.3"}),
+        ("--pooler PgBouncer --development", {"primacy_pooler": "pgbouncer", "primacy_vip_pool": None}),
+        ("--ha-stack Pacemaker --pooler NONE", {"ha_stack": "pacemaker", "primacy_pooler": "none"}),
+    ],
+)
+def test_an_option_is_read_as_people_type_it(tmp_path: Path, typed: str, expected: dict[str, Any]) -> None:
+    init_with(tmp_path, typed)
+
+    assert {name: written(tmp_path).get(name) for name in expected} == expected
+
+
+@pytest.mark.parametrize("typed", ["--storage 100MB", "--storage 1PB", "--storage 10.5", "--pooler haproxy"])
+def test_a_value_that_cannot_work_is_named(tmp_path: Path, typed: str) -> None:
+    done = init_with(tmp_path, typed)
+
+    assert (done.exit_code, typed.split()[1] in done.stderr, list(tmp_path.iterdir())) == (2, True, [])

@@ -14,6 +14,7 @@ from primacy.cli import hints
 from primacy.cli.errors import Failure
 from primacy.cli.main import COMMANDS, main
 from primacy.cli.text import note
+from primacy.node.backup.restore import times
 
 
 @pytest.fixture(autouse=True)
@@ -56,6 +57,7 @@ def received(typed: str, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
         ("token app --duration 2m", {"duration_s": 120}),
         ("bundle f --hours 2 days --timeout '90 s'", {"hours": 48, "timeout": 90}),
         ("bundle f --hours 90m", {"status": 2}),
+        ("migrate switch --timeout 500ms", {"timeout_s": 0.5}),
         ("drill Power-Loss", {"kind": "power-loss"}),
     ],
 )
@@ -112,3 +114,19 @@ def test_notes_and_errors_repeat_what_was_given(
     output = CliRunner().invoke(main, f"status {options}").output
 
     assert all(f"`{named} {command}`" in output for command in ("logs", "stop", "start"))
+
+
+@pytest.mark.parametrize(
+    ("typed", "expected"),
+    [
+        ("3:00", "2026-12-24T03:00:00Z"),
+        ("23:00", "2026-12-23T23:00:00Z"),
+        ("3am CET", "2026-12-24T02:00:00Z"),
+        ("yesterday 3:00", "2026-12-23T03:00:00Z"),
+        ("2 hours ago", "2026-12-24T10:00:00Z"),
+    ],
+)
+def test_a_time_of_day_is_its_last_occurrence(typed: str, expected: str) -> None:
+    noon_us = times.parse("2026-12-24 12:00", 0)
+
+    assert times.show(times.parse_past(typed, noon_us)) == expected
