@@ -157,7 +157,7 @@ def test_the_watchers_stop_first_and_start_last_and_what_was_off_stays_off(shop:
     stopped = [text.split()[1] for text in shop.switched if text.startswith("Stopping")]
     assert stopped == ["mon1", "the", "db2", "db1", "app1", "nat-a"]
     started = [text.removeprefix("Starting ") for text in shop.switched if text.startswith("Starting")]
-    assert started == ["app1, nat-a", "db2, db1", "mon1"]
+    assert started == ["app1, nat-a", "db2, db1", "the monitors", "mon1"]
 
 
 @pytest.mark.parametrize(
@@ -192,6 +192,28 @@ def test_a_host_that_cannot_start_keeps_neither_the_nodes_nor_the_alarms_off(sho
         4,
     )
     assert (shop.primacy("start"), is_as_before(shop)) == ("", True)
+
+
+def test_an_alarm_that_lasts_is_named_and_keeps_no_other_muted(shop: Shop, monkeypatch) -> None:
+    def set_state(name: str, state: str) -> None:
+        shop.cloudwatch.set_alarm_state(AlarmName=name, StateValue=state, StateReason="a test")
+
+    found = shop.cloudwatch.describe_alarms()["MetricAlarms"]
+    lasting = next(one["AlarmName"] for one in found if one["ActionsEnabled"] and one["OKActions"])
+    shop.primacy("stop", "--yes")
+    for one in found:
+        set_state(one["AlarmName"], "ALARM" if one["AlarmName"] == lasting else "OK")
+    loud_meanwhile = []
+
+    def end_it(text: str) -> None:
+        if text.endswith(f": {lasting}"):
+            loud_meanwhile.append(shop.loud())
+            set_state(lasting, "OK")
+
+    monkeypatch.setattr(commands, "progress", end_it)
+    monkeypatch.setattr(power, "ALARMS_S", 60)
+
+    assert (shop.primacy("start"), loud_meanwhile, is_as_before(shop)) == ("", [3], True)
 
 
 def test_a_replica_that_starts_after_the_checks_is_stopped_too(shop: Shop, monkeypatch) -> None:
