@@ -1,7 +1,7 @@
 ---
 - name: Inspect the agent and PostgreSQL
   ansible.builtin.script:
-    cmd: inspect.sh {{ remove_port }}
+    cmd: inspect.sh {{ remove_port }} {{ remove_data_dir | quote }}
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: remove__inspection
   changed_when: false
@@ -17,6 +17,10 @@
   run_once: true
   register: remove__store
   check_mode: false
+
+- name: Check the data directory of every node that is to be converted
+  ansible.builtin.import_tasks: check_data_dir.yml
+  when: remove__node.agent and (not remove_hosts or inventory_hostname in remove__hosts)
 
 - name: Check the confirmation, and refuse a removal that would leave two writers
   ansible.builtin.include_tasks: refuse.yml

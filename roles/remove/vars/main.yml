@@ -4,7 +4,8 @@ remove__stanza: "{{ remove__partition | replace('#', '-g') }}"
 remove__hosts: "{{ remove_hosts | primacy.primacy.names }}"
 remove__removed: "{{ remove__store.result.removed }}"
 remove__holder: "{{ remove__store.result.holder }}"
-# {host: {agent, agent_runs, plain, iam, follows, server}}
+remove__node: "{{ remove__inspection.stdout | from_json }}"
+# By host, the output of files/inspect.sh.
 remove__seen: >-
   {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars, ['remove__inspection', 'stdout'])
   | map('from_json'))) }}

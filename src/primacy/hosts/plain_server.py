@@ -150,12 +150,19 @@ class Steps:
                     f"port={self.request['replication_port']} ", f"port={self.request['port']} "
                 )
         own = "synchronous_standby_names = ''\nrestart_after_crash = on\n"
-        if int((Path(self.request["data_dir"]) / "PG_VERSION").read_text()) >= ALTER_SYSTEM_SETTLED_SINCE:
+        if self._has_data() and int(self._version_file().read_text()) >= ALTER_SYSTEM_SETTLED_SINCE:
             own += "allow_alter_system = on\n"
         for name, command in self._archive().items():
             text = command.strip().replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n")
             own += f"{name} = '{text}'\n"
         return HEADER + follows + "recovery_target_timeline = 'latest'\n" + own
+
+    def _version_file(self) -> Path:
+        return Path(self.request["data_dir"]) / "PG_VERSION"
+
+    def _has_data(self) -> bool:
+        """False only for a standby that is to be stopped before its first copy was complete."""
+        return self.runs or self._version_file().exists()
 
     def _archive(self) -> dict[str, str]:
         """Return the archive settings without the agent's wrapper.
@@ -173,7 +180,7 @@ class Steps:
         if self.primary and signal.exists():
             remove_durably(signal)
             self.changed.append("standby.signal is gone")
-        elif not self.primary and not signal.exists():
+        elif not self.primary and not signal.exists() and self._has_data():
             owner = signal.parent.stat()
             signal.touch(mode=0o600)
             os.chown(signal, owner.st_uid, owner.st_gid)

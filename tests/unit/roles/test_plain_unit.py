@@ -131,3 +131,17 @@ def test_no_unit_is_left_that_runs_the_deleted_agents_code() -> None:
 
     assert len(units) > 15
     assert units - {path.name for path in plain.OURS} == set()
+
+
+def test_a_standby_without_data_can_be_converted_if_it_is_to_be_stopped(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(plain, "AGENT_CONFIG", tmp_path / "agent.conf")
+    plain.AGENT_CONFIG.touch()
+    request = {"role": "standby", "standbys": "stop", "whole": False, "archive": {}}
+    steps = plain.Steps(request | {"data_dir": str(tmp_path / "missing")})
+
+    steps._signal()
+
+    assert "allow_alter_system" not in steps._settings()
+    assert steps.changed == []
