@@ -29,6 +29,30 @@ SMALL_VOLUMES = ClusterSpec(
         "postgresql_wal_keep_size": "64MB",
     },
 )
+# No port, path or name is the default, so a second copy of a default fails here.
+WITHOUT_DEFAULTS = ClusterSpec(
+    nodes=2,
+    mode="quorum",
+    backup=True,
+    pool_vip="172.20.7.3",
+    variables={
+        "primacy_cluster": "shop",
+        "primacy_store_table": "leases",
+        "primacy_iam_prefix": "team-shop",
+        "primacy_iam_path": "/databases/",
+        "primacy_app_database": "orders",
+        "primacy_app_user": "clerk",
+        "primacy_vip_writer": "172.20.7.1",
+        "primacy_vip_reader": "172.20.7.2",
+        "postgresql_data_mount": "/data",
+        "postgresql_port": 6543,
+        "failover_agent_replication_port": 6544,
+        "failover_agent_peer_port": 7009,
+        "primacy_check_port": 7010,
+        "primacy_monitor_port": 7011,
+        "primacy_pool_port": 7999,
+    },
+)
 REPLICA_POLICY = {"max": 2, "sessions": 5, "scale_out_after_s": 10, "scale_in_after_s": 10}
 WITH_REPLICAS = ClusterSpec(
     nodes=2,

@@ -113,6 +113,7 @@ class Cluster:
     app: str = "app1"
     inventory: str = "inventory/lab"
     generation: int = 0  # only these nodes, during a blue/green upgrade; 0: all
+    port: int = 0  # PostgreSQL's; 0: the default
 
     def play(self, playbook: str, spec: ClusterSpec, say: Say, log: Path, *words: str) -> dict[str, int]:
         """Run a playbook with extra ansible-playbook arguments `words`, and return its recap totals.
@@ -285,7 +286,8 @@ class Cluster:
     def as_superuser(self, node: str, *words: str, check: bool = True, timeout_s: float = 30) -> str:
         """Run a client on `node` as postgres, at an isolation level that a standby accepts."""
         options = "PGOPTIONS=-c default_transaction_isolation=read\\ committed"
-        command = ("runuser", "-u", "postgres", "--", "env", options, *words)
+        port = [f"PGPORT={self.port}"] if self.port else []
+        command = ("runuser", "-u", "postgres", "--", "env", options, *port, *words)
         return self.lab.execute(node, *command, check=check, timeout_s=timeout_s)
 
     def nodes(self) -> dict[str, str]:

@@ -5,9 +5,19 @@ from dataclasses import replace
 import pytest
 from tests.lab import clusters, labs
 
+from primacy.inventory import changes, defaults
+
 
 def test_the_number_of_clusters_does_not_grow_unnoticed():
-    assert len(clusters.ALL) == 15
+    assert len(clusters.ALL) == 16
+
+
+def test_one_cluster_changes_every_port_and_the_mount_point():
+    places = {name for name in changes.CHANGES if name.endswith(("_port", "_mount"))}
+    variables = clusters.WITHOUT_DEFAULTS.variables
+
+    assert places <= set(variables)
+    assert [name for name, value in variables.items() if value == defaults.literals().get(name)] == []
 
 
 def test_no_two_clusters_differ_only_in_a_default_or_in_how_ansible_runs():
