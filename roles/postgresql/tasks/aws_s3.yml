@@ -10,19 +10,12 @@
 - name: Install the extension aws_s3, its program and the list of buckets
   file_set:
     entries: >-
-      {%- set program = '/usr/local/lib/primacy-aws-s3' -%}
-      {%- set entries = [{'path': program, 'state': 'directory'}, {'path': '/etc/primacy', 'state': 'directory'}]
-      + 'aws_s3.__main__' | primacy.primacy.host_program_files(program ~ '/transfer.py') -%}
-      {%- for pattern, directory, mode in [
-      (role_path ~ '/files/aws_s3/primacy-aws-s3', '/usr/local/bin', '0755'),
-      (role_path ~ '/files/aws_s3/aws_*', postgresql__share.stdout | default('') ~ '/extension', '0644')] -%}
-      {%- for file in query('ansible.builtin.fileglob', pattern) | sort -%}
-      {{- entries.append({'path': directory ~ '/' ~ file | basename, 'mode': mode,
-      'content': lookup('ansible.builtin.file', file, rstrip=false)}) -}}
-      {%- endfor -%}
-      {%- endfor -%}
-      {{ entries + [{'path': '/etc/primacy/aws_s3.json', 'content': postgresql__s3_settings | to_nice_json}] }}
+      {{ (role_path ~ '/files/aws_s3') | primacy.primacy.aws_s3_entries(program_dir=postgresql__s3_dir, program=postgresql__s3_program,
+      share_dir=postgresql__s3_share_dir, settings=postgresql__s3_settings | to_nice_json) }}
   vars:
+    postgresql__s3_dir: /usr/local/lib/primacy-aws-s3
+    postgresql__s3_program: "{{ 'aws_s3.__main__' | primacy.primacy.host_program_files(postgresql__s3_dir ~ '/transfer.py') }}"
+    postgresql__s3_share_dir: "{{ postgresql__share.stdout | default('') }}"
     postgresql__s3_settings:
       import_buckets: "{{ primacy_s3_import_buckets }}"
       export_buckets: "{{ primacy_s3_export_buckets }}"

@@ -72,12 +72,13 @@ postgresql__sizing:
     is_paired: "{{ primacy_pair | default({}) is truthy }}"
 postgresql__sizing_unit: /etc/systemd/system/failover-sizing-boot.service
 postgresql__sizing_files: >-
-  {{ 'sizing' | primacy.primacy.host_program_files('/usr/local/lib/primacy-sizing.py')
-  + [{'path': postgresql__config_dir, 'state': 'directory', 'group': 'postgres', 'mode': '0750'},
-  {'path': '/etc/primacy/sizing.json', 'content': postgresql__sizing_json},
-  {'path': postgresql__sizing_unit, 'content': lookup('ansible.builtin.template', 'failover-sizing.service.j2',
-  template_vars={'postgresql__at_boot': true})},
-  {'path': '/etc/systemd/system/multi-user.target.wants/failover-sizing-boot.service', 'link': postgresql__sizing_unit}] }}
+  {{ 'sizing' | primacy.primacy.host_program_files('/usr/local/lib/primacy-sizing.py') + postgresql__sizing_setup }}
+postgresql__sizing_setup:
+  - {path: "{{ postgresql__config_dir }}", state: directory, group: postgres, mode: "0750"}
+  - {path: /etc/primacy/sizing.json, content: "{{ postgresql__sizing_json }}"}
+  - path: "{{ postgresql__sizing_unit }}"
+    content: "{{ lookup('ansible.builtin.template', 'failover-sizing.service.j2', template_vars={'postgresql__at_boot': true}) }}"
+  - {path: /etc/systemd/system/multi-user.target.wants/failover-sizing-boot.service, link: "{{ postgresql__sizing_unit }}"}
 postgresql__sizing_json: "{{ postgresql__sizing | combine(primacy_instance_size) | to_nice_json }}\n"
 postgresql__extensions: >-
   {{ ([{'name': 'pg_stat_statements', 'database': 'postgres'}] if postgresql__is_sized and not postgresql_extensions | default([], true)

@@ -44,16 +44,8 @@
   when: preflight_backup_copy_region != ''
   vars:
     preflight_copy_fault: >-
-      {{ 'expected a region other than ' ~ preflight_region ~ '. HINT: use a name such as eu-west-1'
-      if preflight_backup_copy_region == preflight_region or preflight_backup_copy_region is not match('[a-z]{2}(-[a-z]+)+-[0-9]$')
-      else 'but primacy_backup_bucket is your own bucket. HINT: set up its replication yourself, and restore with restore_bucket'
-      if preflight_backup_bucket != 'create'
-      else 'but the bucket name for that region would exceed 63 characters. HINT: choose a region with a shorter name'
-      if ['primacy', preflight_cluster, 'ACCOUNT-ID12', preflight_backup_copy_region, 'copy'] | join('-') | length > 63
-      else 'but the backups have a KMS key. HINT: set primacy_backup_copy_kms_key to the ARN of a key in that region'
-      if preflight_backup_kms_key and preflight_backup_copy_kms_key is not match('arn:[a-z-]+:kms:' ~ preflight_backup_copy_region ~ ':')
-      else 'but only the copy has a KMS key. HINT: set primacy_backup_kms_key, too, or remove primacy_backup_copy_kms_key'
-      if preflight_backup_copy_kms_key and not preflight_backup_kms_key else '' }}
+      {{ preflight_backup_copy_region | primacy.primacy.backup_copy_problem(cluster=preflight_cluster, region=preflight_region,
+      bucket=preflight_backup_bucket, kms_key=preflight_backup_kms_key, copy_kms_key=preflight_backup_copy_kms_key) }}
 
 - name: Check that only one WAL archive is configured
   ansible.builtin.assert:

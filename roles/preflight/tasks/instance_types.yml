@@ -7,16 +7,7 @@
       playbooks/change_instance_type.yml -i inventory/NAME changes them one at a time, with a switchover before the last node.
   when: preflight_other_types | length > 0
   vars:
-    preflight_other_types: >-
-      {%- set found = [] -%}
-      {%- for name in groups['up'] | default([]) | sort -%}
-      {%- set machine = hostvars[name] -%}
-      {%- set wanted = preflight_instance_types[machine.primacy_role] | default(machine.ec2_instance_type) -%}
-      {%- if machine.ec2_instance_type != wanted -%}
-      {{- found.append(name ~ ' is ' ~ machine.ec2_instance_type ~ ', the inventory says ' ~ wanted) -}}
-      {%- endif -%}
-      {%- endfor -%}
-      {{ found }}
+    preflight_other_types: "{{ groups['up'] | default([]) | primacy.primacy.differing_instance_types(hostvars, preflight_instance_types) }}"
 
 - name: Report an application host that the inventory no longer asks for
   ansible.builtin.debug:

@@ -8,16 +8,8 @@
       BadId: {{ item.setting }} contains '{{ item.id }}', expected an ID that starts with {{ item.kind }}-. HINT: aws ec2
       describe-{{ {'vpc': 'vpcs', 'subnet': 'subnets', 'rtb': 'route-tables'}[item.kind] }} lists the IDs.
   loop: >-
-    {%- set ids = [] -%}
-    {%- for setting, kind, named in [('primacy_vpc_id', 'vpc', [preflight_vpc_id] | select | list),
-    ('primacy_private_subnet_ids', 'subnet', preflight_private_subnet_ids),
-    ('primacy_public_subnet_ids', 'subnet', preflight_public_subnet_ids),
-    ('primacy_shared_route_table_ids', 'rtb', preflight_shared_route_table_ids)] -%}
-    {%- for id in named -%}
-    {{- ids.append({'setting': setting, 'kind': kind, 'id': id | string}) -}}
-    {%- endfor -%}
-    {%- endfor -%}
-    {{ ids }}
+    {{ preflight_vpc_id | primacy.primacy.network_ids(private=preflight_private_subnet_ids, public=preflight_public_subnet_ids,
+    route_tables=preflight_shared_route_table_ids) }}
   loop_control: {label: "{{ item.id }}"}
 
 - name: Check that existing subnets and route tables come with their VPC

@@ -45,7 +45,10 @@
   vars:
     preflight__pooler_warnings: >-
       {{ postgresql_hba_entries | default([]) | primacy.primacy.pooler_hba_warnings(preflight_pooler)
-      + (pgpool_settings | default({}) | primacy.primacy.pgpool_warnings(postgresql_settings | default({}),
-      pgpool_readers | default(preflight_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0
-      and pgpool_split_roles | default([], true) | primacy.primacy.pgpool_splits(pgpool_settings | default({})))
-      if preflight_pooler == 'pgpool' else []) }}
+      + (preflight__pgpool_warnings if preflight_pooler == 'pgpool' else []) }}
+    preflight__pgpool_warnings: >-
+      {{ pgpool_settings | default({}) | primacy.primacy.pgpool_warnings(postgresql_settings | default({}), preflight__pgpool_splits) }}
+    preflight__pgpool_splits: >-
+      {{ preflight__readers | length > 0
+      and pgpool_split_roles | default([], true) | primacy.primacy.pgpool_splits(pgpool_settings | default({})) }}
+    preflight__readers: "{{ pgpool_readers | default(preflight_endpoints | selectattr('name', 'equalto', 'reader') | list) }}"

@@ -23,13 +23,8 @@
 - name: Write the targets, the rules, the client certificate and the routes of alerts
   file_set:
     entries: >-
-      {%- set entries = [{'path': prometheus__folder, 'state': 'directory'},
-      {'path': prometheus__alertmanager_folder, 'state': 'directory'}] -%}
-      {%- for name, content in (prometheus__files | combine({'prometheus.yml': prometheus__config | to_nice_yaml(indent=2)})).items() -%}
-      {{- entries.append({'path': prometheus__folder ~ '/' ~ name, 'content': content, 'group': 'prometheus', 'mode': '0640'}) -}}
-      {%- endfor -%}
-      {{ entries + [{'path': prometheus__alertmanager_folder ~ '/alertmanager.yml', 'group': 'prometheus', 'mode': '0640',
-      'content': lookup('ansible.builtin.template', 'alertmanager.yml.j2')}] }}
+      {{ {prometheus__folder: prometheus__files | combine(prometheus__main_file), prometheus__alertmanager_folder: prometheus__routes_file}
+      | primacy.primacy.private_entries('prometheus') }}
   no_log: true
   when: prometheus__has_certificate
 

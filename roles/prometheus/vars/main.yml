@@ -31,3 +31,5 @@ prometheus__config:
   alerting: {alertmanagers: [{static_configs: [{targets: ["127.0.0.1:9093"]}]}]}
 # Check mode issues no certificates.
 prometheus__has_certificate: "{{ not ansible_check_mode or (prometheus__scraper ~ '.crt') is file }}"
+prometheus__main_file: {prometheus.yml: "{{ prometheus__config | to_nice_yaml(indent=2) }}"}
+prometheus__routes_file: {alertmanager.yml: "{{ lookup('ansible.builtin.template', 'alertmanager.yml.j2') }}"}

@@ -8,32 +8,12 @@
 
 - name: Record each subnet's route table
   ansible.builtin.set_fact:
-    provision_tables_by_subnet: >-
-      {%- set tables = {} -%}
-      {%- for table in provision_tables_there.route_tables -%}
-      {%- for link in table.associations -%}
-      {{- tables.update({'main' if link.main else link.subnet_id | default('gateway'): table.id}) -}}
-      {%- endfor -%}
-      {%- endfor -%}
-      {{ tables }}
+    provision_tables_by_subnet: "{{ provision_tables_there.route_tables | primacy.primacy.tables_by_subnet }}"
 
 - name: Record the zones that have an active default route
   ansible.builtin.set_fact:
     provision_led_azs: >-
-      {%- set led = [] -%}
-      {%- for table in provision_tables_there.route_tables -%}
-      {%- for route in table.routes if route.destination_cidr_block | default('') == '0.0.0.0/0' and route.state == 'active' -%}
-      {{- led.append(table.id) -}}
-      {%- endfor -%}
-      {%- endfor -%}
-      {%- set azs = [] -%}
-      {%- for az in provision_azs if provision_private_subnet_ids -%}
-      {%- set subnet = provision_private_subnet_ids[loop.index0] -%}
-      {%- if provision_tables_by_subnet[subnet] | default(provision_tables_by_subnet.main) in led -%}
-      {{- azs.append(az) -}}
-      {%- endif -%}
-      {%- endfor -%}
-      {{ azs }}
+      {{ provision_tables_there.route_tables | primacy.primacy.zones_with_default_route(provision_azs, provision_private_subnet_ids) }}
 
 - name: Record the route tables of the nodes' subnets
   ansible.builtin.set_fact:

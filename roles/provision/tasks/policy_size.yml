@@ -10,19 +10,16 @@
       Nothing was changed. HINT: set rotate_days to 0 for some roles (docs/how-to/rotation.md), or list fewer buckets and keys in the
       primacy_s3 settings.
   vars:
-    provision__policies: >-
-      {{ provision_node_policies | combine(
-      {'backup': lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json} if provision_backup | bool else {},
-      {'volume-keys': provision_key_policy} if provision_needs_key_policy else {},
-      {'restore': lookup('ansible.builtin.template', role_path ~ '/../restore/templates/read-policy.json.j2',
-      template_vars={'restore_kms_key': provision__key, 'restore__plan': {'bucket': 'b' * 63, 'region': provision_region}}) | from_json}) }}
-    # IAM does not count white space.
-    provision__chars: >-
-      {%- set chars = [] -%}
-      {%- for name, policy in provision__policies.items() if policy -%}
-      {{- chars.append([name, policy | to_json | replace(' ', '') | length]) -}}
-      {%- endfor -%}
-      {{ chars }}
+    provision__later_policies:
+      backup: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json if provision_backup | bool else {} }}"
+      volume-keys: "{{ provision_key_policy if provision_needs_key_policy else {} }}"
+      restore: >-
+        {{ lookup('ansible.builtin.template', role_path ~ '/../restore/templates/read-policy.json.j2', template_vars=provision__restore)
+        | from_json }}
+    provision__restore:
+      restore_kms_key: "{{ provision__key }}"
+      restore__plan: {bucket: "{{ 'b' * 63 }}", region: "{{ provision_region }}"}
+    provision__chars: "{{ (provision_node_policies | combine(provision__later_policies) | primacy.primacy.policy_sizes).items() | list }}"
     provision__account: "123456789012"
     provision__key: arn:aws:kms:{{ provision_region }}:{{ provision__account }}:key/{{ 'k' * 36 }}
     provision_volume_keys: ["{{ provision__key }}", "{{ provision__key }}"] # the default key may have changed once

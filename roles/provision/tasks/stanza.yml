@@ -34,9 +34,10 @@
     provision_found: "{{ provision_stanza.result.answer }}"
     provision_restored: "{{ restore__preview.result.answer if restore__preview is defined else {} }}"
     provision_begun: "{{ groups['db'] | default([]) | length > 0 }}"
-    # A restored cluster may continue only the repository that it reads: in any other, the same timeline IDs mean different WAL.
+    provision__recorded: >-
+      {{ lookup('ansible.builtin.file', primacy_identifier_file, errors='ignore')
+      or (provision_begun and lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting', errors='ignore')) }}
+    provision__source: {cluster: "{{ restore_cluster | default('') }}", generation: "{{ restore_generation | default(0) | int }}"}
     provision_own: >-
-      {{ ([lookup('ansible.builtin.file', primacy_identifier_file, errors='ignore')
-      or (provision_begun and lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting', errors='ignore'))]
-      + [provision_restored.system_identifier if provision_restored.bucket | default('') == provision_backup_bucket_name
-      and restore_cluster == provision_cluster and restore_generation | default(0) | int < 2 else '']) | select | list }}
+      {{ provision__recorded | primacy.primacy.own_system_identifiers(provision_restored | combine(provision__source),
+      {'bucket': provision_backup_bucket_name, 'cluster': provision_cluster}) }}

@@ -1,16 +1,7 @@
 ---
 # Nodes that report themselves as primary, in the generation with the clients; another node's view may be out of date.
-teardown_primaries: >-
-  {%- set found = [] -%}
-  {%- for name in ansible_play_hosts_all -%}
-  {%- set told = (hostvars[name].teardown_status | default({})).stdout | default('', true) -%}
-  {%- set cluster = told | from_json if told is match('[{]') else {'members': []} -%}
-  {%- if cluster.members | selectattr('name', 'equalto', name) | selectattr('state', 'equalto', 'running')
-  and cluster.clients | default(true) -%}
-  {{- found.append(name) -}}
-  {%- endif -%}
-  {%- endfor -%}
-  {{ found }}
+teardown_primaries: "{{ ansible_play_hosts_all | primacy.primacy.primaries_with_clients(teardown__statuses) }}"
+teardown__statuses: "{{ ansible_play_hosts_all | map('extract', hostvars) | map(attribute='teardown_status.stdout', default='') | list }}"
 teardown_result: "{{ (teardown_snapshot.stdout | default('', true) or '{}') | from_json }}"
 teardown_clients_script: "{{ lookup('ansible.builtin.file', 'clients.sh') }}"
 # From the role ownership.

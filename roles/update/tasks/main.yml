@@ -50,15 +50,7 @@
           `apt-cache policy` on both. If a mirror was being updated, run this playbook again.
       when: update__is_node
       vars:
-        update__differing: >-
-          {%- set found = [] -%}
-          {%- for node in groups['db'] if hostvars[node].update__found.release | default('') == update__found.release -%}
-          {%- for name, theirs in hostvars[node].update__found.packages.items()
-          if update__found.packages.get(name, theirs).version != theirs.version -%}
-          {{- found.append(node ~ ' would get ' ~ name ~ ' ' ~ update__found.packages[name].version ~ ' and ' ~ theirs.version) -}}
-          {%- endfor -%}
-          {%- endfor -%}
-          {{ found }}
+        update__differing: "{{ update__found | primacy.primacy.differing_packages(groups['db'], hostvars) }}"
 
     - name: Refuse an outage that was not accepted
       ansible.builtin.include_tasks: consent.yml

@@ -21,17 +21,13 @@ provision_iam_roles:
 
 # The inline policies of the nodes' role; an empty one is deleted. `backup`, `volume-keys` and `restore` are put by later tasks.
 provision_node_policies: >-
-  {%- set policies = {'failover-agent': lookup('ansible.builtin.template', 'node-policy.json.j2') | from_json
-  | combine({'Statement': primacy_s3_statements}, list_merge='append')} -%}
-  {%- if primacy_has_secrets_manager -%}
-  {{- policies.update(rotation=lookup('ansible.builtin.template', 'rotation-policy.json.j2') | from_json
-  if primacy_rotated_roles else {}) -}}
-  {%- endif -%}
-  {%- if primacy_pair -%}
-  {%- set partner = lookup('ansible.builtin.template', 'partner-policy.yml.j2') | from_yaml -%}
-  {{- policies.update(partner=partner if partner.Statement else {}) -}}
-  {%- endif -%}
-  {{ policies }}
+  {{ provision__agent_policy | primacy.primacy.inline_policies(primacy_s3_statements,
+  rotation=provision__rotation_policy if primacy_has_secrets_manager else none,
+  partner=provision__partner_policy if primacy_pair else none) }}
+provision__agent_policy: "{{ lookup('ansible.builtin.template', 'node-policy.json.j2') | from_json }}"
+provision__rotation_policy: >-
+  {{ lookup('ansible.builtin.template', 'rotation-policy.json.j2') | from_json if primacy_rotated_roles else {} }}
+provision__partner_policy: "{{ lookup('ansible.builtin.template', 'partner-policy.yml.j2') | from_yaml }}"
 
 # To start an instance, a node needs a grant on its volumes' key. Without primacy_kms_key, only the volumes tell which key that is.
 provision_needs_key_policy: "{{ provision_kms_key == '' and (provision_fencing_method == 'stop-instance' or provision_has_replicas) }}"

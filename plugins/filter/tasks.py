@@ -1,0 +1,34 @@
+"""Filters that compute the arguments and the conclusions of single tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ansible_collections.primacy.primacy.src.primacy.inventory import (
+    file_entries,
+    node_policies,
+    preflight,
+    results,
+)
+
+
+class FilterModule:
+    """Ansible's entry point for these filters."""
+
+    def filters(self) -> dict[str, Callable[..., Any]]:
+        return {
+            "aws_s3_entries": file_entries.aws_s3_entries,
+            "private_entries": file_entries.private_entries,
+            "inline_policies": node_policies.inline_policies,
+            "policy_sizes": node_policies.policy_sizes,
+            "backup_copy_problem": preflight.backup_copy_problem,
+            "differing_instance_types": preflight.differing_instance_types,
+            "network_ids": preflight.network_ids,
+            "differing_packages": results.differing_packages,
+            "kept_network_lines": results.kept_network_lines,
+            "own_system_identifiers": results.own_system_identifiers,
+            "primaries_with_clients": results.primaries_with_clients,
+            "tables_by_subnet": results.tables_by_subnet,
+            "zones_with_default_route": results.zones_with_default_route,
+        }

@@ -1,0 +1,69 @@
+"""Checks of the role preflight that need no AWS call."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+MAX_BUCKET_NAME_CHARS = 63
+_ANY_ACCOUNT_ID = "0" * 12
+
+
+def backup_copy_problem(
+    copy_region: str, *, cluster: str, region: str, bucket: str, kms_key: str, copy_kms_key: str
+) -> str:
+    """Return why the backups cannot be copied to `copy_region`, as the end of a sentence, or nothing."""
+    if copy_region == region or not re.match(r"[a-z]{2}(-[a-z]+)+-[0-9]$", str(copy_region)):
+        return f"expected a region other than {region}. HINT: use a name such as eu-west-1"
+
+    if bucket != "create":
+        return (
+            "but primacy_backup_bucket is your own bucket."
+            " HINT: set up its replication yourself, and restore with restore_bucket"
+        )
+
+    if len(f"primacy-{cluster}-{_ANY_ACCOUNT_ID}-{copy_region}-copy") > MAX_BUCKET_NAME_CHARS:
+        return (
+            f"but the bucket name for that region would exceed {MAX_BUCKET_NAME_CHARS} characters."
+            " HINT: choose a region with a shorter name"
+        )
+
+    if kms_key and not re.match(f"arn:[a-z-]+:kms:{copy_region}:", str(copy_kms_key)):
+        return (
+            "but the backups have a KMS key."
+            " HINT: set primacy_backup_copy_kms_key to the ARN of a key in that region"
+        )
+
+    if copy_kms_key and not kms_key:
+        return (
+            "but only the copy has a KMS key."
+            " HINT: set primacy_backup_kms_key, too, or remove primacy_backup_copy_kms_key"
+        )
+    return ""
+
+
+def network_ids(
+    vpc_id: str, *, private: Sequence[object], public: Sequence[object], route_tables: Sequence[object]
+) -> list[dict[str, str]]:
+    """Return each ID of an existing network with its setting, and the prefix that it must have."""
+    settings = (
+        ("primacy_vpc_id", "vpc", [vpc_id] if vpc_id else []),
+        ("primacy_private_subnet_ids", "subnet", private),
+        ("primacy_public_subnet_ids", "subnet", public),
+        ("primacy_shared_route_table_ids", "rtb", route_tables),
+    )
+    return [{"setting": name, "kind": kind, "id": str(one)} for name, kind, ids in settings for one in ids]
+
+
+def differing_instance_types(
+    hosts: Sequence[str], hostvars: Mapping[str, Any], types_by_role: Mapping[str, str]
+) -> list[str]:
+    """Return a phrase for each host whose instance type is not the inventory's."""
+    phrases = []
+    for name in sorted(hosts):
+        actual = hostvars[name]["ec2_instance_type"]
+        wanted = types_by_role.get(hostvars[name].get("primacy_role"), actual)
+        if actual != wanted:
+            phrases.append(f"{name} is {actual}, the inventory says {wanted}")
+    return phrases

@@ -1,0 +1,63 @@
+"""Preflight names what is wrong with a backup copy, a network ID or an instance type."""
+
+import pytest
+
+from primacy.inventory import preflight
+
+KEY_HERE = "arn:aws:kms:eu-central-1:123456789012:key/a"
+KEY_THERE = "arn:aws:kms:eu-west-1:123456789012:key/b"
+COPY = {
+    "copy_region": "eu-west-1",
+    "cluster": "shop",
+    "region": "eu-central-1",
+    "bucket": "create",
+    "kms_key": "",
+    "copy_kms_key": "",
+}
+
+
+@pytest.mark.parametrize(
+    "changed", [{}, {"kms_key": KEY_HERE, "copy_kms_key": KEY_THERE}, {"cluster": "c" * 27}]
+)
+def test_a_backup_copy_that_can_work_is_accepted(changed: dict[str, str]) -> None:
+    assert preflight.backup_copy_problem(**COPY | changed) == ""
+
+
+@pytest.mark.parametrize(
+    ("changed", "named"),
+    [
+        ({"copy_region": "eu-central-1"}, "other than eu-central-1"),
+        ({"copy_region": "eu-west-1a"}, "other than eu-central-1"),
+        ({"bucket": "mine"}, "primacy_backup_bucket"),
+        ({"cluster": "c" * 28}, "63"),
+        ({"kms_key": KEY_HERE}, "set primacy_backup_copy_kms_key"),
+        ({"kms_key": KEY_HERE, "copy_kms_key": KEY_HERE}, "set primacy_backup_copy_kms_key"),
+        ({"copy_kms_key": KEY_THERE}, "set primacy_backup_kms_key"),
+    ],
+)
+def test_a_backup_copy_that_cannot_work_is_refused_by_its_cause(changed: dict[str, str], named: str) -> None:
+    assert named in preflight.backup_copy_problem(**COPY | changed)
+
+
+def test_each_network_id_comes_with_its_setting_and_prefix() -> None:
+    ids = preflight.network_ids("vpc-1", private=["subnet-2"], public=[3], route_tables=["rtb-4"])
+
+    assert [tuple(one.values()) for one in ids] == [
+        ("primacy_vpc_id", "vpc", "vpc-1"),
+        ("primacy_private_subnet_ids", "subnet", "subnet-2"),
+        ("primacy_public_subnet_ids", "subnet", "3"),
+        ("primacy_shared_route_table_ids", "rtb", "rtb-4"),
+    ]
+    assert preflight.network_ids("", private=[], public=[], route_tables=[]) == []
+
+
+def test_only_a_host_whose_role_has_another_type_is_reported() -> None:
+    hostvars = {
+        "db1": {"primacy_role": "db", "ec2_instance_type": "m7i.large"},
+        "db2": {"primacy_role": "db", "ec2_instance_type": "t3.small"},
+        "pool1": {"primacy_role": "pool", "ec2_instance_type": "t3.small"},
+    }
+
+    assert preflight.differing_instance_types(list(hostvars), hostvars, {"db": "m7i.large"}) == [
+        "db2 is t3.small, the inventory says m7i.large"
+    ]
