@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from primacy.node.migrate import commands, scratch
+from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.state import Options
 from tests.support.postgres_versions import bin_dir
 
@@ -118,6 +119,24 @@ def test_a_killed_check_leaves_no_server_and_no_file(move_of):
     until(lambda: not directory.exists(), "no directory")
     command = Path(f"/proc/{postmaster}/cmdline")
     until(lambda: not (command.exists() and command.read_bytes()), "no server")
+
+
+def test_a_full_root_volume_moves_the_rehearsal_to_the_data_volume(move_of, monkeypatch):
+    move = move_of()
+    monkeypatch.setattr(scratch, "RESERVE_BYTES", 2**60)
+    check = multiprocessing.get_context("fork").Process(target=move.check)
+
+    check.start()
+    (directory,) = until(lambda: scratch_of(check))
+    check.join()
+
+    assert (directory.parent, check.exitcode) == (move.target.data.parent, 0)
+    assert not directory.exists()
+
+    monkeypatch.setattr(scratch, "DATA_RESERVE_BYTES", 2**60)
+    with pytest.raises(MigrationFailed) as refused:
+        move.check()
+    assert refused.value.name == "RehearsalFailed"
 
 
 def test_a_generation_is_rehearsed_on_its_own_and_then_copied_with_its_superusers(move_of):

@@ -54,18 +54,23 @@ _HINTS = {
 class DryWork(Work):
     """Work whose state is not stored."""
 
+    place: scratch.Place  # of its target
+
     def save(self, step: str = "") -> None:
         pass
 
 
 @contextlib.contextmanager
-def on_scratch(work: Work, like: Server) -> Iterator[Work]:
+def on_scratch(work: Work, like: Server) -> Iterator[DryWork]:
     """Yield the same work with a scratch server as its target, which has the roles of the server `like`."""
-    with scratch.server(work.node.bin_dir, like) as address:
+    largest_bytes = max((_schema_bytes(work, database) for database in work.state.databases), default=0)
+    place = scratch.choose_place(work.node.data_dir, largest_bytes)
+    with scratch.server(work.node.bin_dir, like, place) as address:
         node = replace(work.node, local=address)
         record = work.state.roles and replace(work.state.roles, undo={})
         dry = DryWork(node, node.target(), replace(work.state, clients_on="source", roles=record))
         dry.source = work.node.source(work.state.options)  # which may be this node's own server
+        dry.place = place
         with contextlib.closing(dry):
             query = "SELECT rolname FROM pg_roles WHERE rolname ~ $1 AND rolname <> 'postgres'"
             for role in like.session().column(query, roles.OWN):
@@ -92,10 +97,14 @@ def findings(work: Work, like: Server) -> Iterator[Finding]:
         yield refusal("rehearsal", place, f"cannot be copied: {error.message}", hint)
 
 
-def _database(work: Work, database: Database) -> Iterator[Finding]:
+def _schema_bytes(work: Work, database: Database) -> int:
+    """Estimate the size of the database without its rows."""
+    return int(work.source.session(database.name).value("SELECT count(*) FROM pg_class")) * RELATION_BYTES
+
+
+def _database(work: DryWork, database: Database) -> Iterator[Finding]:
     place = f'in "{database.name}"'
-    relations = work.source.session(database.name).value("SELECT count(*) FROM pg_class")
-    scratch.require_room(relations * RELATION_BYTES)
+    work.place.require_room(_schema_bytes(work, database))
     try:
         unequal = schema.copy(work, database, lambda: None)
     except schema.SchemaFailed as error:
@@ -112,7 +121,7 @@ def _database(work: Work, database: Database) -> Iterator[Finding]:
     source, target = work.source.session(database.name), work.target.session(database.name)
     for session in (source, target):
         session.run(f"SET statement_timeout = '{STATEMENT_S}s'")
-    yield from _rows(source, target)
+    yield from _rows(source, target, work.place)
     for view in views.populated(source):
         try:
             views.refresh(work.target, database.name, [view], STATEMENT_S)
@@ -136,11 +145,11 @@ def _why(error: MigrationFailed) -> str:
     return f"fails on the target{f' in {function[0]}' if function else ''}: {message}"
 
 
-def _rows(source: Session, target: Session) -> Iterator[Finding]:
+def _rows(source: Session, target: Session, place: scratch.Place) -> Iterator[Finding]:
     """Copy a sample, so that the functions of constraints, indexes and views run."""
     for table in catalog.tables(source) if source.value(_HAS_FUNCTIONS) else ():
         if table.columns and not table.condition:
-            scratch.require_room(0)
+            place.require_room(0)
             try:
                 with target.transaction():
                     unreplicated.copy_rows(source, target, table, f"LIMIT {SAMPLE_ROWS}")

@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
@@ -23,6 +24,7 @@ from primacy.node.upgrade.scratch import LOG, START_S, DidNotStart, serving, spa
 
 PREFIX = "primacy-migration-check-"
 RESERVE_BYTES = 256 * 2**20  # for an empty server and its WAL, and for the node itself
+DATA_RESERVE_BYTES = 1024 * 2**20  # the primary's own WAL needs room too
 # Settings that decide whether a schema can be restored. Those of extensions have a dot in their names.
 _INHERITED = """
     SELECT name, setting FROM pg_settings WHERE source <> 'default' AND (name ~ '[.]' OR name IN (
@@ -33,16 +35,50 @@ _OWN = {"autovacuum": "off", "max_wal_size": "64MB", "min_wal_size": "32MB", "fu
 _REMOVE = 'read _; for _ in $(seq 100); do rm -rf -- "$0"; sleep 0.2; [ -e "$0" ] || exit; done'
 
 
+@dataclass(frozen=True, slots=True)
+class Place:
+    """A directory for scratch servers, and the space that must stay free in it."""
+
+    directory: Path
+    reserve_bytes: int
+
+    def shortage(self, needed_bytes: int) -> str:
+        """Describe the lack of room, or return "" if there is enough."""
+        free_bytes = shutil.disk_usage(self.directory).free
+        total_bytes = needed_bytes + self.reserve_bytes
+        if free_bytes >= total_bytes:
+            return ""
+        return f"{total_bytes >> 20} MB in {self.directory}, which has {free_bytes >> 20} MB free"
+
+    def require_room(self, needed_bytes: int) -> None:
+        """Raise MigrationFailed if the rehearsal could fill the volume."""
+        if shortage := self.shortage(needed_bytes):
+            raise _no_room([shortage])
+
+
+def choose_place(data_dir: Path, needed_bytes: int) -> Place:
+    """Prefer the root volume to the data volume. Raises MigrationFailed if neither has room."""
+    places = [Place(_temporary_directory(), RESERVE_BYTES)]
+    if os.access(data_dir.parent, os.W_OK):  # not in the service, which has no access to the data
+        places.append(Place(data_dir.parent, DATA_RESERVE_BYTES))
+
+    for place in places:
+        _remove_abandoned(place.directory)
+    for place in places:
+        if not place.shortage(needed_bytes):
+            return place
+    raise _no_room([place.shortage(needed_bytes) for place in places])
+
+
 @contextlib.contextmanager
-def server(bin_dir: Path, like: Server) -> Iterator[str]:
+def server(bin_dir: Path, like: Server, place: Place) -> Iterator[str]:
     """Yield the superuser's connection string."""
     query = """SELECT datcollate, datctype, pg_encoding_to_char(encoding) FROM pg_database
                 WHERE datname = 'postgres'"""
     collate, ctype, encoding = like.session().rows(query)[0]
-    require_room(0)
     with like.plain_session("postgres") as plain:
         inherited = {key: plain.inherited[key][0] for key in MEANING} | dict(plain.rows(_INHERITED))
-    with _directory() as root:
+    with _directory(place.directory) as root:
         data, log = root / "data", root / LOG
         locale = (f"--lc-collate={collate}", f"--lc-ctype={ctype}", f"--encoding={encoding}")
         initdb = (bin_dir / "initdb", "--no-sync", "--auth=trust", f"-U{SUPERUSER}", *locale, data)
@@ -65,31 +101,31 @@ def _failed(lines: list[str]) -> MigrationFailed:
     return MigrationFailed("RehearsalFailed", f"a scratch server does not start: {'; '.join(lines)}", hint)
 
 
-def require_room(needed_bytes: int) -> None:
-    """Raise MigrationFailed if the rehearsal could fill the node's root volume."""
-    if (free := shutil.disk_usage(_parent()).free) < needed_bytes + RESERVE_BYTES:
-        needed_mb = (needed_bytes + RESERVE_BYTES) >> 20
-        message = f"the rehearsal needs {needed_mb} MB in {_parent()}, which has {free >> 20} MB free"
-        raise MigrationFailed(
-            "RehearsalFailed", message, "Make room there on the primary, and run this again."
-        )
+def _no_room(shortages: list[str]) -> MigrationFailed:
+    message = f"the rehearsal needs {', or '.join(shortages)}"
+    return MigrationFailed("RehearsalFailed", message, "Make room there on the primary, and run this again.")
 
 
-def _parent() -> Path:
+def _temporary_directory() -> Path:
     directory = os.environ.get("TMPDIR", "")
     return Path(directory if os.access(directory, os.W_OK) else "/var/tmp")  # noqa: S108 (/tmp may be in memory)
 
 
-@contextlib.contextmanager
-def _directory() -> Iterator[Path]:
-    """Yield a private directory. Those that a power failure has left are removed first."""
+def _remove_abandoned(parent: Path) -> None:
+    """Remove the directories that a power failure has left."""
     user = pwd.getpwnam(SUPERUSER)
-    for old in _parent().glob(f"{PREFIX}*/in-use"):
+    for old in parent.glob(f"{PREFIX}*/in-use"):
         with contextlib.suppress(OSError), old.open() as lock:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             if old.parent.lstat().st_uid == user.pw_uid:
                 shutil.rmtree(old.parent)
-    root = Path(tempfile.mkdtemp(prefix=PREFIX, dir=_parent()))
+
+
+@contextlib.contextmanager
+def _directory(parent: Path) -> Iterator[Path]:
+    """Yield a private directory, which ends with this process."""
+    user = pwd.getpwnam(SUPERUSER)
+    root = Path(tempfile.mkdtemp(prefix=PREFIX, dir=parent))
     nothing = subprocess.DEVNULL
     remover = subprocess.Popen(
         ("sh", "-c", _REMOVE, root),
