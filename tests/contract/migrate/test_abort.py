@@ -127,3 +127,16 @@ def test_rows_in_an_extensions_table_on_the_target_prevent_a_start(move_of):
          WHERE extname = 'citext'""")
 
     assert move.check()["error"] == {"target": ['database "shop"']}
+
+
+def test_keep_copy_keeps_a_copy_that_the_source_could_replace(move_of):
+    move = move_of("INSERT INTO ledger DEFAULT VALUES")
+    move.source.sql("CREATE ROLE clerk")
+    move.copy()
+
+    assert move.do("abort", keep_copy=True)["ok"]
+
+    assert move.target.value("SELECT count(*) FROM ledger") == 1
+    assert move.target.value("SELECT to_regrole('clerk')") is not None
+    assert not move.target.value("SELECT has_database_privilege('clerk', 'shop', 'CONNECT')")
+    assert move.source.sql("SELECT FROM pg_replication_slots") == []

@@ -209,6 +209,14 @@ def test_abort_interrupts_a_long_step_once_but_not_a_running_abort(nodes, phase,
     assert (nodes.callers_of("restart"), nodes.enabled) == (restarts, set())
 
 
+@pytest.mark.parametrize(("options", "callers"), [((), []), (("--keep-copy",), ["db1"])])
+def test_abort_keeps_the_copy_only_if_asked(nodes, options, callers):
+    nodes.enabled = set(BLUE)
+
+    assert as_json("abort", "--yes", *options)["ok"]
+    assert nodes.callers_of("request abort --keep-copy") == callers
+
+
 def test_a_failed_abort_keeps_the_service_and_both_generations(nodes):
     nodes.names, nodes.enabled = BLUE + GREEN, set(GREEN)
     nodes.answers["follow"] = [done(**refusal("NotReady"))]

@@ -186,9 +186,12 @@ def finish(cluster: Cluster, yes: bool, source_is_gone: bool, remove_old: bool, 
 @with_yes
 @without_source
 @click.option("--no-verify", is_flag=True, help="Drop the copies, even with rows that the source lacks.")
-def abort(cluster: Cluster, yes: bool, source_is_gone: bool, no_verify: bool) -> Outcome:
+@click.option("--keep-copy", is_flag=True, help="Keep the copies and their roles, closed to clients.")
+def abort(cluster: Cluster, yes: bool, source_is_gone: bool, no_verify: bool, keep_copy: bool) -> Outcome:
     """End the migration on the source, and remove what it created. A copy with rows of its own is kept."""
-    answer = steps.end(cluster, "abort", yes, source_is_gone, no_verify)
+    if no_verify and keep_copy:
+        raise click.UsageError("Choose --no-verify, which drops the copies, or --keep-copy.")
+    answer = steps.end(cluster, "abort", yes, source_is_gone, no_verify, keep_copy)
     return answer, _plan_or_result(answer, "The migration is aborted.")
 
 

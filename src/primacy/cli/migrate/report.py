@@ -67,14 +67,18 @@ def switching(state: Json, to: str, timeout_s: float) -> Iterator[str]:
         yield "It would be refused now. Run `primacy migrate verify` first."
 
 
-def ending(verb: str, state: Json, is_generation: bool, source_is_gone: bool, waive: bool) -> Iterator[str]:
+def ending(
+    verb: str, state: Json, is_generation: bool, source_is_gone: bool, waive: bool, keep_copy: bool
+) -> Iterator[str]:
     """Yield what `finish` or `abort` would do."""
     if state["phase"] != "none":
         sides = "the target only" if source_is_gone else "both sides"
         if verb == "finish" and state["reverse"] and not (waive or source_is_gone):
             yield "Would compare both sides, and refuse if they differ. `primacy migrate verify` tries that."
         yield f"Would stop replicating, and drop the migration's slots, publications and triggers on {sides}."
-        if verb == "abort" and not (is_generation or source_is_gone):
+        if keep_copy and not is_generation:
+            yield "Would keep the copies and their roles. The copies refuse clients."
+        elif verb == "abort" and not (is_generation or source_is_gone):
             how = "without a comparison" if waive else "unless they hold something that the source lacks"
             yield f"Would undo the changes to the target's roles, and drop the copies {how}."
     yield "Would disable failover-migration.service."

@@ -142,7 +142,9 @@ def move_clients(cluster: Cluster, target: Target, verb: str, timeout_s: float) 
         raise
 
 
-def end(cluster: Cluster, verb: str, yes: bool, source_is_gone: bool, waive: bool = False) -> Json:
+def end(
+    cluster: Cluster, verb: str, yes: bool, source_is_gone: bool, waive: bool = False, keep_copy: bool = False
+) -> Json:
     """Run `finish` or `abort`, or what an interrupted one has left undone. Without `yes`, return the plan."""
     is_generation = generations.has_next(cluster)
     with target_of(cluster) as target:
@@ -159,8 +161,8 @@ def end(cluster: Cluster, verb: str, yes: bool, source_is_gone: bool, waive: boo
             hint = "There is nothing to end. If the end of a blue/green upgrade was cut short, run site.yml."
             raise Failure("NoMigration", "no migration is under way", hint)
         if not yes:
-            return {"plan": list(report.ending(verb, state, is_generation, source_is_gone, waive))}
-        flags = ["--source-is-gone"] * source_is_gone + ["--waive"] * waive
+            return {"plan": list(report.ending(verb, state, is_generation, source_is_gone, waive, keep_copy))}
+        flags = ["--source-is-gone"] * source_is_gone + ["--waive"] * waive + ["--keep-copy"] * keep_copy
         result = target.request(verb, *flags) if is_running else {}
         target.disable()
     if is_generation:

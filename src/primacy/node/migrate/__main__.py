@@ -70,6 +70,7 @@ def _parser() -> argparse.ArgumentParser:
     request.add_argument("--timeout-s", type=float, default=commands.TIMEOUT_S, help="the longest pause")
     request.add_argument("--source-is-gone", action="store_true", help="end without the source")
     request.add_argument("--waive", action="store_true", help="--accept-definitions, or --no-verify")
+    request.add_argument("--keep-copy", action="store_true", help="abort without dropping the copies")
     verbs.add_parser("follow", help=commands.follow.__doc__).add_argument("id")
     return parser
 
@@ -79,7 +80,9 @@ def _answer(node: Node, args: argparse.Namespace) -> commands.Json:
         options = json_values.decode_text(Options, sys.stdin.read())
         return commands.check(node, options) if args.command == "check" else commands.start(node, options)
     if args.command == "request":
-        return commands.request(node, args.verb, args.timeout_s, args.source_is_gone, args.waive)
+        return commands.request(
+            node, args.verb, args.timeout_s, args.source_is_gone, args.waive, args.keep_copy
+        )
     return commands.status(node) if args.command == "status" else commands.follow(node, args.id)
 
 

@@ -80,10 +80,15 @@ def status(node: Node) -> Json:
 
 
 def request(
-    node: Node, verb: str, timeout_s: float = TIMEOUT_S, source_is_gone: bool = False, waive: bool = False
+    node: Node,
+    verb: str,
+    timeout_s: float = TIMEOUT_S,
+    source_is_gone: bool = False,
+    waive: bool = False,
+    keep_copy: bool = False,
 ) -> Json:
     """Leave a request for the service."""
-    how = {"timeout_s": timeout_s, "source_is_gone": source_is_gone, "waive": waive}
+    how = {"timeout_s": timeout_s, "source_is_gone": source_is_gone, "waive": waive, "keep_copy": keep_copy}
     with _primary(node) as target:
         if Store(target).load() is None:
             raise MigrationFailed("NoMigration", "no migration is under way", "Run `primacy migrate start`.")

@@ -52,7 +52,7 @@ def require_equal(work: Work) -> list[str]:
     return []
 
 
-def end(work: Work, source_is_gone: bool, compares: bool) -> list[str]:
+def end(work: Work, source_is_gone: bool, compares: bool, keeps_copies: bool) -> list[str]:
     """Return what the operator should know about what remains."""
     state = work.state
     state.phase = "ending"
@@ -61,7 +61,8 @@ def end(work: Work, source_is_gone: bool, compares: bool) -> list[str]:
     for server in servers:
         server.end_leftovers(state.names)
     is_abort = state.clients_on == "source"
-    undoes = is_abort and state.is_undoable and not (source_is_gone or state.options.generation)
+    must_keep = keeps_copies or source_is_gone or state.options.generation
+    undoes = is_abort and state.is_undoable and not must_keep
     reasons = _discard_copies(work, compares) if undoes else []
     pairs = [(database, session) for database in state.databases for session in _sessions(servers, database)]
     for _, session in pairs:  # first, or they would create slots again

@@ -149,7 +149,8 @@ class Service:
             _require_ending(work, verb, request["source_is_gone"])
             compares = not (request["waive"] or request["source_is_gone"])
             notes = ending.require_equal(work) if verb == "finish" and compares else []
-            return {"notes": notes + ending.end(work, request["source_is_gone"], compares)}
+            keeps_copies = request.get("keep_copy", False)  # earlier releases' requests lack it
+            return {"notes": notes + ending.end(work, request["source_is_gone"], compares, keeps_copies)}
         if verb == "again" and state.phase in ("copying", "replicating"):
             self._faults.clear()
             return {"notes": copying.again(work) or ["Nothing needs to be copied again."]}
