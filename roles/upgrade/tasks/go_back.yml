@@ -28,7 +28,7 @@
 
 - name: Give the roles to the standby that was held back
   ansible.builtin.command:
-    cmd: "{{ upgrade__carry_over }} store"
+    cmd: "{{ upgrade__carry_over }} store{{ ' --restore-roles' if upgrade_restore_roles | bool else '' }}"
     stdin: > # never empty, or the program would wait for SSH's terminal
       {{ (ansible_play_hosts | intersect([upgrade__plan.primary]) + ansible_play_hosts) | map('extract', hostvars, 'upgrade__roles')
       | selectattr('rc', 'defined') | rejectattr('rc') | map(attribute='stdout') | first | default('') | b64encode }}

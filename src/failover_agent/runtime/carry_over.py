@@ -45,7 +45,7 @@ class CarryOver:
                 self._apply(with_roles=not order.restores_roles)
                 self.is_applied = True
         elif "before" in self.note and self.note.get("key") == system_identifier:
-            self._apply(with_roles=True)
+            self._apply(with_roles=not self.note.get("restores_roles"))
             self.end()
 
     def _apply(self, *, with_roles: bool) -> None:

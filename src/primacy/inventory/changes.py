@@ -76,7 +76,7 @@ _ARGUMENTS = """
     restore_cluster restore_to restore_to_name restore_to_xid restore_to_lsn restore_snapshot restore_timeline
     restore_base_backup restore_allow_invalid_databases restore_bucket restore_kms_key restore_masking
     upgrade_check_only upgrade_without_backup upgrade_allow_reindex upgrade_hold_back upgrade_join
-    upgrade_go_back upgrade_remove_old upgrade_verify_max_rate
+    upgrade_go_back upgrade_restore_roles upgrade_remove_old upgrade_verify_max_rate
     upgrade_discard_standby upgrade_pair_part upgrade_pair_copies
     teardown_cut_egress teardown_ends_pair
     teardown_confirm teardown_data_volumes teardown_final_snapshot teardown_snapshot_within_s teardown_logs

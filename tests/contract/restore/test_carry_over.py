@@ -150,6 +150,31 @@ def test_in_place_the_current_logins_work_the_ended_ones_do_not_and_no_subscript
 
 
 @pytest.mark.slow
+def test_going_back_with_restore_roles_keeps_the_old_roles_and_names_the_differences():
+    with empty_nodes() as (db1, db2):
+        for node in (db1, db2):
+            prepare(node)
+        db1.postgres.init(lambda _: None)
+        db1.postgres.start_primary()
+        db1.sql(AT_THE_TARGET)
+        follow(db2, "0")
+        all_received(db2, db1)
+        identifier = look(db2).system_identifier
+        db2.postgres.stop(20)  # held back
+        db1.sql(SINCE)
+
+        upgraded = ITEM.but(system_identifier="of the new version")
+        read = json.dumps(after_restore.current(LocalSql(db1.plan))).encode()
+        going_back.store(db2.plan, upgraded, read, restores_roles=True)
+        db2.postgres.start_standby("")
+        db2.postgres.promote(60, SystemClock().now() + 60, above=1)
+        agent(db2).apply(None, identifier)
+
+        assert admitted(db2, ENDED) == set(ENDED)
+        assert "billing (password, NOSUPERUSER)" in named(agent(db2).note["findings"], "differed")
+
+
+@pytest.mark.slow
 def test_a_standby_with_older_data_gets_the_roles_and_what_cannot_be_done_is_named():
     with empty_nodes() as (db1, db2):
         for node in (db1, db2):

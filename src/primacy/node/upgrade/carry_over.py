@@ -24,10 +24,13 @@ from failover_agent.errors import AgentError, UpgradeFailed, UpgradeRefused
 from primacy.node.upgrade.go_back import lease_store
 
 
-def store(plan: PostgresPlan, lease: LeaseItem | Unknown | None, read: bytes) -> None:
+def store(
+    plan: PostgresPlan, lease: LeaseItem | Unknown | None, read: bytes, restores_roles: bool = False
+) -> None:
     """Save the output of `read`, which is empty if no server answered. Raises AgentError.
 
-    A repeated run finds their servers stopped, and keeps what the first one saved.
+    A repeated run finds their servers stopped, and keeps what the first one saved. With `restores_roles`, the
+    standby keeps its own roles, and the agent only reports the differences.
     """
     if not isinstance(lease, LeaseItem):
         raise UpgradeRefused("the lease cannot be read", hint="Run the playbook again.")
@@ -37,13 +40,16 @@ def store(plan: PostgresPlan, lease: LeaseItem | Unknown | None, read: bytes) ->
     saved = notes.load(CARRY_OVER) or {}
     if read or saved.get("key") != identifier or "before" not in saved:
         before = json.loads(read) if read else {"why": "no upgraded server answered"}
-        notes.save(CARRY_OVER, {"key": identifier, "before": before})
+        saved = {"key": identifier, "before": before}
+    notes.save(CARRY_OVER, {**saved, "restores_roles": restores_roles})
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("step", choices=("read", "store", "findings"))
-    step = parser.parse_args().step
+    parser.add_argument("--restore-roles", action="store_true", help="for `store`: keep the old roles")
+    args = parser.parse_args()
+    step = args.step
     try:
         settings = config.load(config.DEFAULT_PATH)
         plan = plans.postgres_plan(settings)
@@ -51,7 +57,7 @@ def main() -> None:
             before = after_restore.current(LocalSql(plan))
             print(json.dumps({**before, "slots": []}))  # the playbook names them
         elif step == "store":
-            store(plan, lease_store(settings).read(), base64.b64decode(sys.stdin.read()))
+            store(plan, lease_store(settings).read(), base64.b64decode(sys.stdin.read()), args.restore_roles)
         else:
             findings = (JsonStateFiles(plan.state_dir).load(CARRY_OVER) or {}).get("findings")
             if not isinstance(findings, list):
