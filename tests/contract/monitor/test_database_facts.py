@@ -228,3 +228,32 @@ def test_the_session_outlasts_a_query_that_is_cancelled(servers: Servers) -> Non
 
     assert fresh(database)["connections"] > 0
     database.session.close()
+
+
+def test_the_segments_between_two_samples_of_the_archiver_are_counted(servers: Servers) -> None:
+    port = 5434
+    servers.run("initdb", "--no-sync", "-A", "trust", str(port))
+    with (servers.place / f"{port}/postgresql.conf").open("a") as settings:
+        settings.write("archive_mode = on\narchive_command = 'true'\n")
+    servers.control(port, "start")
+
+    def archive_one() -> None:
+        with servers.connect(port) as session:
+            session.execute("SELECT pg_logical_emit_message(false, 'test', 'x')")
+            ((name,),) = session.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchall()
+            is_archived = "SELECT FROM pg_stat_archiver WHERE last_archived_wal = %s"
+            until(lambda: session.execute(is_archived, (name,)).rowcount)
+
+    try:
+        servers.sql(port, "CREATE ROLE watcher LOGIN IN ROLE pg_monitor")
+        database = servers.database(port)
+        archive_one()
+        database.read()
+        for _ in range(3):
+            archive_one()
+        database.read()
+    finally:
+        servers.control(port, "stop")
+
+    exported = metrics.values(list(metrics.of_database(database.facts()))) or {}
+    assert exported["primacy_archive_segments_total"] == 3

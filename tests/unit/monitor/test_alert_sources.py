@@ -15,7 +15,7 @@ from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.record import STATE_FILE, Record
 from primacy.node.backup.wal_gaps import Backup, name_of
 from primacy.node.monitor.alerts import backups
-from primacy.node.monitor.alerts.database import ReplayLag
+from primacy.node.monitor.alerts.database import ArchivedSegments, ReplayLag
 from primacy.node.monitor.alerts.watcher import Watcher
 from primacy.node.monitor.config import MonitorConfig
 from primacy.node.monitor.context import Monitor
@@ -148,3 +148,24 @@ def test_the_primarys_idle_time_is_no_lag_but_wal_that_waits_is() -> None:
 
 def test_a_new_monitor_takes_the_commits_age_as_lag_except_on_a_delayed_standby() -> None:
     assert [ReplayLag().seconds(0, 20, 10, 9000, delayed) for delayed in (False, True)] == [9000, 0]
+
+
+@pytest.mark.parametrize(
+    ("archived", "segment_bytes", "count"),
+    [
+        (["", "000000010000000000000005"], 16 << 20, 0),
+        (["000000010000000000000005", "000000010000000000000045"], 16 << 20, 64),
+        (["0000000100000000000000FF", "000000010000000100000001"], 16 << 20, 2),
+        (["00000001000000000000003F", "000000010000000100000001"], 64 << 20, 2),
+        (["000000010000000000000005", "000000010000000000000002.00000028.backup"], 16 << 20, 0),
+        (["000000010000000000000005", "00000003.history", "000000030000000000000090"], 16 << 20, 1),
+    ],
+    ids=["before the monitor", "a batch", "carry", "larger segments", "backup label", "primary again"],
+)
+def test_every_segment_of_a_batch_is_counted(archived: list[str], segment_bytes: int, count: int) -> None:
+    counter = ArchivedSegments()
+
+    for name in archived:
+        counter.note(name, segment_bytes)
+
+    assert counter.count == count

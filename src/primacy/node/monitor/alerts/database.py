@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import time
 from collections import deque
 from collections.abc import Mapping
@@ -40,6 +41,8 @@ SELECT json_build_object(
     WHERE usename = 'replicator' AND application_name ~ '[.]' AND NOT pg_is_in_recovery()),
   'commit_age_s', extract(epoch FROM now() - pg_last_xact_replay_timestamp()),
   'replay_delay_s', extract(epoch FROM current_setting('recovery_min_apply_delay')::interval),
+  'last_archived', (SELECT coalesce(last_archived_wal, '') FROM pg_stat_archiver),
+  'segment_bytes', pg_size_bytes(current_setting('wal_segment_size')),
   'connections', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
   'max_connections', current_setting('max_connections')::int,
   'reserved_connections', current_setting('superuser_reserved_connections')::int
@@ -87,12 +90,39 @@ class ReplayLag:
         return max(0.0, min(commit_age_s, now - at) if position <= replayed or delayed else commit_age_s)
 
 
+class ArchivedSegments:
+    """Counts the WAL segments that this server has archived since the first sample. Pure.
+
+    pg_stat_archiver counts a batch as one file, so this measures how far the last file's name has advanced.
+    """
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._timeline = ""
+        self._number = 0
+
+    def note(self, last_archived: str, segment_bytes: int) -> None:
+        name = re.fullmatch("([0-9A-F]{8})" * 3, last_archived)
+        if name is None:  # nothing yet, or a history file
+            return
+
+        timeline, high, low = name.groups()
+        number = int(high, 16) * (2**32 // segment_bytes) + int(low, 16)
+        if timeline == self._timeline:
+            self.count += max(0, number - self._number)
+        elif self._timeline:  # another primary has archived the segments in between
+            self.count += 1
+        self._timeline = timeline
+        self._number = number
+
+
 class Database:
     """Reads the facts over one lasting session, which also works while max_connections is exhausted."""
 
     def __init__(self, connect: Connect, volumes: Mapping[str, Path]) -> None:
         self.session, self._volumes = Session(connect), volumes
         self._lag, self._upstream_lag = ReplayLag(), ReplayLag()
+        self._archived = ArchivedSegments()
         self._latest: Json = {"at": 0.0, "postgres": None, "volumes": {}}
 
     def facts(self) -> Json:
@@ -119,6 +149,8 @@ class Database:
             with contextlib.suppress(psycopg.OperationalError):  # the server may have restarted since
                 facts = self._query()
         facts = facts or self._query()
+        self._archived.note(facts.pop("last_archived"), facts.pop("segment_bytes"))
+        facts["archived_segments"] = self._archived.count
         received, replayed, commit_age_s = (facts.pop(k) for k in ("received", "replayed", "commit_age_s"))
         upstream, facts["upstream_lag_s"] = facts.pop("upstream"), None
         if not facts["standby"]:

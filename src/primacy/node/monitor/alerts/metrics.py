@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from prometheus_client import CollectorRegistry, generate_latest
-from prometheus_client.core import GaugeMetricFamily, Metric
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.parser import text_string_to_metric_families
 
 from primacy.hosts.update import pending as updates
@@ -103,6 +103,11 @@ def of_database(facts: Json) -> Iterator[Metric]:
     pending = len(postgres["pending_restart"])
     yield GaugeMetricFamily(
         "primacy_postgres_pending_restart", "Settings that await a restart", value=pending
+    )
+    yield CounterMetricFamily(
+        "primacy_archive_segments_total",
+        "WAL segments that this node has archived since its monitor started",
+        value=postgres["archived_segments"],
     )
     for key, meaning in _SLOT:
         yield gauge(f"primacy_slot_{key}", meaning, "slot", {s["name"]: s[key] for s in postgres["slots"]})
