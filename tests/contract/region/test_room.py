@@ -156,6 +156,7 @@ def test_a_lost_partners_slot_is_given_up_before_the_volume_is_full(pair: Pair) 
     keeper = SlotKeeper(db1.postgres, clock, Threads(), journal)
     db1.postgres.change_slots([CreateSlot("primacy_partner")])
     assert "given up at" in slot_room(db1.plan)
+    assert getattr(db1.postgres.slots(), "volume_bytes", None) == 300 * MIB
 
     for _ in range(25):  # 400 MiB of WAL
         db1.sql("SELECT pg_logical_emit_message(false, 'test', 'x'), pg_switch_wal()")

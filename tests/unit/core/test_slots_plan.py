@@ -222,6 +222,17 @@ def test_one_pass_makes_everything_as_it_must_be(
     ],
 )
 def test_a_slot_is_given_up_once_it_retains_more_than_is_free(slot, free_bytes, follows, expected) -> None:
-    seen = replace(on_standby(slot), free_bytes=free_bytes)
+    seen = replace(on_standby(slot), free_bytes=free_bytes, volume_bytes=100_000)
 
     assert within_room(seen, [AdvanceSlot(DB3.name, 400)], 1000, follows=follows) == expected
+
+
+@pytest.mark.parametrize(
+    ("free_bytes", "expected"),
+    [(800, ()), (500, ()), (499, (DropSlot("cdc"),))],
+    ids=["the alert fires and the volume grows", "at the limit", "growth has not helped"],
+)
+def test_a_users_slot_stays_until_the_volume_is_almost_full(free_bytes, expected) -> None:
+    seen = replace(on_standby(Slot("cdc", 100, logical=True)), free_bytes=free_bytes, volume_bytes=10_000)
+
+    assert within_room(seen, [], 1000, follows=True) == expected

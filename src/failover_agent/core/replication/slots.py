@@ -28,6 +28,7 @@ from failover_agent.core.backup.archiving import Archiving
 
 PREFIX = "primacy_"
 REPLICA_GONE_S = 15.0  # outlasts a restart of its agent
+ALMOST_FULL_FRACTION = 0.05  # free; `disk-space-low` fires, and a volume grows, at twice that
 _NAME_LENGTH_MAX = 63  # NAMEDATALEN - 1
 
 
@@ -75,6 +76,7 @@ class SlotsSeen:
     archiving: Archiving | None = None  # of a primary that archives: fetched along with the slots
     subscribes_impatiently: bool = False  # it has subscriptions, and the standbys' short wal_receiver_timeout
     free_bytes: int = -1  # on the volume of pg_wal; -1: unknown
+    volume_bytes: int = 0  # its size; 0: unknown
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,13 +152,22 @@ def within_room(
 
     A pair's `max_slot_wal_keep_size` ignores the free space, and applies on all nodes at once. This leaves
     half of that space. In a cluster that `follows`, users' slots count too: their consumers have moved on.
+    They go only once the volume is almost full, so that the alerts and storage autoscaling come first.
     """
+    is_almost_full = seen.free_bytes < ALMOST_FULL_FRACTION * seen.volume_bytes
+    takes_users_slots = follows and is_almost_full
     goals = {c.name: c.lsn for c in planned if isinstance(c, AdvanceSlot)}
     dropped = {c.name for c in planned if isinstance(c, DropSlot)}
     changes: list[AdvanceSlot | DropSlot] = []
     for slot in seen.kept.slots:
         is_ours = slot.name.startswith(PREFIX) and not slot.logical
-        if slot.active or slot.lost or slot.synced or slot.name in dropped or not (is_ours or follows):
+        if (
+            slot.active
+            or slot.lost
+            or slot.synced
+            or slot.name in dropped
+            or not (is_ours or takes_users_slots)
+        ):
             continue
         start = goals.get(slot.name, slot.lsn)
         if 0 < start < seen.restart_point and 0 <= seen.free_bytes < end - start:

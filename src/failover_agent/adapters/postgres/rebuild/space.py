@@ -74,6 +74,14 @@ def free_bytes(directory: Path) -> int:
         return -1
 
 
+def volume_bytes(directory: Path) -> int:
+    """Return the size of a directory's volume; 0 if it is unknown."""
+    try:
+        return shutil.disk_usage(directory).total
+    except OSError:
+        return 0
+
+
 def sizes_on(plan: PostgresPlan, upstream: str) -> dict[Path, int]:
     """Return the bytes that a clone of `upstream` would put into each directory. Raises PostgresFailed."""
     sizes = _sizes(plan, upstream, _CLONED, plan.data_dir.parent)

@@ -80,6 +80,7 @@ class Slots:
             archiving=Archiving(**archiving) if archiving else None,
             subscribes_impatiently=impatient,
             free_bytes=space.free_bytes(self._plan.wal_dir),
+            volume_bytes=space.volume_bytes(self._plan.wal_dir),
         )
 
     def change(self, changes: Sequence[Change]) -> None:
