@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
+import tomllib
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -106,7 +107,10 @@ def test_every_name_in_the_sources_is_explained() -> None:
 
 
 def test_the_catalog_has_no_name_that_nothing_raises() -> None:
-    assert sorted(set(error_catalog()) - names_in_sources() - set(strings())) == []
+    retired = tomllib.loads((ROOT / "src/primacy/node/ctl/errors/retired.toml").read_text())
+    unused = set(error_catalog()) - names_in_sources() - set(strings()) - set(retired)
+
+    assert sorted(unused) == [], "move those that a release reported to retired.toml"
 
 
 def test_no_name_is_explained_twice() -> None:
