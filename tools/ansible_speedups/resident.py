@@ -75,12 +75,14 @@ def run(call, libraries):
     try:
         from ansible.module_utils._internal._ansiballz import _loader
 
+        since_2_22 = {"secrets": call["secrets"]} if "secrets" in call else {}
         _loader.run_module(
             json_params=call["params"].encode(),
             profile=call["profile"],
             module_fqn=call["module_fqn"],
             modlib_path=str(libraries.folder),
             extensions={},
+            **since_2_22,
         )
     except SystemExit as end:
         status = end.code if isinstance(end.code, int) else int(end.code is not None)

@@ -87,13 +87,19 @@ class _Built:
 
     module_style, shebang, serialization_profile = "new", f"#!{sys.executable}", PROFILE
     b_module_data = b""
+    # Only newer versions of ansible-core read the rest.
+    has_async = has_become = has_environment = False
+    process_result = None
+
+    def get_command_args(self, _remote_path: str | None) -> None:
+        return None
 
 
 def _begun(run: Callable[[], tuple[int, str, str]], folder: Path) -> dict[str, object]:
     """Start the module in a fork that outlives this task, and return what Ansible's async wrapper would."""
     job = f"j{secrets.randbelow(10**12)}"
     file = folder / job
-    told: dict[str, object] = {"ansible_job_id": job, "started": 1, "finished": 0}
+    told: dict[str, object] = {"ansible_job_id": job, "started": True, "finished": False}
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     file.write_text(json.dumps(told))
     child = os.fork()
