@@ -13,12 +13,15 @@
   loop: "{{ teardown_ours | selectattr('kind', 'equalto', 'instance profile') | map(attribute='name') | reverse | list }}"
 
 - name: Delete the instances' IAM roles and their inline policies
-  amazon.aws.iam_role:
-    name: "{{ item }}"
-    state: absent
-  loop: >-
-    {{ teardown_ours | selectattr('kind', 'equalto', 'IAM role') | map(attribute='name') | select('search', '-(db|mon|host)$')
-    | reverse | list }}
+  primacy.primacy.controller:
+    program: delete_iam_roles
+    request:
+      region: "{{ teardown_region }}"
+      names: >-
+        {{ teardown_ours | selectattr('kind', 'equalto', 'IAM role') | map(attribute='name') | select('search', '-(db|mon|host)$')
+        | reverse | list }}
+      check_mode: "{{ ansible_check_mode }}"
+  check_mode: false
 
 - name: Delete the EC2 key pair
   amazon.aws.ec2_key:
