@@ -86,7 +86,7 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
     members, journal = [m.name for m in config.members], agent.context.journal
     saved = SavedDecisions(config.state_dir / "decisions", version, journal.event)
     changes = PrimaryChanges(journal, clock, agent.context.sealer.heard_at, saved.save_later)
-    agent.loop.on_decision = changes.see
+    agent.loop.on_decision = changes.update
     app = App(
         agent,
         members,
@@ -189,8 +189,8 @@ def make_ports(
         else None,
         peers=peers,
         supervisor=NotifySupervisor(),
-        run_notes=JsonStateFiles(config.run_dir),
-        state_notes=JsonStateFiles(config.state_dir),
+        run_files=JsonStateFiles(config.run_dir),
+        state_files=JsonStateFiles(config.state_dir),
         bootstrap_token=TokenFile(config.secrets.bootstrap_token),
         probes=NodeProbes(postgres_plan(config), config.limits(), clock),
         fence=make_fence(config, ec2),

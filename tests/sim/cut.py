@@ -29,7 +29,7 @@ class Cutting(Replaying):
         self.refused = ""  # the agent's process remembers whom it must not follow
 
     def block_peer(self, name: str) -> Position:
-        self.keep_cut(name)
+        self.keep_blocked(name)
         self.command(ServerState.STANDBY)
         self.point_to("")
         self._end_receiver()
@@ -37,7 +37,7 @@ class Cutting(Replaying):
         self.world.promises.answered(self.host, name)
         return position
 
-    def keep_cut(self, name: str) -> None:
+    def keep_blocked(self, name: str) -> None:
         self.host.busy(0.001, 0.008)
         self.refused = self.dropped = name
 

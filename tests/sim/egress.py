@@ -80,7 +80,7 @@ class EgressPaths:
         lately = went_by if world.scheduler.now < until + NOTICED_S else goes_by  # just changed
         if interface not in (goes_by, lately, self.homes[table]):
             world.mistake(host, "W2", f"it leads {table} to {interface}, and gets out by {goes_by}")
-        note = world.store.notes(f"nat#{table}")
+        note = world.store.records(f"nat#{table}")
         noted = {} if isinstance(note, Unknown) else note.get(f"nat#{table}", {})
         if (noted.get("by"), noted.get("to")) != (host.name, interface):
             world.mistake(host, "W3", f"it leads {table} to {interface}, and what is noted is {noted}")
@@ -118,10 +118,10 @@ class SimEgress:
     def look(self) -> NatsSeen | Unknown:
         return self._call(lambda: self._egresses.region.shown(self._egresses.shown))
 
-    def leads_to(self, table_id: str) -> str | Unknown:
+    def default_route_target(self, table_id: str) -> str | Unknown:
         return self._call(lambda: self._egresses.shown[table_id])
 
-    def lead(self, table_id: str, interface_id: str) -> Unknown | None:
+    def replace_default_route(self, table_id: str, interface_id: str) -> Unknown | None:
         egresses, world = self._egresses, self._world
         egresses.judge(self._host, table_id, interface_id)
 

@@ -57,7 +57,7 @@ class SimFence:
 
         return self._call(look)
 
-    def before(self, instance_id: str) -> Mapping[str, str] | Unknown:
+    def undo_state(self, instance_id: str) -> Mapping[str, str] | Unknown:
         return self._call(lambda: {"machine": instance_id})
 
     def fence(self, instance_id: str) -> Unknown | None:

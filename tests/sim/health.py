@@ -109,7 +109,7 @@ def _sync_set_is_full(world: World, primary: Host) -> bool:
     item = world.item()
     if item is None or item.mode == "async":
         return item is not None and not item.sync.members
-    marked = {h.name for h in world.in_service() if MARK in h.state_notes.pages}
+    marked = {h.name for h in world.in_service() if MARK in h.state_files.pages}
     everybody = [Standby(h.name, h.az, True, differs=h.name in marked) for h in _standbys(world, primary)]
     wanted = choose(item.mode, primary.az, everybody, primary.postgres.shown, 1.0).wanted
     return of_item(item.sync) == primary.postgres.shown == wanted

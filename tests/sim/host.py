@@ -183,8 +183,8 @@ class Host:
         self.boots = 1
         self.kernel = KernelTable(self)
         self.clock = SimClock(self)
-        self.run_notes = Pages(self)
-        self.state_notes = Pages(self)
+        self.run_files = Pages(self)
+        self.state_files = Pages(self)
         self.addresses = Addresses(self)
         self.token = True
         self.sessions: dict[int, Session] = {}
@@ -310,7 +310,7 @@ class Host:
         self.postgres.dropped = ""
         self.sessions.clear()
         self.addresses.clear()
-        self.run_notes.pages.clear()
+        self.run_files.pages.clear()
         self.reassess()
 
     def power_on(self) -> None:

@@ -71,7 +71,7 @@ class SimPacemaker:
         self.actor = Actor(world.scheduler, "pacemaker")
         self.actor.spawn("decide", self._run)
 
-    def offer(self, name: str, score: int) -> None:
+    def set_score(self, name: str, score: int) -> None:
         host = self._world.hosts[name]
         if self._score(host) != score:
             self._changed_at = self._world.scheduler.now
@@ -270,15 +270,15 @@ class SimPacemakerTools:
         self._pacemaker = pacemaker
         self._host = host
 
-    def offer(self, score: int, node: str = "") -> None:
+    def set_score(self, score: int, node: str = "") -> None:
         self._host.busy(0.005, 0.05)
-        self._pacemaker.offer(node or self._host.name, score)
+        self._pacemaker.set_score(node or self._host.name, score)
 
-    def hands_off(self, off: bool) -> None:
+    def set_maintenance_mode(self, off: bool) -> None:
         self._host.busy(0.005, 0.05)
         self._pacemaker.maintenance = off
 
-    def standing(self, node: str) -> Membership | Unknown:
+    def membership(self, node: str) -> Membership | Unknown:
         return Unknown(f"nobody vouches for {node} in the simulation")
 
     def confirm_off(self, node: str) -> None:

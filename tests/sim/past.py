@@ -25,7 +25,7 @@ def as_if_it_had_run(world: World, dice: random.Random) -> None:
             continue
         host.postgres.wal, host.postgres.system = wal.copy(), "system of old"
         host.postgres.state, host.token = ServerState.STOPPED, False
-        host.state_notes.pages["incarnation"] = json.dumps({"id": f"copy of {name}"})
+        host.state_files.pages["incarnation"] = json.dumps({"id": f"copy of {name}"})
     item = LeaseItem(world.name, "system of old", None, 1, "old", world.timings.ttl_s, 1, w.START)
     if world.pacemaker_decides:
         item = with_stack(item, "pacemaker")

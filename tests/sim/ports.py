@@ -58,7 +58,7 @@ class SimGate(NftGate):
         self._host.busy(0.001, 0.006)
         return self._host.end_sessions()
 
-    def dismiss(self) -> int:
+    def disconnect_clients(self) -> int:
         return self.end_sessions()
 
     def can_end_sessions(self) -> bool:
@@ -105,16 +105,16 @@ class SimStore:
         self._world.sends(author, item, only_if)
         return self._call(lambda: self._world.lands(author, item, only_if))
 
-    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
-        return self._call(lambda: self._world.store.note(key, value))
+    def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
+        return self._call(lambda: self._world.store.put_record(key, value))
 
-    def replace_note(
+    def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
-        return self._call(lambda: self._world.store.replace_note(key, value, before=before))
+        return self._call(lambda: self._world.store.replace_record(key, value, before=before))
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
-        return self._call(lambda: self._world.store.notes(prefix))
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
+        return self._call(lambda: self._world.store.records(prefix))
 
 
 class SimRoutes:
@@ -180,10 +180,10 @@ class SimPeers:
         self._ask_s = 0.0
         self._others = [name for name in names if name != host.name]
         self._epoch: Callable[[], int] = lambda: 0
-        self._heard_by: Callable[[NodeReport, float], None] = lambda _report, _sent_at: None
+        self._on_ack: Callable[[NodeReport, float], None] = lambda _report, _sent_at: None
 
-    def carry(self, epoch: Callable[[], int], heard_by: Callable[[NodeReport, float], None]) -> None:
-        self._epoch, self._heard_by = epoch, heard_by
+    def announce_epoch(self, epoch: Callable[[], int], on_ack: Callable[[NodeReport, float], None]) -> None:
+        self._epoch, self._on_ack = epoch, on_ack
 
     def begin(self, ask_s: float) -> None:
         self._ask_s = ask_s
@@ -229,7 +229,7 @@ class SimPeers:
         if isinstance(answer, Unknown):
             return answer
         if counts_as_heard(answer, holds):
-            self._heard_by(answer, sent_at)
+            self._on_ack(answer, sent_at)
         heard = PeerReport(answer, self._host.clock.now())
         self._heard[name] = heard
         return heard
@@ -354,10 +354,10 @@ class SimSupervisor:
     def ends_for_good(self) -> bool:
         return False
 
-    def ready(self, status: str) -> None:
+    def notify_ready(self, status: str) -> None:
         self.told_at = self._host.scheduler.now
 
-    def alive(self, status: str) -> None:
+    def notify_alive(self, status: str) -> None:
         self.told_at = self._host.scheduler.now
 
 

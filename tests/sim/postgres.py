@@ -136,7 +136,7 @@ class SimPostgres(Cutting):
             whole_from=0 if running else self.wal.whole_from,
         )
 
-    def beginning(self) -> TimelineStart | Unknown:
+    def timeline_start(self) -> TimelineStart | Unknown:
         self.host.busy(0.002, 0.02)
         if self.wal is None or self.state is not ServerState.PRIMARY:
             return Unknown("PostgreSQL shows no timeline")
@@ -233,10 +233,10 @@ class SimPostgres(Cutting):
 
     def end_client_sessions(self, limit_s: float) -> None: ...
 
-    def mend_roles(self) -> tuple[str, ...]:
+    def repair_roles(self) -> tuple[str, ...]:
         return ()
 
-    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None: ...
+    def verify_upstream(self, upstream: str, *, to_clone: bool = False) -> None: ...
 
     def follow(self, upstream: str, slot: str = "") -> None:
         self.refuse_if_cut(upstream)

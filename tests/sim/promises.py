@@ -135,7 +135,7 @@ def _has(host: Host, ack: Ack) -> bool:
 
 def _note(host: Host) -> dict[str, Any] | None:
     """Its seal, as it would find it after a power loss."""
-    found: dict[str, Any] | None = json.loads(host.state_notes.pages.get(NOTE, "null"))
+    found: dict[str, Any] | None = json.loads(host.state_files.pages.get(NOTE, "null"))
     return found
 
 
@@ -147,5 +147,5 @@ def _incarnation(item: LeaseItem, name: str) -> str:
 def _is_gone(host: Host, item: LeaseItem) -> bool:
     """Whether the data that entered S is there no more: no seal of this node can be counted (S5)."""
     known = _incarnation(item, host.name)
-    now = json.loads(host.state_notes.pages.get(INCARNATION, "null")) or {}
+    now = json.loads(host.state_files.pages.get(INCARNATION, "null")) or {}
     return host.postgres.wal is None or bool(known and now.get("id", known) != known)

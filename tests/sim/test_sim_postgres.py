@@ -87,7 +87,7 @@ class Trio:
     def seal(self, name: str) -> None:
         """As an agent does: the note first, then the cut."""
         note = {"cluster": "c", "epoch": 1, "version": 4, "incarnation": "x", "against": "db1"}
-        self.hosts[name].state_notes.pages[NOTE] = json.dumps(note)
+        self.hosts[name].state_files.pages[NOTE] = json.dumps(note)
         self.do(lambda: self.hosts[name].postgres.block_peer("db1"))
 
     def replicas_of(self, name: str) -> tuple[str, ...]:
@@ -278,7 +278,7 @@ def test_who_lost_its_data_can_deceive_nobody_until_it_enters_again(trio: Trio) 
     trio.promises.acknowledged(last)
     assert trio.mistakes == ["S1 db1"]
 
-    trio.hosts["db2"].state_notes.pages[INCARNATION] = json.dumps({"id": "another"})
+    trio.hosts["db2"].state_files.pages[INCARNATION] = json.dumps({"id": "another"})
     trio.promises.acknowledged(last)
     assert trio.mistakes == ["S1 db1"]
 

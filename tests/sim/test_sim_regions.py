@@ -153,7 +153,7 @@ def test_a_deposed_writer_that_follows_no_longer_reports_what_failed_on_its_prim
             healthy.scheduler.sleep(0.05)
         raise PostgresFailed("the database system is shutting down", hint="It is a test.")
 
-    old.postgres.mend_roles = stop_meanwhile
+    old.postgres.repair_roles = stop_meanwhile
     assert healthy.scheduler.run(healthy.scheduler.now + 30, lambda: primary_of(standby) is not None)
     assert run.heals(healthy)
     healthy.run(2)
@@ -362,7 +362,7 @@ def test_a_former_writer_whose_data_was_set_aside_keeps_its_lease_and_copies_aga
         host.power_off()
         host.postgres.wal = None
         for note in ("promotion", "incarnation"):
-            host.state_notes.pages.pop(note, None)
+            host.state_files.pages.pop(note, None)
     healthy.run(5)
     epoch = standby.item().epoch
 

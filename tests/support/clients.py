@@ -26,7 +26,7 @@ class TheirKernels:
     def opened_at(self, node: str) -> list[Connection]:
         return self.announced.get(node, [])
 
-    def tickle(self, connections: tuple[Connection, ...]) -> None:
+    def send_tickle_acks(self, connections: tuple[Connection, ...]) -> None:
         if not self.may_send:
             raise ClientsNotTold("Operation not permitted", hint="The agent needs CAP_NET_RAW.")
         self.tickled.append(connections)

@@ -53,20 +53,20 @@ class NodeStore:
         outcome = self.world.store.write(item, only_if=only_if)
         return Unknown("answer lost") if self.name in self.world.lost_answers else outcome
 
-    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
+    def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
         if self.name in self.world.no_api or self.name in self.world.no_notes:
             return Unknown("cut")
-        return self.world.store.note(key, value)
+        return self.world.store.put_record(key, value)
 
-    def replace_note(
+    def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
         if self.name in self.world.no_api or self.name in self.world.no_notes:
             return Unknown("cut")
-        return self.world.store.replace_note(key, value, before=before)
+        return self.world.store.replace_record(key, value, before=before)
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
-        return Unknown("cut") if self.name in self.world.no_api else self.world.store.notes(prefix)
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
+        return Unknown("cut") if self.name in self.world.no_api else self.world.store.records(prefix)
 
 
 @dataclass(slots=True)
@@ -121,14 +121,14 @@ class NodePeers:
     world: World
     name: str
     epoch: Callable[[], int] = lambda: 0
-    heard_by: Callable[[NodeReport, float], None] = lambda _report, _sent_at: None
+    on_ack: Callable[[NodeReport, float], None] = lambda _report, _sent_at: None
     only: Collection[str] | None = None  # None: all nodes
 
     def _others(self) -> list[str]:
         return [n for n in self.world.nodes if n != self.name and (self.only is None or n in self.only)]
 
-    def carry(self, epoch: Callable[[], int], heard_by: Callable[[NodeReport, float], None]) -> None:
-        self.epoch, self.heard_by = epoch, heard_by
+    def announce_epoch(self, epoch: Callable[[], int], on_ack: Callable[[NodeReport, float], None]) -> None:
+        self.epoch, self.on_ack = epoch, on_ack
 
     def reports(self) -> Mapping[str, PeerReport | Unknown]:
         return {name: self.ask(name) for name in self._others()}
@@ -145,7 +145,7 @@ class NodePeers:
         if name in self.world.older:
             report = replace(report, carries=None, led=(), pooler=None, clients=(), forwards=False)
         if counts_as_heard(report, holds):
-            self.heard_by(report, sent_at)
+            self.on_ack(report, sent_at)
         return PeerReport(report, self.world.clock.now())
 
     def _silence_of(self, name: str) -> Unknown:
@@ -201,7 +201,7 @@ class NodePeers:
 
     def wake(self, name: str) -> None:
         if self._hears(name):
-            self.world.nodes[name].agent.woken_by_peer()
+            self.world.nodes[name].agent.wake_for_peer()
 
     def _hears(self, name: str) -> bool:
         return name in self.world.nodes and self.world.can_talk(self.name, name)

@@ -50,7 +50,7 @@ class NodeFence:
             return Unknown(f"EC2 does not show {instance_id}")
         return instance_id in self.world.cloud.stopped if self._reaches() else Unknown("no answer")
 
-    def before(self, instance_id: str) -> Mapping[str, str] | Unknown:  # noqa: ARG002  # the port's
+    def undo_state(self, instance_id: str) -> Mapping[str, str] | Unknown:  # noqa: ARG002  # the port's
         return self.world.cloud.undoes if self._reaches() else Unknown("no answer")
 
     def fence(self, instance_id: str) -> Unknown | None:

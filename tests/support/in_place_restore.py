@@ -76,7 +76,7 @@ class MemoryInPlaceRestore:
         assert not self.world.nodes[self.name].gate.is_open(), "clients may change them"
         return {"roles": f"of {self.name}"}
 
-    def carry_over(
+    def reapply_roles(
         self, before: Mapping[str, object], with_roles: bool, save: Callable[[Sequence[str]], None]
     ) -> None:
         assert self.world.postgres(self.name).is_primary(), "a standby cannot write"

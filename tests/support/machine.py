@@ -69,7 +69,7 @@ class KernelGate:
         ended, self.sessions = self.sessions, 0
         return ended
 
-    def dismiss(self) -> int:
+    def disconnect_clients(self) -> int:
         self._must_be_there()
         assert not self.is_open(), "who is dismissed would come back at once"
         return 0 if self.cannot_end_sessions else self.end_sessions()
@@ -170,10 +170,10 @@ class Systemd:
     def ends_for_good(self) -> bool:
         return self.stops
 
-    def ready(self, status: str) -> None:
+    def notify_ready(self, status: str) -> None:
         self.told.append(("ready", status))
 
-    def alive(self, status: str) -> None:
+    def notify_alive(self, status: str) -> None:
         self.told.append(("alive", status))
 
 

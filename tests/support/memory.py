@@ -62,14 +62,14 @@ class MemoryLeaseStore:
             self._item = item
             return WriteAccepted()
 
-    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
+    def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
         if self._silent is not None:
             return self._silent
         with self._lock:
             self._notes[key] = dict(value)
         return None
 
-    def replace_note(
+    def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
         if self._silent is not None:
@@ -80,7 +80,7 @@ class MemoryLeaseStore:
             self._notes[key] = dict(value)
         return True
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
         if self._silent is not None:
             return self._silent
         with self._lock:

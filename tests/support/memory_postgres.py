@@ -57,7 +57,7 @@ class MemoryPostgres(MemorySlots):
     roles_lack: tuple[str, ...] = ()
     no_room: AgentError | None = None  # why a clone would not fit
     measured: int = 0  # how often that was checked
-    refuses_to_follow: AgentError | None = None  # why `prove_upstream` says that it cannot
+    refuses_to_follow: AgentError | None = None  # why `verify_upstream` says that it cannot
     poolers: int | AgentError | None = None  # what `pause_poolers` answers
     starts: list[str] = field(default_factory=list)  # every call that changed something, in order
     refuse_start: bool = False
@@ -190,7 +190,7 @@ class MemoryPostgres(MemorySlots):
         self.when_promoted()
         return d.timeline
 
-    def beginning(self) -> TimelineStart | Unknown:
+    def timeline_start(self) -> TimelineStart | Unknown:
         fork = self.disk.history[-1].lsn if self.disk.history else 0
         return TimelineStart(self.disk.timeline, fork, self.disk.began)
 
@@ -285,13 +285,13 @@ class MemoryPostgres(MemorySlots):
         self.disk = replace(source.disk, end=has, whole_from=source.disk.end)
         return {}
 
-    def mend_roles(self) -> tuple[str, ...]:
+    def repair_roles(self) -> tuple[str, ...]:
         if not self.is_primary():  # it may have ended in the very round that asks
             raise PostgresFailed("no primary answers", hint="It is a test.")
         lacked, self.roles_lack = self.roles_lack, ()
         return lacked
 
-    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
+    def verify_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         if self.refuses_to_follow is not None:
             raise self.refuses_to_follow
 

@@ -18,8 +18,8 @@ class Node:
     agent: Agent
     postgres: MemoryPostgres
     gate: KernelGate
-    run_notes: Pages
-    state_notes: Pages
+    run_files: Pages
+    state_files: Pages
     token: Token
     addresses: Dummy
     store: NodeStore
@@ -41,5 +41,5 @@ class Node:
 class WellPooler:
     """Implements `ports.Pooler`."""
 
-    def is_well(self) -> bool:
+    def is_healthy(self) -> bool:
         return True

@@ -26,10 +26,10 @@ class NoEgress:
     def look(self) -> NatsSeen | Unknown:
         return NOT_READ
 
-    def leads_to(self, table_id: str) -> str | Unknown:
+    def default_route_target(self, table_id: str) -> str | Unknown:
         return NOT_READ
 
-    def lead(self, table_id: str, interface_id: str) -> Unknown | None:
+    def replace_default_route(self, table_id: str, interface_id: str) -> Unknown | None:
         return NOT_READ
 
 
@@ -49,11 +49,11 @@ class NoHeartbeats:
 class NoPacemaker:
     """Null `ports.Pacemaker`, used when Pacemaker is not installed."""
 
-    def offer(self, score: int, node: str = "") -> None: ...
+    def set_score(self, score: int, node: str = "") -> None: ...
 
-    def hands_off(self, off: bool) -> None: ...
+    def set_maintenance_mode(self, off: bool) -> None: ...
 
-    def standing(self, node: str) -> Membership | Unknown:
+    def membership(self, node: str) -> Membership | Unknown:
         return Unknown(f"no Pacemaker is available to report on {node}")
 
     def confirm_off(self, node: str) -> None: ...
@@ -74,7 +74,7 @@ class NoInPlaceRestore:
     def current_roles(self) -> NoReturn:
         _refuse()
 
-    def carry_over(self, before: object, with_roles: bool, save: object) -> None:
+    def reapply_roles(self, before: object, with_roles: bool, save: object) -> None:
         _refuse()
 
     def replayed(self) -> Replayed:

@@ -17,18 +17,18 @@ class HeardPacemaker:
         self.runs = True
         self.away: dict[str, Membership] = {}  # all others are members
 
-    def offer(self, score: int, node: str = "") -> None:
+    def set_score(self, score: int, node: str = "") -> None:
         self._answer()
         if node:
             self.moved_to = node
         else:
             self.scores.append(score)
 
-    def hands_off(self, off: bool) -> None:
+    def set_maintenance_mode(self, off: bool) -> None:
         self._answer()
         self.maintenance = off
 
-    def standing(self, node: str) -> Membership | Unknown:
+    def membership(self, node: str) -> Membership | Unknown:
         return self.away.get(node, "member") if self.runs else Unknown("down")
 
     def confirm_off(self, node: str) -> None:

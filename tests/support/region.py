@@ -93,10 +93,10 @@ class NodeEgress:
         self.looks += 1
         return self.region.shown() if self._answers() else Unknown("no answer")
 
-    def leads_to(self, table_id: str) -> str | Unknown:
+    def default_route_target(self, table_id: str) -> str | Unknown:
         return self.region.tables[table_id] if self._answers() else Unknown("no answer")
 
-    def lead(self, table_id: str, interface_id: str) -> Unknown | None:
+    def replace_default_route(self, table_id: str, interface_id: str) -> Unknown | None:
         self.before_lead()
         if not self._answers():
             return Unknown("no answer")

@@ -48,7 +48,7 @@ class Waiting:
             raise PostgresFailed("the WAL receiver does not end", hint="It is a test.")
         return self.position()
 
-    def keep_cut(self, name: str) -> None:
+    def keep_blocked(self, name: str) -> None:
         self.cut = name
 
     def unblock_peer(self) -> None:

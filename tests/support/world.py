@@ -111,8 +111,8 @@ class World:
             agent=None,  # type: ignore[arg-type]  # made right below, over these very parts
             postgres=MemoryPostgres(name, self),
             gate=KernelGate(self.clock),
-            run_notes=Pages(),
-            state_notes=Pages(),
+            run_files=Pages(),
+            state_files=Pages(),
             token=Token(),
             addresses=Dummy(),
             store=NodeStore(self, name),
@@ -132,8 +132,8 @@ class World:
             postgres=node.postgres,
             peers=NodePeers(self, node.name),
             supervisor=Systemd(),
-            run_notes=node.run_notes,
-            state_notes=node.state_notes,
+            run_files=node.run_files,
+            state_files=node.state_files,
             bootstrap_token=node.token,
             probes=node.probes,
             fence=NodeFence(self, node.name),
@@ -308,7 +308,7 @@ class World:
         node = self.nodes[name]
         node.boots += 1
         node.up = True
-        node.run_notes.pages.clear()
+        node.run_files.pages.clear()
         node.agent = self._agent(node)
         node.agent.begin()
 

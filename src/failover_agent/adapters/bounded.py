@@ -38,7 +38,7 @@ class _Job(Generic[T]):
         except BaseException as error:  # re-raised in the calling thread
             self._error = error
 
-    def tell(self) -> None:
+    def mark_done(self) -> None:
         self._done.set()
 
     def result(self, timeout_s: float) -> T:
@@ -86,7 +86,7 @@ class TimeoutPool:
                 following = self._waiting.popleft() if self._waiting else None
                 if following is None:
                     self._idle.append(calls)
-            job.tell()  # last, so that an immediate next call finds this worker idle
+            job.mark_done()  # last, so that an immediate next call finds this worker idle
             job = following or self._next(calls)
 
     def _next(self, calls: queue.SimpleQueue[_Job[Any]]) -> _Job[Any] | None:

@@ -84,12 +84,12 @@ class LeaseStore(Protocol):
         `Unknown` means that the write may have been applied, or may still be.
         """
 
-    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
+    def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
         """Write an auxiliary record such as `member#db1` or `history#7`. The last writer wins."""
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown: ...
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown: ...
 
-    def replace_note(
+    def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
         """Replace a record atomically if it still equals `before` (None: absent); False if it does not."""
@@ -113,7 +113,7 @@ class Gate(Protocol):
         Call only while the gate is closed. Raises GateFailed if a socket survives.
         """
 
-    def dismiss(self) -> int:
+    def disconnect_clients(self) -> int:
         """Destroy the clients' sockets, so that they notice at once; return their number.
 
         Members' sockets stay, for replication. Call only while the gate is closed. Raises GateFailed.
@@ -160,20 +160,20 @@ class Clients(Protocol):
     def opened_at(self, node: str) -> list[Connection]:
         """Return what the node with this address has recently announced. Raises ClientsNotTold."""
 
-    def tickle(self, connections: tuple[Connection, ...]) -> None:
+    def send_tickle_acks(self, connections: tuple[Connection, ...]) -> None:
         """Send tickle ACKs. Each client answers, and a node resets the connection. Raises ClientsNotTold."""
 
 
 class Pacemaker(Protocol):
     """The local Pacemaker, for clusters in which it chooses the primary."""
 
-    def offer(self, score: int, node: str = "") -> None:
+    def set_score(self, score: int, node: str = "") -> None:
         """Set the promotion score of this node, or of `node` until it sets its own. Raises AgentError."""
 
-    def hands_off(self, off: bool) -> None:
+    def set_maintenance_mode(self, off: bool) -> None:
         """Turn cluster-wide maintenance mode on or off. Raises AgentError."""
 
-    def standing(self, node: str) -> Membership | Unknown:
+    def membership(self, node: str) -> Membership | Unknown:
         """Return Pacemaker's view of another node. Also Unknown if this node has no quorum."""
 
     def confirm_off(self, node: str) -> None:
@@ -183,7 +183,7 @@ class Pacemaker(Protocol):
 class Pooler(Protocol):
     """This node's connection pooler. systemd restarts it, not the agent."""
 
-    def is_well(self) -> bool | None:
+    def is_healthy(self) -> bool | None:
         """True if its main process is alive and its port accepts connections. None: there is no pooler."""
 
 
@@ -218,10 +218,10 @@ class Egress(Protocol):
     def look(self) -> NatsSeen | Unknown:
         """Return the cluster's private route tables and NAT instances."""
 
-    def leads_to(self, table_id: str) -> str | Unknown:
+    def default_route_target(self, table_id: str) -> str | Unknown:
         """Return the interface that a table's default route points to; empty if none."""
 
-    def lead(self, table_id: str, interface_id: str) -> Unknown | None:
+    def replace_default_route(self, table_id: str, interface_id: str) -> Unknown | None:
         """Replace a table's default route, once. Raises RouteDidNotMove if EC2 refuses."""
 
 
@@ -234,7 +234,7 @@ class Fence(Protocol):
     def is_fenced(self, instance_id: str) -> bool | Unknown:
         """True if EC2 shows that the instance is not running, or is completely isolated."""
 
-    def before(self, instance_id: str) -> Mapping[str, str] | Unknown:
+    def undo_state(self, instance_id: str) -> Mapping[str, str] | Unknown:
         """Return the state that `undo` must restore, to be saved before `fence`; may be empty."""
 
     def fence(self, instance_id: str) -> Unknown | None:
@@ -268,7 +268,7 @@ class Peers(Protocol):
     def ask(self, name: str) -> PeerReport | Unknown:
         """Ask one node now; the answer is newer than this call."""
 
-    def carry(self, epoch: Callable[[], int], heard_by: Callable[[NodeReport, float], None]) -> None:
+    def announce_epoch(self, epoch: Callable[[], int], on_ack: Callable[[NodeReport, float], None]) -> None:
         """State in every later request that this node holds the lease in `epoch()` (0: it does not).
 
         Calls `heard_by`, from any thread, with the report of each unsealed member that recorded this, and the
@@ -359,9 +359,9 @@ class BootstrapToken(Protocol):
 class Supervisor(Protocol):
     """systemd, which restarts the agent when its watchdog notifications stop."""
 
-    def ready(self, status: str) -> None: ...
+    def notify_ready(self, status: str) -> None: ...
 
-    def alive(self, status: str) -> None: ...
+    def notify_alive(self, status: str) -> None: ...
 
     def ends_for_good(self) -> bool:
         """True if no restart will follow (the unit or the host is stopping). False if unknown."""

@@ -43,7 +43,7 @@ class InPlaceRestore(Protocol):
     def current_roles(self) -> Mapping[str, object]:
         """Return the roles with their verifiers, the subscriptions and logical slots. Raises AgentError."""
 
-    def carry_over(
+    def reapply_roles(
         self, before: Mapping[str, object], with_roles: bool, save: Callable[[Sequence[str]], None]
     ) -> None:
         """Give the promoted server the roles of `before`, disable its subscriptions, drop its logical slots.
@@ -116,7 +116,7 @@ class Postgres(Protocol):
         LeaseMovedOn if promotion could not be requested before `deadline` (CLOCK_BOOTTIME, N2).
         """
 
-    def beginning(self) -> TimelineStart | Unknown:
+    def timeline_start(self) -> TimelineStart | Unknown:
         """Return the start of this primary's current timeline (N2)."""
 
     def pause_poolers(self, limit_s: float, *, hold_s: float = 0.0) -> int | None:
@@ -199,7 +199,7 @@ class Postgres(Protocol):
         Raises PostgresFailed, in which case the position is not final and must not be reported.
         """
 
-    def keep_cut(self, name: str) -> None:
+    def keep_blocked(self, name: str) -> None:
         """Apply the firewall part of `block_peer`: before a start, after a restart, while sealed (F3).
 
         From here on `start_standby` and `follow` refuse `name`. Raises PostgresFailed.
@@ -220,7 +220,7 @@ class Postgres(Protocol):
     def remove_slots(self, names: Sequence[str]) -> None:
         """Remove slots from the stopped server's data directory. Raises PostgresFailed."""
 
-    def mend_roles(self) -> tuple[str, ...]:
+    def repair_roles(self) -> tuple[str, ...]:
         """Grant the internal roles on this primary all that standbys need; return what was missing.
 
         Raises PostgresFailed.
@@ -232,7 +232,7 @@ class Postgres(Protocol):
         Raises PostgresFailed.
         """
 
-    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
+    def verify_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         """Check that a standby on this node could follow the running server `upstream`.
 
         `to_clone`: also that a copy of it fits beside the data here. Raises LoginRefused,

@@ -15,7 +15,7 @@ def partition_key(cluster: str, partner: str) -> str:
 
 def read(store: LeaseStore) -> Witness | Unknown | None:
     """Read consistently. None: there is no such record."""
-    notes = store.notes(KEY)
+    notes = store.records(KEY)
     if isinstance(notes, Unknown):
         return notes
     note = notes.get(KEY)
@@ -28,7 +28,7 @@ def read(store: LeaseStore) -> Witness | Unknown | None:
 
 def replace(store: LeaseStore, new: Witness, before: Witness | None) -> bool | Unknown:
     """Write `new` if the record is still `before`. False if it is not."""
-    return store.replace_note(KEY, _note(new), before=_note(before) if before else None)
+    return store.replace_record(KEY, _note(new), before=_note(before) if before else None)
 
 
 def _note(witness: Witness) -> dict[str, str]:

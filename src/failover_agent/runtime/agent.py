@@ -68,7 +68,7 @@ class Agent:
         self.loop = Loop(self.context, self.observer)
         self.router = PrimaryRouter(self.context)
         self.endpoint_router = EndpointRouter(self.context, self.router.routes, lambda: self.loop.seen)
-        ports.peers.carry(self._epoch_held, self.keeper.heard_by)
+        ports.peers.announce_epoch(self._epoch_held, self.keeper.record_ack)
         self._stopping = threading.Event()
         self._ended = threading.Event()
         self._failure: BaseException | None = None
@@ -87,11 +87,11 @@ class Agent:
         self.context.readers.adopt()
         self.context.drain.adopt()
         self.context.sealer.begin()
-        self.context.ports.gate.watch(self.keeper.disturbed)
+        self.context.ports.gate.watch(self.keeper.repair_gate)
         self.context.ports.postgres.on_death(self.wake)
         self.context.ports.probes.start()
         self.context.ports.heartbeats.begin(
-            self.keeper.heartbeat, self.heartbeat_sent_by, self.keeper.heartbeat_answered
+            self.keeper.heartbeat, self.answer_heartbeat, self.keeper.record_heartbeat_answer
         )
         self.keeper.on_renewal(self.context.ports.heartbeats.send)
 
@@ -99,9 +99,9 @@ class Agent:
         """Clean up. A rewind that had yet to overwrite data, or had finished, needs no clone."""
         ports = self.context.ports
         try:
-            if not ports.postgres.undo_interrupted_start() and ports.state_notes.load(HALF_REWOUND):
-                self.context.verification.rewound(ports.clock.wall())
-                ports.state_notes.forget(HALF_REWOUND)
+            if not ports.postgres.undo_interrupted_start() and ports.state_files.load(HALF_REWOUND):
+                self.context.verification.request_after_rewind(ports.clock.wall())
+                ports.state_files.forget(HALF_REWOUND)
         except AgentError as error:
             self.context.journal.problem("cleaning up after an interrupted start", error)
 
@@ -147,10 +147,10 @@ class Agent:
             self._spawn("partner", regions.round, regions.waker, regions.pause_s)
             if regions.partner.witness:
                 self._spawn("witness", regions.witness_round, threading.Event(), regions.witness_pause_s)
-        self.context.ports.supervisor.ready("running")
+        self.context.ports.supervisor.notify_ready("running")
         while not self._stopping.is_set():
             self.loop.round()
-            self._tell_supervisor()
+            self._notify_watchdog()
             clock.wait(self.context.waker, self.loop.pause_s())
             self.context.waker.clear()
 
@@ -162,7 +162,7 @@ class Agent:
         """Start the next round at once."""
         self.context.wake()
 
-    def woken_by_peer(self) -> None:
+    def wake_for_peer(self) -> None:
         """Start the next round at once, and fetch the holder's plan for reader and pool endpoints."""
         self.wake()
         self.endpoint_router.expect_news()
@@ -196,11 +196,11 @@ class Agent:
 
         self.context.workers.start(name, rounds)
 
-    def _tell_supervisor(self) -> None:
+    def _notify_watchdog(self) -> None:
         """Notify systemd's watchdog, but only if the keeper thread is running too."""
         silent_s = self.context.ports.clock.now() - self._keeper_seen
         if silent_s <= 2 * self.context.settings.timings.ttl_s:
-            self.context.ports.supervisor.alive(self.loop.rule)
+            self.context.ports.supervisor.notify_alive(self.loop.rule)
 
     # Requests from peers and local programs
 
@@ -215,7 +215,7 @@ class Agent:
         epoch is checked last, because a seal ends only after a later epoch was read. Otherwise a deposed
         holder could take an ended seal as proof that no node has claimed, and open its gate.
         """
-        self.context.sealer.hear(name)
+        self.context.sealer.record_contact(name)
         report = self.report_to_standby()
         return replace(report, noted=self._noted(epoch))
 
@@ -223,11 +223,11 @@ class Agent:
         """Return a report that lists the client connections, for a member that may reset them (R2)."""
         return replace(self.report(), clients=self.context.connection_reset.told())
 
-    def heartbeat_sent_by(self, name: str, heartbeat: Heartbeat) -> HeartbeatAnswer:
+    def answer_heartbeat(self, name: str, heartbeat: Heartbeat) -> HeartbeatAnswer:
         """Answer a heartbeat. Records and checks the same as `report_to`, in the same order (F1, F6)."""
         sealer = self.context.sealer
-        sealer.hear(name)
-        self.observer.heartbeat_sent(heartbeat)
+        sealer.record_contact(name)
+        self.observer.receive_heartbeat(heartbeat)
         sealed, patience_s = sealer.sealed_version(), sealer.suspects_after_s()
         return HeartbeatAnswer(self.context.me, self._noted(heartbeat.epoch), sealed, patience_s)
 
@@ -270,7 +270,7 @@ class Agent:
             incarnation=self.context.incarnation.told(),
             sealed=self.context.sealer.sealed_version(),
             reads_open=self.keeper.gate.reads_open(now),
-            health=self.context.monitor.health,
+            health=self.context.health_monitor.health,
             kept=self.context.slots.told,
             promised=self.keeper.promises.epoch(),
             paused=bool(self.observer.item and self.observer.item.paused),
@@ -306,7 +306,7 @@ class Agent:
         mine = self.keeper.mine()
         if mine is None or not is_primary or mine.item.mode == "async":
             return None
-        return self.context.synchroniser.reported
+        return self.context.sync_set.reported
 
     def _is_abandoned(self) -> bool:
         return self.observer.standing is PromotionStatus.ABANDONED

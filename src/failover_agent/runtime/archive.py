@@ -21,7 +21,7 @@ def may_archive(context: AgentContext, name: str) -> dict[str, object]:
     order = context.restores.order
     if order is not None and order.can_be_given_up and not order.by:  # no lease will ever name its timeline
         return _answer("the restored data is not verified")
-    return _answer(why_not_archive(context.keeper.alone(), name))
+    return _answer(why_not_archive(context.keeper.uncontested_lease(), name))
 
 
 def may_restore(context: AgentContext, name: str, segment_bytes: int) -> dict[str, object]:
@@ -58,7 +58,7 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     `term`: of a cluster in a pair, else 0; the archive has a gap between two of its terms.
     `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
-    mine, item, order = context.keeper.alone(), context.keeper.latest(), context.restores.order
+    mine, item, order = context.keeper.uncontested_lease(), context.keeper.latest(), context.restores.order
     why = why_not_back_up(mine)
     if order is not None and not order.is_over:
         why = "an in-place restore is in progress"
@@ -106,4 +106,4 @@ def _holders(context: AgentContext, limit_s: float) -> list[NodeReport]:
         view = context.regions.view()
         return [view.holder] if view.holder and view.pairing and view.pairing.state == "writer" else []
     now = context.ports.clock.now()
-    return [h.report for h in context.fresh_heard() if h.report.holds_lease and now - h.at <= limit_s]
+    return [h.report for h in context.peer_reports() if h.report.holds_lease and now - h.at <= limit_s]

@@ -59,10 +59,10 @@ def build_context(
         routes = RelayedRoutes(ports.routes, ports.peers, ports.clock, keeper.mine, journal)
         ports = replace(ports, routes=routes)
     me = settings.me.name
-    promotions = Promotions(me, ports.store, ports.state_notes, ports.postgres, ports.clock, journal)
-    incarnation = Incarnation(ports.state_notes, fresh_token)
+    promotions = Promotions(me, ports.store, ports.state_files, ports.postgres, ports.clock, journal)
+    incarnation = Incarnation(ports.state_files, fresh_token)
     sealer = _sealer(ports, settings, incarnation, keeper, journal)
-    synchroniser = SyncSetManager(
+    sync_set = SyncSetManager(
         keeper, ports.postgres, ports.clock, journal, settings.leave_after_s, settings.most_members
     )
     pacemaker = _pacemaker(ports, keeper, workers, journal, wake=waker.set)
@@ -79,23 +79,23 @@ def build_context(
         jobs=Jobs(workers, ports.clock, journal, ended=waker.set),
         waker=waker,
         routes_waker=routes_waker,
-        readers=StandbyReadAccess(keeper.gate, ports.run_notes, settings.boot_id, journal),
-        drain=DrainState(ports.run_notes, settings.boot_id, journal),
+        readers=StandbyReadAccess(keeper.gate, ports.run_files, settings.boot_id, journal),
+        drain=DrainState(ports.run_files, settings.boot_id, journal),
         promotions=promotions,
         incarnation=incarnation,
         sealer=sealer,
-        campaign=SealCollector(me, ports.peers, sealer, ports.clock, workers, journal, came=waker.set),
-        monitor=HealthMonitor(ports.probes, settings.limits, keeper, ports.clock, journal),
-        synchroniser=synchroniser,
-        rejoin_permit=_permit(ports, settings, keeper, synchroniser),
+        seal_collector=SealCollector(me, ports.peers, sealer, ports.clock, workers, journal, came=waker.set),
+        health_monitor=HealthMonitor(ports.probes, settings.limits, keeper, ports.clock, journal),
+        sync_set=sync_set,
+        rejoin_permit=_permit(ports, settings, keeper, sync_set),
         fencer=fencer,
         unfencer=unfencer,
         slots=SlotKeeper(ports.postgres, ports.clock, workers, journal),
         role_maintenance=RoleMaintenance(ports.postgres, ports.clock, workers, journal),
-        restores=Restores(ports.state_notes, ports.in_place_restore, keeper, ports.clock, journal),
-        upgrades=Upgrades(me, ports.upgrade, ports.state_notes, ports.clock, journal),
-        reinit=Reinit(ports.state_notes, journal),
-        verification=Verification(ports.state_notes, journal),
+        restores=Restores(ports.state_files, ports.in_place_restore, keeper, ports.clock, journal),
+        upgrades=Upgrades(me, ports.upgrade, ports.state_files, ports.clock, journal),
+        reinit=Reinit(ports.state_files, journal),
+        verification=Verification(ports.state_files, journal),
         connection_reset=_connection_reset(ports, settings, journal),
         relay=relay,
         way_out=_egress(ports, settings, journal, generations.has_clients),
@@ -138,14 +138,14 @@ def _regions(
         members=ports.peers,
         keeper=keeper,
         clock=ports.clock,
-        notes=ports.run_notes,
+        notes=ports.run_files,
         workers=workers,
         journal=journal,
         margin_s=settings.timings.margin_s,
         boot_id=settings.boot_id,
         wake=wake,
     )
-    keeper.ask_permission_of(regions.permitted_until)
+    keeper.set_permission_source(regions.permitted_until)
     return regions
 
 
@@ -161,7 +161,7 @@ def _pacemaker(
 ) -> PacemakerRequests:
     return PacemakerRequests(
         ports.pacemaker,
-        ports.run_notes,
+        ports.run_files,
         postgres=ports.postgres,
         keeper=keeper,
         clock=ports.clock,
@@ -194,7 +194,7 @@ def _egress(ports: Ports, settings: Settings, journal: Journal, repairs: Callabl
         kind="" if settings.me.replica else settings.way_out,
         peers=ports.peers,
         clock=ports.clock,
-        remembered=ports.run_notes,
+        remembered=ports.run_files,
         journal=journal,
         repairs=repairs,
     )
@@ -225,7 +225,7 @@ def _keeper(
         store=ports.store,
         gate=ports.gate,
         clock=ports.clock,
-        notes=ports.run_notes,
+        notes=ports.run_files,
         fresh_token=fresh_token,
         journal=journal,
         changed=changed,
@@ -241,7 +241,7 @@ def _sealer(
     return Sealer(
         settings.me.name,
         ports.postgres,
-        ports.state_notes,
+        ports.state_files,
         incarnation,
         ports.clock,
         settings.timings,
@@ -250,14 +250,12 @@ def _sealer(
     )
 
 
-def _permit(
-    ports: Ports, settings: Settings, keeper: LeaseKeeper, synchroniser: SyncSetManager
-) -> RejoinPermit:
+def _permit(ports: Ports, settings: Settings, keeper: LeaseKeeper, sync_set: SyncSetManager) -> RejoinPermit:
     return RejoinPermit(
         settings.me.name,
         tuple(member.name for member in settings.others),
         keeper,
-        synchroniser,
+        sync_set,
         ports.peers,
         ports.clock,
         settings.timings.request_timeout_s,

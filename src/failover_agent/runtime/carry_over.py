@@ -49,7 +49,7 @@ class CarryOver:
             self.end()
 
     def _apply(self, *, with_roles: bool) -> None:
-        self._server.carry_over(self.note.get("before", {}), with_roles, self._found)
+        self._server.reapply_roles(self.note.get("before", {}), with_roles, self._save_findings)
         crash_point("carried-before-done")
         for finding in self.note["findings"]:
             self._journal.event("after-restore", finding=finding)
@@ -59,6 +59,6 @@ class CarryOver:
         if "before" in self.note:
             self.save({name: value for name, value in self.note.items() if name != "before"})
 
-    def _found(self, findings: Sequence[str]) -> None:
+    def _save_findings(self, findings: Sequence[str]) -> None:
         if "findings" not in self.note:  # a repetition would find nothing left to do
             self.save({**self.note, "findings": findings})

@@ -32,7 +32,7 @@ class NoClients:
     def opened_at(self, node: str) -> list[Connection]:  # noqa: ARG002  # unused
         return []
 
-    def tickle(self, connections: tuple[Connection, ...]) -> None: ...
+    def send_tickle_acks(self, connections: tuple[Connection, ...]) -> None: ...
 
 
 @dataclass(slots=True)
@@ -71,7 +71,7 @@ class ConnectionReset:
         self._journal.resolved(LISTING)
         return connection_reset.told(found)
 
-    def see(self, seen: Snapshot) -> None:
+    def update(self, seen: Snapshot) -> None:
         for report in (heard.report for heard in seen.heard):
             self._heard[report.name] = report.clients
             if report.serving and seen.mine is None:
@@ -85,7 +85,7 @@ class ConnectionReset:
         except AgentError as error:
             self._journal.problem(COPYING, error)
 
-    def has_failed(self, node: str, vips: frozenset[str]) -> None:
+    def mark_failed(self, node: str, vips: frozenset[str]) -> None:
         """Note that the sessions of `node` at these reader or pool addresses are over (R3)."""
         self._failed.append((node, vips))
 
@@ -105,7 +105,7 @@ class ConnectionReset:
         for series in self._series:
             if series.due[0] <= now:
                 series.due = [moment for moment in series.due if moment > now]
-                self._tickle(series.connections)
+                self._reset_connections(series.connections)
         self._series = [series for series in self._series if series.due]
 
     def _begin(self, node: str, lines: tuple[str, ...], vips: frozenset[str], epoch: int, now: float) -> bool:
@@ -127,11 +127,11 @@ class ConnectionReset:
         if connections:
             series = _Series(tuple(sorted(connections)), [now + s for s in connection_reset.AFTER_S[1:]])
             self._series.append(series)
-            self._tickle(series.connections)
+            self._reset_connections(series.connections)
 
-    def _tickle(self, connections: tuple[Connection, ...]) -> None:
+    def _reset_connections(self, connections: tuple[Connection, ...]) -> None:
         try:
-            self._clients.tickle(connections)
+            self._clients.send_tickle_acks(connections)
             self._journal.resolved(TICKLING)
         except AgentError as error:
             self._journal.problem(TICKLING, error)

@@ -72,7 +72,7 @@ from primacy.common.threads import Workers
 class NoPooler:
     """Null `ports.Pooler`, used when no endpoint routes to a pooler."""
 
-    def is_well(self) -> bool | None:
+    def is_healthy(self) -> bool | None:
         return None
 
 
@@ -89,8 +89,8 @@ class Ports:
     postgres: Postgres
     peers: Peers
     supervisor: Supervisor
-    run_notes: StateFiles  # cleared by a reboot
-    state_notes: StateFiles  # survives a reboot
+    run_files: StateFiles  # cleared by a reboot
+    state_files: StateFiles  # survives a reboot
     bootstrap_token: BootstrapToken
     probes: Probes
     fence: Fence
@@ -167,9 +167,9 @@ class AgentContext:
     promotions: Promotions
     incarnation: Incarnation
     sealer: Sealer
-    campaign: SealCollector
-    monitor: HealthMonitor
-    synchroniser: SyncSetManager
+    seal_collector: SealCollector
+    health_monitor: HealthMonitor
+    sync_set: SyncSetManager
     rejoin_permit: RejoinPermit
     fencer: Fencer
     unfencer: Unfencer
@@ -229,7 +229,7 @@ class AgentContext:
         except AgentError as error:
             self.journal.problem("unbinding the virtual IP", error)
 
-    def fresh_heard(self) -> tuple[PeerReport, ...]:
+    def peer_reports(self) -> tuple[PeerReport, ...]:
         return tuple(h for h in self.ports.peers.reports().values() if isinstance(h, PeerReport))
 
     def replica_reports(self) -> Mapping[str, PeerReport | Unknown]:

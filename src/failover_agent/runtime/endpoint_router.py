@@ -95,10 +95,10 @@ class EndpointRouter:
             self._context.ask(self._holder)
         keeper, now = self._context.keeper, self._context.ports.clock.now()
         epoch = keeper.gate.epoch_as_primary() or keeper.leading_epoch()
-        reports = {h.report.name: h for h in self._context.fresh_heard()}
+        reports = {h.report.name: h for h in self._context.peer_reports()}
         self._interfaces |= {n: h.report.interface_id for n, h in reports.items() if h.report.interface_id}
         if any(x.leads_to == "pool" for x in self.endpoints):
-            self.pooler = self._context.ports.pooler.is_well()
+            self.pooler = self._context.ports.pooler.is_healthy()
         try:
             self.here = self._bound()
         except AgentError as error:
@@ -242,7 +242,7 @@ class EndpointRouter:
         before = self._failed
         self._failed = forwarding.failed(self.told, self._azs.keys() - {self._context.me})
         for node, vips in forwarding.newly_left(before, self._failed).items():
-            self._context.connection_reset.has_failed(node, vips)
+            self._context.connection_reset.mark_failed(node, vips)
             self._context.routes_waker.set()
 
     def _update_fitness(self, now: float, reports: Mapping[str, PeerReport]) -> None:

@@ -39,7 +39,7 @@ class PrimaryRouter:
         Routes move during the promotion, as both take time. Clients are refused until the gate opens anyway.
         """
         self._notice_new_holder()
-        self._tickle()  # if the routes moved before the gate opened, do not wait for the API
+        self._reset_connections()  # if the routes moved before the gate opened, do not wait for the API
         self._repair()
         self.routes.read_if_due()
 
@@ -50,7 +50,9 @@ class PrimaryRouter:
             self.routes.expect_changes()
         if mine is not None and not mine.item.clients:
             self._routed_epoch = mine.epoch  # routing them later is no phase of this takeover
-        theirs = max((h.report.epoch for h in self._context.fresh_heard() if h.report.holds_lease), default=0)
+        theirs = max(
+            (h.report.epoch for h in self._context.peer_reports() if h.report.holds_lease), default=0
+        )
         if epoch != self._epoch or theirs > self._holders_epoch:
             self.routes.expect_changes()
         if epoch and epoch != self._epoch:
@@ -73,7 +75,7 @@ class PrimaryRouter:
                 if self.routes.take_repeat(endpoint.vip, table) or target != mine
             ]
         )
-        self._tickle()
+        self._reset_connections()
         if self.is_routed():
             context.generations.routed.set()
         if self.is_routed() and context.keeper.holds(epoch) and epoch != self._routed_epoch:
@@ -85,7 +87,7 @@ class PrimaryRouter:
         epoch = self._context.keeper.routing_epoch()
         return bool(epoch) and epoch == self._epoch and not self._elsewhere()
 
-    def _tickle(self) -> None:
+    def _reset_connections(self) -> None:
         context = self._context
         epoch, mine = context.keeper.serving_epoch(), context.settings.interface_id
         is_routed = any(mine in self.routes.targets(endpoint.vip).values() for endpoint in self._endpoints)

@@ -37,14 +37,14 @@ class HealthMonitor:
         health = liveness.judge(self._heartbeat, self._limits, self._keeper.renewals())
         found = liveness.alarms(health, self._limits)
         self.health = replace(health, alarms=tuple(sorted(found))) if found else health
-        self._say(found)
+        self._log_alarms(found)
         return self.health
 
     def forget(self) -> None:
         """Restart all timeouts, because the agent was suspended and observed nothing (N7)."""
         self._heartbeat = None
 
-    def _say(self, found: dict[str, str]) -> None:
+    def _log_alarms(self, found: dict[str, str]) -> None:
         for name in found.keys() - self._alarms.keys():
             self._journal.event("alarm", name=name, why=found[name])
         for name in self._alarms.keys() - found.keys():

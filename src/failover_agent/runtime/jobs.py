@@ -54,7 +54,7 @@ class Jobs:
     def resting(self) -> bool:
         return self._clock.now() < self._rest_until
 
-    def rest(self) -> None:
+    def begin_backoff(self) -> None:
         self._rest_until = self._clock.now() + REST_S
 
     def no_room(self, within_s: float = 3 * MEASURE_S) -> NoRoomForClone | None:
@@ -62,7 +62,7 @@ class Jobs:
         last = self._no_room
         return last[1] if last and self._clock.now() < last[0] + within_s else None
 
-    def found_room(self) -> None:
+    def clear_no_room(self) -> None:
         self._no_room = None
         self._journal.resolved("clone")
 
@@ -70,7 +70,7 @@ class Jobs:
         """Start the cooldown after repeated PostgreSQL failures: this node ranks last meanwhile."""
         self.failed_starts = 0
         self._cooldown_until = self._clock.now() + COOLDOWN_S
-        self.rest()
+        self.begin_backoff()
 
     def stands_back(self) -> bool:
         return self._clock.now() < self._cooldown_until
@@ -87,16 +87,16 @@ class Jobs:
 
     def _run(self, name: str, job: Job) -> None:
         try:
-            job(self._say)
+            job(self._set_progress)
             self._journal.event("job", name=name, step="done")
             self._journal.resolved(name)
         except AgentError as error:
             if isinstance(error, NoRoomForClone):
                 self._no_room = (self._clock.now(), error)
             self._journal.problem(name, error)
-            self.rest()
+            self.begin_backoff()
         except BaseException:  # a bug: the thread's hook logs it, and the delay prevents a tight loop
-            self.rest()
+            self.begin_backoff()
             raise
         finally:
             with self._lock:
@@ -105,5 +105,5 @@ class Jobs:
                 self._ended, self._last = self._ended + 1, name
             self._when_ended()
 
-    def _say(self, progress: str) -> None:
+    def _set_progress(self, progress: str) -> None:
         self._progress = progress

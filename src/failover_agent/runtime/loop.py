@@ -49,14 +49,14 @@ class Loop:
         self._context.journal.decision(decision, self._observer.last_epoch)
         self._forget_earlier_role()
         self.on_decision(seen, decision)
-        self._context.sealer.see(seen)
-        self._context.keeper.know_successors(could_claim_early([*seen.fresh()] if i_am_primary(seen) else ()))
-        self._context.connection_reset.see(seen)
+        self._context.sealer.update(seen)
+        self._context.keeper.set_successors(could_claim_early([*seen.fresh()] if i_am_primary(seen) else ()))
+        self._context.connection_reset.update(seen)
         if seen.mine is None:
             self._context.sealer.end_or_keep_seal()
         self._context.readers.round(seen)
         if seen.mine is None or seen.state() is not ServerState.PRIMARY:
-            self._context.synchroniser.forget()
+            self._context.sync_set.forget()
         self._context.rejoin_permit.round()
         for action in decision.actions:
             try:
@@ -123,7 +123,7 @@ class Loop:
         if not context.settings.timings.pulse_s or seen is None or self.rule not in CALM or seen.job:
             return False
         if seen.mine is None:
-            return self._observer.heartbeats.come(
+            return self._observer.heartbeats.are_arriving(
                 context.ports.clock.now()
             ) and context.sealer.sealed_version() == (0, 0)
         others = [member.name for member in context.settings.others]

@@ -50,8 +50,8 @@ class Observer:
         mark = context.jobs.mark()
         server = self._server()
         if isinstance(server, Server):
-            context.keeper.know(server)
-        health = context.monitor.round(server, self._server_before)
+            context.keeper.set_server_state(server)
+        health = context.health_monitor.round(server, self._server_before)
         settings, ports = context.settings, context.ports
         lease, bound = self._lease_seen(), self._bound()
         self._end_when_suspected(lease)
@@ -74,7 +74,7 @@ class Observer:
             replay_still_s=_lasts_s(self._replayed[1] if self._replayed else None, now),
             unanswered=context.keeper.unanswered(),
             claiming=context.keeper.claiming(),
-            gathered=context.campaign.gathered(lease),
+            gathered=context.seal_collector.gathered(lease),
             promised=context.keeper.promises.bound(),
             serving_epoch=context.keeper.serving_epoch(),
             reading_epoch=context.keeper.gate.reading_epoch,
@@ -84,7 +84,7 @@ class Observer:
             failed_starts=context.jobs.failed_starts,
             bootstrap_token=ports.bootstrap_token.present(),
             adopts=ports.bootstrap_token.adopts(),
-            half_rewound=ports.state_notes.load(HALF_REWOUND) is not None,
+            half_rewound=ports.state_files.load(HALF_REWOUND) is not None,
             standing=self._standing(server, lease),
             order=context.pending.switchover(),
             pause_sent=context.keeper.may_be_paused(),
@@ -95,7 +95,7 @@ class Observer:
             reaches_ec2=self.reaches_ec2,
             health=health,
             limits=settings.limits,
-            sync=context.synchroniser.progress,
+            sync=context.sync_set.progress,
             fencing=settings.fencing,
             fences=context.fencer.fences,
             kept=context.slots.told,
@@ -123,7 +123,7 @@ class Observer:
 
     def _time_wrong_primary(self, seen: Snapshot) -> float:
         """Return how long the server has been starting with the wrong upstream, if it lacks WAL; else 0."""
-        if not i_start_for_somebody_else(seen) or self._context.monitor.health.hung:
+        if not i_start_for_somebody_else(seen) or self._context.health_monitor.health.hung:
             self._wrong_primary_since = self._lacks_wal = None
             return 0.0
         if self._wrong_primary_since is None:
@@ -182,7 +182,7 @@ class Observer:
         if not isinstance(server, Server) or server.state is not ServerState.STOPPED:
             self._wal_end = 0
             return server
-        if server.received_lsn or self._context.jobs.doing() or self._context.monitor.health.hung:
+        if server.received_lsn or self._context.jobs.doing() or self._context.health_monitor.health.hung:
             return server  # on a hung volume, the read would block the whole loop
         if not self._wal_end:
             end = self._context.ports.postgres.wal_end()
@@ -226,15 +226,15 @@ class Observer:
         same = before is not None and (before.item.epoch, before.item.token) == (answer.epoch, answer.token)
         since = before.token_seen_at if before is not None and same else self._known_since(answer, received)
         self._lease = LeaseSeen(answer, token_seen_at=since, read_at=received)
-        self._say_suspicion(self._lease)
+        self._log_suspicion(self._lease)
         return self._lease
 
     def _known_since(self, item: LeaseItem, received: float) -> float:
         told_at = self.heartbeats.knows_since(item)
         return received if told_at is None or told_at < self._ignore_before else told_at
 
-    def heartbeat_sent(self, heartbeat: Heartbeat) -> None:
-        self.heartbeats.hear(heartbeat, self._context.ports.clock.now())
+    def receive_heartbeat(self, heartbeat: Heartbeat) -> None:
+        self.heartbeats.record(heartbeat, self._context.ports.clock.now())
         if heartbeat.epoch > self.last_epoch:
             self._context.wake()
 
@@ -242,9 +242,9 @@ class Observer:
         self.last_epoch = max(self.last_epoch, item.epoch)
         self.holder_name = item.holder.name if item.holder else ""
         self._context.keeper.last_seen = item
-        self._context.keeper.promises.learn(item)
+        self._context.keeper.promises.end_if_obsolete(item)
 
-    def _say_suspicion(self, seen: LeaseSeen) -> None:
+    def _log_suspicion(self, seen: LeaseSeen) -> None:
         settings = self._context.settings
         if seen.item.token == self._suspected_token:
             return
@@ -253,14 +253,14 @@ class Observer:
             self._context.journal.phase("suspected", seen.item.epoch)
 
     def _heard(self) -> tuple[PeerReport, ...]:
-        return tuple(h for h in self._context.fresh_heard() if h.at >= self._ignore_before)
+        return tuple(h for h in self._context.peer_reports() if h.at >= self._ignore_before)
 
     def forget(self) -> None:
         """Discard all earlier observations and restart their timers (N7)."""
         self._lease = None
         self._unstreamed_since = self._unmoved = self._replayed = None
         self._wrong_primary_since = self._lacks_wal = None
-        self._context.monitor.forget()
+        self._context.health_monitor.forget()
         self._ignore_before = self._context.ports.clock.now()
 
     def _end_when_suspected(self, lease: LeaseSeen | Unknown | None) -> None:

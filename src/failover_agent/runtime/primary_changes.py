@@ -57,7 +57,7 @@ class PrimaryChanges:
         self._lease: LeaseSeen | None = None  # the last successful read
         self._renewed_at = -math.inf  # when the current token appeared, if this node saw that happen
 
-    def see(self, seen: s.Snapshot, decision: Decision) -> None:
+    def update(self, seen: s.Snapshot, decision: Decision) -> None:
         try:
             self._watch_renewals(seen)
             self._watch_successor(seen)

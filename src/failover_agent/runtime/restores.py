@@ -31,7 +31,7 @@ class Restores:
     def is_half_made(self) -> bool:
         return self.order is not None and self.order.is_half_made
 
-    def heard(self) -> None:
+    def record_contact(self) -> None:
         """Record that the primary and its delayed standby have just communicated about the restore."""
         self._heard_at = self._clock.now()
 
@@ -83,21 +83,21 @@ class Restores:
         self._journal.event("restore", step=order.step, until=order.until, why=order.why)
         return order
 
-    def carry_over(self) -> None:
+    def reapply_roles(self) -> None:
         """Give a promoted server the current roles, if its data was restored. Raises AgentError."""
         item = self._keeper.latest()
         self.roles.apply(self.order, item.system_identifier if item else "")
 
-    def promoted(self) -> None:
+    def mark_done(self) -> None:
         """Mark the restore as done, because the lease names its timeline.
 
         Raises AgentError; no client may then be admitted, since a repeated restore would discard its writes.
         """
-        self.carry_over()
+        self.reapply_roles()
         if self.order is not None and self.order.step == "ready":
             self.note(self.order.but(step="done", ended_at=self._clock.wall()))
 
-    def replaced(self) -> None:
+    def abandon_after_clone(self) -> None:
         """Abandon an unfinished restore, because the data directory was cloned. Raises AgentError."""
         if self.order is not None and self.order.is_half_made:
             self.note(self.order.but(step="given up", pauses=False))
@@ -117,7 +117,7 @@ class Restores:
 
         Pacemaker's maintenance mode ends first: after a crash, only the lease shows what is left to do.
         """
-        pacemaker.hands_off(False)
+        pacemaker.set_maintenance_mode(False)
         crash_point("managed-before-resume")
         return self._keeper.write_pause(epoch, "")
 

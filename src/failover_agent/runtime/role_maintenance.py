@@ -72,8 +72,8 @@ class RoleMaintenance:
         where = UPSTREAM if upstream else ROLES
         try:
             if upstream:
-                self._postgres.prove_upstream(upstream)
-            elif mended := self._postgres.mend_roles():
+                self._postgres.verify_upstream(upstream)
+            elif mended := self._postgres.repair_roles():
                 self._journal.event("roles-mended", changes="; ".join(mended))
             self._journal.resolved(where)
         except AgentError as error:

@@ -152,7 +152,7 @@ class Routes:
         try:
             if context.ports.clock.now() < retry_at or not is_bound():
                 return
-            mine = context.keeper.alone()  # last, after anything that can take time
+            mine = context.keeper.uncontested_lease()  # last, after anything that can take time
             if mine is None or mine.epoch != epoch:
                 return
             if not context.keeper.clients.are_ours():

@@ -61,7 +61,7 @@ class SlotKeeper:
             name: heard.at if isinstance(heard, PeerReport) else self._heard_at.get(name, -math.inf)
             for name, heard in replicas.items()
         }
-        self._say_what_a_failover_loses(seen)
+        self._log_slots_at_risk(seen)
         if not isinstance(seen.server, Server) or seen.job:
             return
         if seen.server.state not in (ServerState.PRIMARY, ServerState.STANDBY):
@@ -98,7 +98,7 @@ class SlotKeeper:
                 self._note_given_up(seen, found, planned, names)
             except AgentError as error:
                 self._journal.problem(WHERE, error)
-            self._say(changes)
+            self._log_changes(changes)
             again = self._postgres.slots()
             found = found if isinstance(again, Unknown) else again
         else:
@@ -154,12 +154,12 @@ class SlotKeeper:
         upstream = SLOT_OWNER if leads else holder.name if holder else ""
         return plan(found, () if seen.me.replica else names, upstream, theirs, leads=leads)
 
-    def _say(self, changes: tuple[Change, ...]) -> None:
+    def _log_changes(self, changes: tuple[Change, ...]) -> None:
         told = [_words(change) for change in changes if not isinstance(change, AdvanceSlot)]
         if told:
             self._journal.event("slots", changes="; ".join(told))
 
-    def _say_what_a_failover_loses(self, seen: Snapshot) -> None:
+    def _log_slots_at_risk(self, seen: Snapshot) -> None:
         """Log which logical slots a failover would lose, whenever that changes."""
         lost = logical_slots_at_risk(seen)
         text = "; ".join(f"{name} would lose {', '.join(slots)}" for name, slots in sorted(lost.items()))

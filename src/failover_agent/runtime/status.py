@@ -86,7 +86,7 @@ def _lease(context: AgentContext, item: LeaseItem | None) -> dict[str, object] |
         "timeline": item.timeline,
         "lsn": show(item.lsn),
         "may_claim": list(item.may_claim),
-        "carried_by": list(context.keeper.carried_by()),
+        "carried_by": list(context.keeper.extended_by()),
         "renewed_through": context.renewed_through(),
     }
 

@@ -37,7 +37,7 @@ class Verification:
                 self.differs = ""
                 self._journal.event("data-differs-over", because=because)
 
-    def rewound(self, at: float) -> None:
+    def request_after_rewind(self, at: float) -> None:
         """Request a check. The mark stays, because a rewind copies only what has changed."""
         try:
             self._notes.save(VERIFY_DUE, {"rewound_at": at})

@@ -27,17 +27,17 @@ class Item:
 
     def read_all(self, store: LeaseStore) -> Mapping[str, Attributes]:
         """Return the items whose keys begin with this key."""
-        if not isinstance(items := store.notes(self.key), Mapping):
+        if not isinstance(items := store.records(self.key), Mapping):
             raise self._error(f"the read failed ({items.why})", "Try again once DynamoDB answers.")
         return items
 
     def write(self, store: LeaseStore, attributes: Attributes) -> None:
-        if (unknown := store.note(self.key, attributes)) is not None:
+        if (unknown := store.put_record(self.key, attributes)) is not None:
             raise self._unconfirmed(unknown.why)
 
     def replace(self, store: LeaseStore, attributes: Attributes, before: Attributes | None) -> bool:
         """Write the item only if it still equals `before`, as `read` returned it. True if it did."""
-        if not isinstance(written := store.replace_note(self.key, attributes, before=before), bool):
+        if not isinstance(written := store.replace_record(self.key, attributes, before=before), bool):
             raise self._unconfirmed(written.why)
         return written
 

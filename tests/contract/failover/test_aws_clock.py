@@ -66,7 +66,7 @@ def test_a_clock_that_is_right_is_left_alone() -> None:
         ("Sun, 09 Sep 2001 02:46:40 GMT", 3600.0),
         ("Sun, 09 Sep 2001 01:46:30 GMT", 0.0),
     ):
-        clock.learn({"date": header})
+        clock.update_offset({"date": header})
         assert clock.offset_s == offset
 
 
@@ -74,5 +74,5 @@ def test_a_clock_that_is_right_is_left_alone() -> None:
 def test_an_answer_without_a_readable_date_changes_nothing(header: dict[str, str]) -> None:
     clock = ServerClock(wall=lambda: 0.0)
     clock.offset_s = 77.0
-    clock.learn(header)
+    clock.update_offset(header)
     assert clock.offset_s == 77.0

@@ -137,26 +137,26 @@ def test_a_note_is_replaced_only_where_it_still_reads_as_it_was_read(store: Leas
     """Two agents that repair one route table: the second one's note finds the first one's (W3)."""
     first, second = {"by": "db1", "to": ""}, {"by": "db2", "to": "eni-2"}
 
-    assert store.replace_note("nat#rtb-1", first, before=None) is True
-    assert store.replace_note("nat#rtb-1", second, before=None) is False
-    assert store.replace_note("nat#rtb-1", second, before={"by": "db1", "to": "eni-1"}) is False
-    assert store.notes("nat#") == {"nat#rtb-1": first}
-    assert store.replace_note("nat#rtb-1", second, before=first) is True
-    assert store.notes("nat#") == {"nat#rtb-1": second}
+    assert store.replace_record("nat#rtb-1", first, before=None) is True
+    assert store.replace_record("nat#rtb-1", second, before=None) is False
+    assert store.replace_record("nat#rtb-1", second, before={"by": "db1", "to": "eni-1"}) is False
+    assert store.records("nat#") == {"nat#rtb-1": first}
+    assert store.replace_record("nat#rtb-1", second, before=first) is True
+    assert store.records("nat#") == {"nat#rtb-1": second}
 
 
 def test_notes_stand_beside_the_lease_and_the_last_writer_wins(store: LeaseStore) -> None:
     store.write(FULL, only_if=Absent())
-    assert store.note("member#db1", {"address": "10.0.11.10", "empty": ""}) is None
-    store.note("member#db2", {"address": "10.0.12.10"})
-    store.note("history#7", {"lsn": "1"})
-    store.note("member#db1", {"address": "10.0.11.99"})
+    assert store.put_record("member#db1", {"address": "10.0.11.10", "empty": ""}) is None
+    store.put_record("member#db2", {"address": "10.0.12.10"})
+    store.put_record("history#7", {"lsn": "1"})
+    store.put_record("member#db1", {"address": "10.0.11.99"})
 
-    assert store.notes("member#") == {
+    assert store.records("member#") == {
         "member#db1": {"address": "10.0.11.99"},
         "member#db2": {"address": "10.0.12.10"},
     }
-    everything = store.notes("")
+    everything = store.records("")
     assert not isinstance(everything, Unknown)
     assert set(everything) == {"member#db1", "member#db2", "history#7"}
     assert store.read() == FULL
@@ -170,18 +170,18 @@ def test_clusters_share_a_table_without_seeing_each_other(server: MotoServer) ->
     )
 
     ours.write(FULL, only_if=Absent())
-    ours.note("member#db1", {})
+    ours.put_record("member#db1", {})
 
     assert theirs.read() is None
-    assert theirs.notes("") == {}
+    assert theirs.records("") == {}
 
 
 def every_call(store: LeaseStore) -> list[Callable[[], object]]:
     return [
         store.read,
         lambda: store.write(FULL, only_if=Absent()),
-        lambda: store.note("member#db1", {}),
-        lambda: store.notes("member#"),
+        lambda: store.put_record("member#db1", {}),
+        lambda: store.records("member#"),
     ]
 
 

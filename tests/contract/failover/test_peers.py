@@ -78,7 +78,7 @@ class StubAgent(SealsNothing):
     def cluster(self) -> dict[str, object]:
         raise AssertionError("no question of these tests")
 
-    def woken_by_peer(self) -> None:
+    def wake_for_peer(self) -> None:
         self.woken.set()
 
     def may_archive(self, name: str) -> dict[str, object]:  # noqa: ARG002  # as the port has it

@@ -70,11 +70,11 @@ def told(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
 
 
 def test_what_is_told_arrives_at_once_whole_and_in_order(told: Told) -> None:
-    told.supervisor.ready("running")
+    told.supervisor.notify_ready("running")
     assert told.heard() == [(READY, "running")]
 
-    told.supervisor.alive("serve")
-    told.supervisor.alive("lease = mine; é")
+    told.supervisor.notify_alive("serve")
+    told.supervisor.notify_alive("lease = mine; é")
     assert told.heard() == [(ALIVE, "serve"), (ALIVE, "lease = mine; é")]
 
 
@@ -89,8 +89,8 @@ def test_without_a_systemd_that_listens_telling_is_no_trouble(
     monkeypatch.setenv("NOTIFY_SOCKET", where)
     supervisor = NotifySupervisor()
 
-    supervisor.ready("running")
-    supervisor.alive("serve")
+    supervisor.notify_ready("running")
+    supervisor.notify_alive("serve")
 
 
 def test_a_systemd_whose_queue_is_full_holds_nobody_up(
@@ -108,4 +108,4 @@ def test_a_systemd_whose_queue_is_full_holds_nobody_up(
             while True:
                 flood.sendto(b"x", address)
 
-        NotifySupervisor().alive("serve")  # returns: within the bound of its own
+        NotifySupervisor().notify_alive("serve")  # returns: within the bound of its own

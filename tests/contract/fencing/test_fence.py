@@ -77,7 +77,7 @@ def fenced_within_a_few_looks(fence: Fence, instance: str) -> bool:
 
 def test_a_machine_is_fenced_only_after_it_was_asked_for(fence: Fence, place: Place) -> None:
     assert fence.is_fenced(place.instance) is False
-    before = fence.before(place.instance)
+    before = fence.undo_state(place.instance)
     assert not isinstance(before, Unknown)
     assert fence.fence(place.instance) is None
     assert fenced_within_a_few_looks(fence, place.instance)
@@ -87,7 +87,7 @@ def test_a_machine_is_fenced_only_after_it_was_asked_for(fence: Fence, place: Pl
 
 
 def test_what_was_kept_before_undoes_it_once_and_again(fence: Fence, place: Place) -> None:
-    before = fence.before(place.instance)
+    before = fence.undo_state(place.instance)
     assert not isinstance(before, Unknown)
     fence.fence(place.instance)
     assert fenced_within_a_few_looks(fence, place.instance)
@@ -112,24 +112,24 @@ def test_a_terminated_machine_is_fenced(ec2: Any, place: Place) -> None:
 
 def test_an_isolated_subnet_gets_back_the_acl_it_had(ec2: Any, place: Place) -> None:
     fence = isolating(ec2, place)
-    before = fence.before(place.instance)
+    before = fence.undo_state(place.instance)
     assert not isinstance(before, Unknown)
     fence.fence(place.instance)
-    assert fence.before(place.instance) == {}, "that it is cut is nothing to go back to"
+    assert fence.undo_state(place.instance) == {}, "that it is cut is nothing to go back to"
 
     fence.undo(place.instance, before)
 
-    assert fence.before(place.instance) == before
+    assert fence.undo_state(place.instance) == before
 
 
 def test_a_subnet_gets_its_acl_back_after_ec2_has_forgotten_the_instance(ec2: Any, place: Place) -> None:
     fence = isolating(ec2, place)
-    before = fence.before(place.instance)
+    before = fence.undo_state(place.instance)
     fence.fence(place.instance)
 
     assert fence.undo("i-0123456789abcdef0", before) is None
 
-    assert fence.before(place.instance) == before
+    assert fence.undo_state(place.instance) == before
 
 
 def test_a_subnet_that_holds_anybody_else_is_not_isolated(ec2: Any, place: Place) -> None:

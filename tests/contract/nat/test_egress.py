@@ -90,22 +90,22 @@ def test_only_the_clusters_own_nat_instances_are_seen_and_who_is_behind_which_ta
 def test_a_default_route_is_replaced_and_never_made(vpc: Vpc) -> None:
     """Nothing is created on the way of a repair: a table without one is somebody's wish."""
     way_out = vpc.way_out()
-    assert way_out.leads_to(vpc.table) == ""
+    assert way_out.default_route_target(vpc.table) == ""
     with pytest.raises(RouteDidNotMove):
-        way_out.lead(vpc.table, vpc.interface)
+        way_out.replace_default_route(vpc.table, vpc.interface)
 
     vpc.ec2.create_route(
         RouteTableId=vpc.table, DestinationCidrBlock=EVERYWHERE, NetworkInterfaceId=vpc.stranger
     )
-    assert way_out.lead(vpc.table, vpc.interface) is None
-    assert way_out.leads_to(vpc.table) == vpc.interface
+    assert way_out.replace_default_route(vpc.table, vpc.interface) is None
+    assert way_out.default_route_target(vpc.table) == vpc.interface
 
 
 def test_a_deleted_table_does_not_hide_the_others(vpc: Vpc) -> None:
     egress = vpc.way_out(vpc.table, "rtb-00000000")
 
     assert [table.table_id for table in egress.look().tables] == [vpc.table]
-    assert isinstance(egress.leads_to("rtb-00000000"), Unknown)
+    assert isinstance(egress.default_route_target("rtb-00000000"), Unknown)
 
 
 def test_a_way_is_open_where_a_connection_comes_about_whatever_the_api_says() -> None:

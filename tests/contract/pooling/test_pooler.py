@@ -42,13 +42,13 @@ def process() -> Iterator[tuple[subprocess.Popen[str], int]]:
 def test_a_pooler_is_healthy_until_its_main_process_exits(process: tuple[subprocess.Popen[str], int]) -> None:
     running, port = process
     pooler = OnePooler(port, running.pid)
-    assert pooler.is_well() is True
+    assert pooler.is_healthy() is True
 
     running.kill()
     running.wait()
     pooler.pid = 0
 
-    assert pooler.is_well() is False
+    assert pooler.is_healthy() is False
 
 
 def test_a_pooler_whose_children_are_all_busy_is_not_dead(process: tuple[subprocess.Popen[str], int]) -> None:
@@ -59,7 +59,7 @@ def test_a_pooler_whose_children_are_all_busy_is_not_dead(process: tuple[subproc
         one.setblocking(False)
         one.connect_ex(("127.0.0.1", port))
 
-    assert OnePooler(port, running.pid).is_well() is True
+    assert OnePooler(port, running.pid).is_healthy() is True
     for one in waiting:
         one.close()
 
@@ -69,8 +69,8 @@ def test_a_main_process_that_does_not_listen_is_unhealthy(process: tuple[subproc
     with socket.create_server(("127.0.0.1", 0)) as gone:
         free = gone.getsockname()[1]
 
-    assert OnePooler(free, running.pid).is_well() is False
+    assert OnePooler(free, running.pid).is_healthy() is False
 
 
 def test_without_a_unit_no_pooler_health_is_reported() -> None:
-    assert OnePooler(1, 0, there=False).is_well() is None
+    assert OnePooler(1, 0, there=False).is_healthy() is None

@@ -202,7 +202,7 @@ def test_agents_and_retire_lease_ignore_the_lock_item(region: Region) -> None:
 
     lock_of(region, ELSEWHERE).take()
 
-    assert (store.read(), store.notes("")) == (None, {})
+    assert (store.read(), store.records("")) == (None, {})
     assert retire_lease.read(client, TABLE, "shop")["exists"] is False
 
 

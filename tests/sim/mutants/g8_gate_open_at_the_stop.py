@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="G8",
     wrong="a primary stops PostgreSQL for a handover with the gate open",
     function=handover.hand_over,
-    text="context.keeper.dismiss()",
+    text="context.keeper.shut_and_disconnect()",
     instead="pass",
 )

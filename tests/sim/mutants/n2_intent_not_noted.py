@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="N2",
     wrong="the intent to promote is not recorded first",
     function=Executor._take_over,
-    text="context.promotions.intend(action.epoch, timeline)",
+    text="context.promotions.record_intent(action.epoch, timeline)",
     instead="pass",
 )

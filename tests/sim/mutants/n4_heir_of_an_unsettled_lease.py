@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 MUTANT = Mutant(
     rule="N4",
     wrong="the lease is offered to a standby that an unanswered write removed from the sync set",
-    function=release.bars,
+    function=release.resolve_write_and_check_barred,
     text="_settle(lease)",
     instead="pass",
 )

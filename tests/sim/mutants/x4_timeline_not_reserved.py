@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 MUTANT = Mutant(
     rule="X4",
     wrong="a node that the partner may follow is promoted before its timeline is reserved",
-    function=TimelineNumbers.claims,
+    function=TimelineNumbers.record_claim,
     text=" or old.is_paired",
     instead="",
 )

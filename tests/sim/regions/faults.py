@@ -110,7 +110,7 @@ class RegionFaults:
             )
             pg.written = NOBODY
             pg.has_slots.clear()
-            host.state_notes.pages.clear()
+            host.state_files.pages.clear()
         return undo
 
     def holder_cut_off(self, cluster: Cluster) -> Undo:

@@ -68,10 +68,10 @@ class SimWitness:
     def _call(self, work: Callable[[], T]) -> T | Unknown:
         return self._cluster.network.call(self._host, self._cluster.witness_ways, work, WITNESS_TIMEOUT_S)
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
         def reads() -> Mapping[str, Mapping[str, str]] | Unknown:
             cluster, item = self._cluster, self._cluster.item()
-            found = cluster.pair.witness.notes(prefix)
+            found = cluster.pair.witness.records(prefix)
             has_ended = not isinstance(found, Unknown) and found.get(prefix, {}).get("ended") == "yes"
             is_reliable = sum(map(len, cluster.witness_ways.values())) == 1
             cluster.pair.history.reads.append(
@@ -83,11 +83,11 @@ class SimWitness:
 
         return self._call(reads)
 
-    def replace_note(
+    def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
         def lands() -> bool | Unknown:
-            done = self._cluster.pair.witness.replace_note(key, value, before=before)
+            done = self._cluster.pair.witness.replace_record(key, value, before=before)
             if done is True:
                 self._cluster.trace(self._host.name, "witness-landed", dict(value))
             return done

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from failover_agent.adapters.pacemaker.inspect import standing_in
+from failover_agent.adapters.pacemaker.inspect import membership_in
 from failover_agent.core.model import Unknown
 
 STATUS = """
@@ -34,14 +34,14 @@ def status(turned: str = "") -> str:
     ("turned", "standing"), [("", "off"), ("unclean", "lost"), ("online", "member"), ("pending", "member")]
 )
 def test_a_node_stands_as_pacemaker_shows_it(turned: str, standing: str) -> None:
-    assert standing_in(status(turned), "db1") == standing
+    assert membership_in(status(turned), "db1") == standing
 
 
 @pytest.mark.parametrize("turned", ["quorum", "fences", "hands_off"])
 def test_a_pacemaker_that_would_not_fence_vouches_for_nobody(turned: str) -> None:
-    assert isinstance(standing_in(status(turned), "db1"), Unknown)
+    assert isinstance(membership_in(status(turned), "db1"), Unknown)
 
 
 def test_a_stranger_and_half_an_answer_are_unknown() -> None:
-    assert isinstance(standing_in(status(), "db2"), Unknown)
-    assert isinstance(standing_in(status()[:50], "db1"), Unknown)
+    assert isinstance(membership_in(status(), "db2"), Unknown)
+    assert isinstance(membership_in(status()[:50], "db1"), Unknown)

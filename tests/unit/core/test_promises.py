@@ -13,7 +13,7 @@ from failover_agent.core.lease.promises import (
     anybody_may_claim,
     ask_from,
     binds,
-    carried_until,
+    extended_until,
     give,
     is_fresh_start,
     is_over,
@@ -137,9 +137,9 @@ def test_one_name_alone_locks_nobody_out_in_mode_async() -> None:
 def test_the_oldest_question_counts_and_every_promise_is_needed() -> None:
     promised = {"db2": promised_until(100.0, 6.0, 1.0), "db3": promised_until(101.0, 6.0, 1.0)}
 
-    assert carried_until(promised, ("db2", "db3")) == 105.0
-    assert carried_until(promised, ("db2", "db4")) is None
-    assert carried_until(promised, ()) is None
+    assert extended_until(promised, ("db2", "db3")) == 105.0
+    assert extended_until(promised, ("db2", "db4")) is None
+    assert extended_until(promised, ()) is None
 
 
 @pytest.mark.parametrize("profile", sorted(PROFILES))

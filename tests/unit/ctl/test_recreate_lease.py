@@ -102,7 +102,7 @@ def test_an_earlier_promotion_is_restored_only_if_its_node_has_followed_a_later_
 
     restore_promotions(world.store, seen, ())
 
-    assert set(world.store.notes("history#")) == recorded
+    assert set(world.store.records("history#")) == recorded
 
 
 @pytest.mark.parametrize(
@@ -112,14 +112,14 @@ def test_the_last_reported_promotion_is_restored_unless_the_cluster_went_further
     other_timeline, survives, is_restored
 ):
     world = without_lease()
-    world.store.note(f"history#{survives}", {"node": "db3", "timeline": "1", "fork": "0", "digest": ""})
+    world.store.put_record(f"history#{survives}", {"node": "db3", "timeline": "1", "fork": "0", "digest": ""})
     promoted, other, _ = (seen := status(world))["members"]
     promoted["timeline"], promoted["data"]["promotion"] = 2, [2, 2, 100, "a"]
     other["timeline"] = other_timeline
 
     restore_promotions(world.store, seen, ())
 
-    assert ("history#2" in world.store.notes("history#")) is is_restored
+    assert ("history#2" in world.store.records("history#")) is is_restored
 
 
 def test_no_epoch_or_timeline_of_a_reported_or_recorded_promotion_is_used_again() -> None:
@@ -163,7 +163,7 @@ def test_a_former_primary_that_returns_as_a_running_standby_has_its_promotion_re
 
     finish(world.store, world.lease(), lambda: status(world), (), [None])
 
-    assert world.store.notes("history#")["history#2"]["node"] == "db2"
+    assert world.store.records("history#")["history#2"]["node"] == "db2"
 
 
 @pytest.mark.parametrize(("timeline", "is_advised"), [(1, True), (2, False), (None, False)])
@@ -235,14 +235,14 @@ def test_the_command_asks_continues_after_an_interruption_and_overwrites_nothing
 def test_a_standby_cluster_sees_a_promotion_that_is_restored_after_it_has_read_the_history() -> None:
     world = World("db1", "db2", "db3", mode="async")
     switch_over(world, "db2", "db1")
-    agent, entry = world.nodes["db2"].agent, world.store.notes("history#")["history#2"]
+    agent, entry = world.nodes["db2"].agent, world.store.records("history#")["history#2"]
     seen, judge = agent.loop.seen, agent.context.promotions.judge
     lease = replace(seen.lease, item=paired(world.lease().but(epoch=1003), "east", "west", 4))
     world.end_agent("db2")
     world.store.delete(with_notes=True)
     assert judge(seen.server, lease) is PromotionStatus.ABANDONED
 
-    world.store.note("history#2", entry)
+    world.store.put_record("history#2", entry)
     world.run(1)
 
     assert judge(seen.server, lease) is PromotionStatus.IN_LINE

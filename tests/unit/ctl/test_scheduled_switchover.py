@@ -117,14 +117,14 @@ def test_a_claim_whose_confirmation_is_lost_orders_nothing_then_or_later(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The note is left as after a crash between the claim and the order."""
-    replace = cluster.store.replace_note
+    replace = cluster.store.replace_record
 
     def unconfirmed(key: str, value: Mapping[str, str], *, before: Mapping[str, str]) -> Unknown:
         replace(key, value, before=before)
         return Unknown("timed out")
 
     with monkeypatch.context() as patched, pytest.raises(AgentError):  # noqa: PT012  # only within it
-        patched.setattr(cluster.store, "replace_note", unconfirmed)
+        patched.setattr(cluster.store, "replace_record", unconfirmed)
         cluster.tick(0)
     cluster.tick(60)
 

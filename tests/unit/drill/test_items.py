@@ -13,7 +13,9 @@ def test_fields_of_a_later_release_are_ignored():
     store, later = MemoryLeaseStore(), {"of_later": 1}
     drill = Drill("d", Plan("agent", "db1", "db3", "db1", "db2", 4, "quorum", 30), "ann", 1.0, until=181.0)
     part = Part("d", "ready", 2.0)
-    store.note(LOCK.key, {"json": json.dumps(asdict(drill) | later | {"plan": asdict(drill.plan) | later})})
-    store.note(LIVE + "db2", {"json": json.dumps(asdict(part) | later)})
+    store.put_record(
+        LOCK.key, {"json": json.dumps(asdict(drill) | later | {"plan": asdict(drill.plan) | later})}
+    )
+    store.put_record(LIVE + "db2", {"json": json.dumps(asdict(part) | later)})
 
     assert DrillItems(store, lambda: 3.0).read() == (drill, {"db2": part})

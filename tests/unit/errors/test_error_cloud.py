@@ -138,7 +138,7 @@ class Region:
             if isinstance(answer, Unknown):
                 assert answer.cause is not None
                 raise answer.cause
-            notes = self.store().notes("member#")
+            notes = self.store().records("member#")
             assert not isinstance(notes, Unknown)
             prove_may_write(self.client("dynamodb"), TABLE, CLUSTER)
         except AgentError as error:
@@ -198,7 +198,7 @@ def test_a_missing_permission_is_named_by_its_action(region: Region, action: str
     region.node.may(deny(action), name="against")
 
     if action == "dynamodb:Query":
-        answer = region.store().notes("member#")
+        answer = region.store().records("member#")
         assert isinstance(answer, Unknown)
         error = answer.cause
     else:

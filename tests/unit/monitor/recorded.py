@@ -36,7 +36,7 @@ class RecordedWorld(World):
             self.clock,
             context.sealer.heard_at,
             lambda seen, decision, *_: self.saved.append((seen, decision)),
-        ).see
+        ).update
         return agent
 
     def journal_of(self, node: str) -> list[tuple[float, str]]:

@@ -24,12 +24,12 @@ class FailingStore(MemoryLeaseStore):
     away = False
     queries = 0
 
-    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
-        return Unknown("timed out") if self.away else super().note(key, value)
+    def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
+        return Unknown("timed out") if self.away else super().put_record(key, value)
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
         self.queries += 1
-        return Unknown("timed out") if self.away else super().notes(prefix)
+        return Unknown("timed out") if self.away else super().records(prefix)
 
 
 def phases(change: Change, node: str) -> list[str]:
@@ -243,7 +243,7 @@ def test_a_new_monitor_on_an_old_primary_still_records_its_rewind(tmp_path: Path
     recorder.read(99.0, logfmt.line("diverged-kept", {"at": "/kept", "lost": '{"bytes": 5}'}))
     recorder.store()
 
-    assert store.notes(PREFIX) == {
+    assert store.records(PREFIX) == {
         "change#08#db1": {"epoch": "8", "rejoin": "rewind", "diverged_path": "/kept", "diverged_bytes": "5"}
     }
 
@@ -256,14 +256,14 @@ def test_the_number_of_items_is_bounded_and_the_newest_changes_remain(tmp_path: 
         if epoch % 10 == 0:
             recorder.store()
 
-    assert len(store.notes("")) == KEPT_CHANGES  # type: ignore[arg-type]
+    assert len(store.records("")) == KEPT_CHANGES  # type: ignore[arg-type]
     assert [change["epoch"] for change in read_changes(store)] == list(range(130, 30, -1))
     assert len(json.loads((tmp_path / "state.json").read_text())["stored"]) == KEPT_LOCALLY
 
 
 def test_the_route_queries_once_for_many_requests_and_keeps_its_answer_through_an_outage() -> None:
     store, now = FailingStore(), [0.0]
-    store.note("history#1", {"node": "db1"})
+    store.put_record("history#1", {"node": "db1"})
     cached = CachedHistory(lambda: store, lambda: now[0])
     first, queries = cached.answer({}), store.queries
     assert (cached.answer({"limit": "5"}), store.queries) == (first, queries)

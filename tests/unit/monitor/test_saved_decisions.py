@@ -136,7 +136,9 @@ def test_a_bug_in_the_saving_does_not_stop_a_failover(tmp_path: Path) -> None:
 
     for node in world.nodes.values():
         context = node.agent.context
-        node.agent.loop.on_decision = PrimaryChanges(context.journal, world.clock, lambda _: 0.0, broken).see
+        node.agent.loop.on_decision = PrimaryChanges(
+            context.journal, world.clock, lambda _: 0.0, broken
+        ).update
     world.lose_power("db1")
 
     assert world.said("primary-change-not-logged", by=world.primary())

@@ -53,8 +53,8 @@ def started_with(name: str) -> AgentContext:
     world = World("db1", "db2", "db3")
     node = world.nodes["db1"]
     node.boots = 2
-    node.run_notes.save(name, FILES[name])
-    node.state_notes.save(name, FILES[name])
+    node.run_files.save(name, FILES[name])
+    node.state_files.save(name, FILES[name])
     world.start_agent("db1")
     return node.agent.context
 
@@ -123,7 +123,7 @@ def test_an_unfinished_promotion_is_read_and_saved_as_it_was() -> None:
     context.promotions.forget()
     context.promotions._save(own)
 
-    assert context.ports.state_notes.load("promotion") == FILES["promotion"]
+    assert context.ports.state_files.load("promotion") == FILES["promotion"]
 
 
 def test_the_role_that_pacemaker_assigned_is_kept() -> None:

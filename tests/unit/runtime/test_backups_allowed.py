@@ -37,6 +37,6 @@ def test_while_postgresql_stops_for_the_next_primary_the_answer_says_that_nobody
     db1 = world.nodes["db1"].agent
     assert db1.may_back_up()["serves"]
 
-    db1.context.keeper.dismiss()
+    db1.context.keeper.shut_and_disconnect()
 
     assert (db1.may_back_up()["may"], db1.may_back_up()["serves"]) == (True, False)

@@ -224,7 +224,7 @@ def test_a_repairer_that_dies_after_its_note_is_replaced_by_another(cluster: Clu
         cluster.run(REPAIRED_WITHIN_S)
     for way in cluster.ways.values():
         way.before_lead = lambda: None
-    (note,) = cluster.store.notes("nat#").values()  # type: ignore[union-attr]
+    (note,) = cluster.store.records("nat#").values()  # type: ignore[union-attr]
     cluster.off.add(note["by"])
 
     cluster.run_until(lambda: cluster.region.gets_out("db1"), 3 * TURN_S)

@@ -104,7 +104,7 @@ def test_the_next_life_repairs_a_death_at(point: str, with_host: bool) -> None:
     lines = {node.postgres.disk.began for node in world.nodes.values()}
     assert len(lines) == 1, "all are on one timeline"
     assert max(ends) - min(ends) <= 100
-    assert [n.state_notes.load("rewinding") for n in world.nodes.values()] == [None] * 3
+    assert [n.state_files.load("rewinding") for n in world.nodes.values()] == [None] * 3
 
 
 @pytest.mark.parametrize("with_host", [False, True], ids=["agent", "host"])

@@ -120,7 +120,7 @@ def test_the_pause_ends_with_the_order_that_began_it(world: World, refused: bool
 def test_a_request_from_before_another_primary_does_not_end_a_later_pause(world: World, step) -> None:
     old = Restoring("c", "/c", "F", EARLIER, 1, epoch=world.lease().epoch, step=step, pauses=True)
     world.power_off("db1")
-    world.nodes["db1"].state_notes.save("restoring", old.but(by="db3" if step == "waits" else "").plain())
+    world.nodes["db1"].state_files.save("restoring", old.but(by="db3" if step == "waits" else "").plain())
     world.run_until(lambda: world.acknowledges("db2") or world.acknowledges("db3"))
     world.power_on("db1")
     world.run_until(world.is_healthy)
@@ -177,7 +177,7 @@ def test_no_client_is_admitted_until_the_roles_are_carried_over(world, monkeypat
     def refuse(*_):
         raise PostgresFailed("the session was lost", hint="It is a test.")
 
-    monkeypatch.setattr(world.nodes["db1"].agent.context.ports.in_place_restore, "carry_over", refuse)
+    monkeypatch.setattr(world.nodes["db1"].agent.context.ports.in_place_restore, "reapply_roles", refuse)
     order(world)
     world.run(20)
     assert (noted(world).step, world.postgres("db1").is_primary()) == ("ready", True)

@@ -32,7 +32,7 @@ class Watcher:
         if self.agent is not None:
             self._told.put(self.agent.report())
 
-    def carry(self, epoch: object, heard_by: object) -> None: ...
+    def announce_epoch(self, epoch: object, heard_by: object) -> None: ...
 
     def reports(self) -> dict[str, Unknown]:
         return {}

@@ -114,7 +114,7 @@ def test_a_rewind_keeps_the_mark_and_asks_for_a_check() -> None:
     world.run_until(world.is_healthy)
 
     assert differs(world, "db1") == WHY
-    assert [name for name, node in world.nodes.items() if node.state_notes.load(VERIFY_DUE)] == ["db1"]
+    assert [name for name, node in world.nodes.items() if node.state_files.load(VERIFY_DUE)] == ["db1"]
     mark(world, "db1", "clear")
     assert differs(world, "db1") == ""
 

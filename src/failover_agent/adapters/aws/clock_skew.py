@@ -27,7 +27,7 @@ class ServerClock:
         self.offset_s = 0.0
         self.heard_s: float | None = None  # the raw offset, however small; None before any response
 
-    def learn(self, headers: Mapping[str, str]) -> None:
+    def update_offset(self, headers: Mapping[str, str]) -> None:
         try:
             theirs = parsedate_to_datetime(headers["date"])
         except (KeyError, ValueError, TypeError):
@@ -41,7 +41,7 @@ class ServerClock:
         """Sign the requests of `client` with this clock, and update the offset from every response."""
 
         def on_response(response_dict: Mapping[str, Any], **_: object) -> None:
-            self.learn({name.lower(): value for name, value in response_dict["headers"].items()})
+            self.update_offset({name.lower(): value for name, value in response_dict["headers"].items()})
 
         client.meta.events.register("choose-signer", lambda **_: SIGNATURE)
         client.meta.events.register("before-parse", on_response)

@@ -47,7 +47,7 @@ class DynamoCalls:
         )
         prepared: Any = AWSPreparedRequest  # takes any mapping for its headers
         answer = self._http.send(prepared("POST", self._url, headers, body, stream_output=False))
-        SERVER_CLOCK.learn(answer.headers)
+        SERVER_CLOCK.update_offset(answer.headers)
         try:
             content = json.loads(answer.content)
         except ValueError as error:

@@ -42,7 +42,7 @@ class Ec2Egress:
     ) -> None:
         """`members` maps instance IDs to node names. `answers` probes an unused NAT instance (W4)."""
         self._answers = answers
-        self._client = functools.cache(lambda: self._listened_to(client()))
+        self._client = functools.cache(lambda: self._watch_responses(client()))
         self._cluster = cluster
         self._table_ids = list(table_ids)
         self._members = members
@@ -50,7 +50,7 @@ class Ec2Egress:
         self._bounded = TimeoutPool("way-out", most=4)
         self._answered_at = -PROVEN_S
 
-    def _listened_to(self, client: Any) -> Any:
+    def _watch_responses(self, client: Any) -> Any:
         """Record the time of every response to `client`: even an error proves that egress works."""
 
         def answered(**_: object) -> None:
@@ -97,11 +97,11 @@ class Ec2Egress:
             return nat
         return replace(nat, answers=self._answers(host["PrivateIpAddress"], self._timeout_s))
 
-    def leads_to(self, table_id: str) -> str | Unknown:
+    def default_route_target(self, table_id: str) -> str | Unknown:
         tables = self._tables([table_id])
         return tables if isinstance(tables, Unknown) else _leads_to(tables[0])
 
-    def lead(self, table_id: str, interface_id: str) -> Unknown | None:
+    def replace_default_route(self, table_id: str, interface_id: str) -> Unknown | None:
         about = f"routing {EVERYWHERE} to {interface_id} in {table_id}"
         parameters = {
             "RouteTableId": table_id,

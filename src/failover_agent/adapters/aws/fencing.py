@@ -139,7 +139,7 @@ class StopInstance:
         instance = self._ec2.instance(instance_id)
         return instance if isinstance(instance, Unknown) else instance["State"]["Name"] in _DOWN
 
-    def before(self, instance_id: str) -> Mapping[str, str] | Unknown:  # noqa: ARG002  # a start undoes it
+    def undo_state(self, instance_id: str) -> Mapping[str, str] | Unknown:  # noqa: ARG002  # a start undoes it
         return {}
 
     def fence(self, instance_id: str) -> Unknown | None:
@@ -210,7 +210,7 @@ class IsolateSubnet:
             return acls
         return all(acl == self._acl_id for _, acl in acls.values())
 
-    def before(self, instance_id: str) -> Mapping[str, str] | Unknown:
+    def undo_state(self, instance_id: str) -> Mapping[str, str] | Unknown:
         acls = self._acls(instance_id)
         if isinstance(acls, Unknown):
             return acls

@@ -91,12 +91,12 @@ class DynamoLeaseStore:
             return current if isinstance(current, Unknown) else Refused(current)
         return answer if isinstance(answer, Unknown) else WriteAccepted()
 
-    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
+    def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
         attributes = self._note(key, value)
         answer = self._ask("PutItem", lambda: self._client.put_item(TableName=self._table, Item=attributes))
         return answer if isinstance(answer, Unknown) else None
 
-    def replace_note(
+    def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
         request: dict[str, Any] = {"TableName": self._table, "Item": self._note(key, value)}
@@ -118,7 +118,7 @@ class DynamoLeaseStore:
             raise ValueError("the lease cannot be written as an auxiliary item")
         return {**self._key(key), "value": _texts(value)}
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
         found: dict[str, Mapping[str, str]] = {}
         request = self._notes_request(prefix)
         while True:

@@ -71,7 +71,7 @@ class AgentApi(Protocol):
 
     def cluster(self) -> dict[str, object]: ...
 
-    def woken_by_peer(self) -> None: ...
+    def wake_for_peer(self) -> None: ...
 
     def grant_rejoin(self, name: str) -> bool: ...
 
@@ -172,7 +172,7 @@ class App:
         asked = f"{environ.get('REQUEST_METHOD', '')} {environ.get('PATH_INFO', '')}"
         try:
             status, body = self._answer(environ)
-            self._went_well(asked)
+            self._clear_mistake(asked)
         except Answer as answer:
             status, body = answer.status, answer.body
         except NotUnderstood as error:
@@ -203,7 +203,7 @@ class App:
             )
         return why
 
-    def _went_well(self, asked: str) -> None:
+    def _clear_mistake(self, asked: str) -> None:
         if self._journal is not None and asked in self._mistaken:
             self._mistaken.discard(asked)
             self._journal.resolved(f"answering {asked}")
@@ -276,7 +276,7 @@ class App:
         return answer(self._agent.report())
 
     def _wake(self, _: Mapping[str, Any]) -> tuple[int, object]:
-        self._agent.woken_by_peer()
+        self._agent.wake_for_peer()
         return 200, {}
 
     def _rejoin(self, environ: Mapping[str, Any]) -> tuple[int, object]:

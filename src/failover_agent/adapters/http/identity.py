@@ -32,7 +32,7 @@ class AgentIdentities:
         """True if a certificate with this organizational unit may act as the agent of `name`."""
         return unit == AGENT or (not unit and name not in self._upgraded)
 
-    def answered(self, name: str, unit: str) -> None:
+    def record_certificate(self, name: str, unit: str) -> None:
         """Record the certificate of a member's listener.
 
         Client certificates prove nothing here: `failoverctl doctor` uses a new one before the agent restarts.
@@ -66,4 +66,4 @@ class AgentConnection(HTTPSConnection):
         if not self._identities.accepts(self._member, unit):
             self.close()
             raise ssl.SSLError(f"the certificate does not belong to the agent of {self._member}")
-        self._identities.answered(self._member, unit)
+        self._identities.record_certificate(self._member, unit)

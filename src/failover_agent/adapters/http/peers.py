@@ -92,7 +92,9 @@ class HttpPeers:
         self._lists_clients = lists_clients
         self._retry_s = retry_s or request_timeout_s
         self.identities = identities or AgentIdentities()
-        self.identities.answered(me, AGENT)  # it never connects to itself, but PostgreSQL here could
+        self.identities.record_certificate(
+            me, AGENT
+        )  # it never connects to itself, but PostgreSQL here could
         self._me = me
         self._clock = clock
         self._ask_s = ask_s
@@ -105,7 +107,7 @@ class HttpPeers:
         self._why: dict[str, str] = {member.name: "not asked yet" for member in others}
         self._refusing: set[str] = set()
         self._epoch: Callable[[], int] = lambda: 0
-        self._heard_by: Callable[[NodeReport, float], None] = lambda _report, _sent_at: None
+        self._on_ack: Callable[[NodeReport, float], None] = lambda _report, _sent_at: None
         self._clients = {
             member.name: _AgentPool(
                 member.address,
@@ -162,8 +164,8 @@ class HttpPeers:
                 self._why[name] = answer.why
         return answer
 
-    def carry(self, epoch: Callable[[], int], heard_by: Callable[[NodeReport, float], None]) -> None:
-        self._epoch, self._heard_by = epoch, heard_by
+    def announce_epoch(self, epoch: Callable[[], int], on_ack: Callable[[NodeReport, float], None]) -> None:
+        self._epoch, self._on_ack = epoch, on_ack
 
     def ask_rejoin(self, name: str) -> bool | Unknown:
         for pause_s in REJOIN_PAUSES_S:
@@ -281,7 +283,7 @@ class HttpPeers:
         if report.name != name:
             return Unknown(f"its address answers as {report.name}")
         if counts_as_heard(report, holds):
-            self._heard_by(report, sent_at)
+            self._on_ack(report, sent_at)
         return PeerReport(report, self._clock.now())
 
     def _post(

@@ -69,7 +69,7 @@ class TcpClients:
         listing = _nft("--numeric", "list", "set", syn_copies.TABLE, syn_copies.set_of(node))
         return syn_copies.connections(listing)
 
-    def tickle(self, connections: tuple[Connection, ...]) -> None:
+    def send_tickle_acks(self, connections: tuple[Connection, ...]) -> None:
         for vip in sorted({one.vip for one in connections}):
             family = socket.AF_INET6 if ":" in vip else socket.AF_INET
             try:

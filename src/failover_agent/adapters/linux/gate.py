@@ -105,7 +105,7 @@ class NftGate:
     def end_sessions(self) -> int:
         return self._destroy(frozenset())
 
-    def dismiss(self) -> int:
+    def disconnect_clients(self) -> int:
         return self._destroy(self._members)
 
     def _destroy(self, spare: frozenset[str]) -> int:

@@ -26,7 +26,7 @@ class UnitPooler:
         self._main: tuple[int, str] | None = None  # process ID and start time
         self._look_at = 0.0
 
-    def is_well(self) -> bool | None:
+    def is_healthy(self) -> bool | None:
         now = self._clock.now()
         if now < self._look_at:
             return None

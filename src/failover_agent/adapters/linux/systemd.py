@@ -25,11 +25,11 @@ class NotifySupervisor:
     def __init__(self) -> None:
         self._address = os.environ.get("NOTIFY_SOCKET", "")
 
-    def ready(self, status: str) -> None:
-        self._tell(f"READY=1\nSTATUS={status}")
+    def notify_ready(self, status: str) -> None:
+        self._notify(f"READY=1\nSTATUS={status}")
 
-    def alive(self, status: str) -> None:
-        self._tell(f"WATCHDOG=1\nSTATUS={status}")
+    def notify_alive(self, status: str) -> None:
+        self._notify(f"WATCHDOG=1\nSTATUS={status}")
 
     def ends_for_good(self) -> bool:
         """True if systemd has a stop job for us. After a restart job, or without a job, the agent returns."""
@@ -43,7 +43,7 @@ class NotifySupervisor:
         # "1234 failover-agent.service stop running"
         return any(line.split()[1:3] == [unit, "stop"] for line in jobs.out.splitlines())
 
-    def _tell(self, message: str) -> None:
+    def _notify(self, message: str) -> None:
         if not self._address:
             return
         # An abstract address starts with a zero byte, which the environment shows as @.

@@ -19,18 +19,18 @@ NEVER = "-INFINITY"
 class PacemakerTools:
     """Implements `ports.Pacemaker`. On a node without Pacemaker, each call raises PacemakerSilent."""
 
-    def offer(self, score: int, node: str = "") -> None:
+    def set_score(self, score: int, node: str = "") -> None:
         value = NEVER if score < 0 else str(score)
         whose = ("--node", node) if node else ()
         self._run("promotion score", ("attrd_updater", "--name", SCORE, "--update", value, *whose))
 
-    def hands_off(self, off: bool) -> None:
+    def set_maintenance_mode(self, off: bool) -> None:
         wanted = "true" if off else "false"
         change = ("crm_attribute", "--type", "crm_config", "--name", "maintenance-mode", "--update", wanted)
         self._run(f"maintenance mode {wanted}", change)
 
-    def standing(self, node: str) -> Membership | Unknown:
-        return inspect.standing(node)
+    def membership(self, node: str) -> Membership | Unknown:
+        return inspect.membership(node)
 
     def confirm_off(self, node: str) -> None:
         self._run(f"confirmation that {node} is off", ("stonith_admin", "--confirm", node))

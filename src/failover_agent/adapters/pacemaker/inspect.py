@@ -30,13 +30,13 @@ def look() -> PacemakerSeen | Unknown:
         return Unknown(f"its output cannot be parsed: {error}")
 
 
-def standing(node: str) -> Membership | Unknown:
+def membership(node: str) -> Membership | Unknown:
     """See `ports.Pacemaker.standing`."""
     shown = _run(STATUS)
-    return shown if isinstance(shown, Unknown) else standing_in(shown.out, node)
+    return shown if isinstance(shown, Unknown) else membership_in(shown.out, node)
 
 
-def standing_in(status: str, node: str) -> Membership | Unknown:
+def membership_in(status: str, node: str) -> Membership | Unknown:
     """Return the membership of `node` according to crm_mon's XML."""
     try:
         tree = ET.fromstring(status)  # noqa: S314  # output of root's own programs

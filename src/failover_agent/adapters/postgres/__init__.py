@@ -93,8 +93,8 @@ class LocalPostgres:
         self._synchronous.forget()
         return timeline
 
-    def beginning(self) -> TimelineStart | Unknown:
-        return self._control.beginning()
+    def timeline_start(self) -> TimelineStart | Unknown:
+        return self._control.timeline_start()
 
     def pause_poolers(self, limit_s: float, *, hold_s: float = 0.0) -> int | None:
         return poolers.pause(self._sql, limit_s, hold_s)
@@ -158,10 +158,10 @@ class LocalPostgres:
     def current_roles(self) -> Mapping[str, object]:
         return after_restore.current(self._sql)
 
-    def carry_over(
+    def reapply_roles(
         self, before: Mapping[str, object], with_roles: bool, save: Callable[[Sequence[str]], None]
     ) -> None:
-        after_restore.carry_over(self._sql, before, with_roles, save)
+        after_restore.reapply_roles(self._sql, before, with_roles, save)
 
     def replayed(self) -> Replayed:
         return self._in_place_restore.replayed()
@@ -186,8 +186,8 @@ class LocalPostgres:
             )
         return position
 
-    def keep_cut(self, name: str) -> None:
-        self._sealing.keep_cut(name)
+    def keep_blocked(self, name: str) -> None:
+        self._sealing.keep_blocked(name)
 
     def unblock_peer(self) -> None:
         self._sealing.unblock_peer()
@@ -201,14 +201,14 @@ class LocalPostgres:
     def remove_slots(self, names: Sequence[str]) -> None:
         self._slots.remove(names)
 
-    def mend_roles(self) -> tuple[str, ...]:
+    def repair_roles(self) -> tuple[str, ...]:
         return self._roles.mend()
 
     def disable_subscriptions(self) -> int:
         row = self._sql.do(_DISABLE_SUBSCRIPTIONS, COMMAND_TIMEOUT_S)
         return int(row[0]) if row else 0
 
-    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
+    def verify_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         passwords.catch_up(self._plan, self._ask_passwords, [upstream])
         for role in (REPLICATOR, REWINDER):
             prove_login(self._plan, upstream, role)

@@ -41,7 +41,7 @@ class CommitReader:
     def start(self) -> None:
         threading.Thread(target=self._read_for_ever, name="commit-reader", daemon=True).start()
 
-    def want(self, wanted: bool) -> None:
+    def set_enabled(self, wanted: bool) -> None:
         if wanted:
             self._wanted.set()
         else:

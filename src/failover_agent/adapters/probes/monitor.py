@@ -35,7 +35,7 @@ class NodeProbes:
 
     def stop(self) -> None:
         self._stop.set()
-        self._commits.want(False)
+        self._commits.set_enabled(False)
 
     def watch_primary(self, primary: bool) -> None:
         self._primary = primary
@@ -53,11 +53,11 @@ class NodeProbes:
         if self._shown.at is not None:
             self._watched_s = liveness.watched(self._watched_s, self._shown.at, now)
         self._disk.round(now)
-        self._commits.want(self._primary)
+        self._commits.set_enabled(self._primary)
         if self._primary:
             self._session.round(now)
         else:
-            self._session.rest()
+            self._session.pause()
         session, disk = self._session, self._disk
         self._shown = Readings(
             at=now,

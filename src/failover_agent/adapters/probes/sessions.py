@@ -48,12 +48,12 @@ class SessionProbe:
         for attempt in list(self._out):
             if attempt.has_ended(PROMPT_S):
                 self._leave(attempt)
-                self._ended(attempt.words)
+                self._record_result(attempt.words)
             elif now - attempt.started >= PATIENCE_S:
                 self._leave(attempt)
                 self._abandoned += 1
 
-    def rest(self) -> None:
+    def pause(self) -> None:
         """Stop probing, because this node is not the primary."""
         self._refused = False
         for attempt in list(self._out):
@@ -64,7 +64,7 @@ class SessionProbe:
         self._out.remove(attempt)
         attempt.end()
 
-    def _ended(self, error_text: str) -> None:
+    def _record_result(self, error_text: str) -> None:
         alive = not error_text or _is_an_answer(error_text)
         self._refused = not alive
         self.answered += alive

@@ -80,7 +80,7 @@ class UdpHeartbeats:
         self._stopped.set()
 
     def _run(self) -> None:
-        _come_before_other_programs()
+        _raise_priority()
         while not self._stopped.is_set():
             try:
                 with self._open() as self._here:
@@ -186,7 +186,7 @@ class UdpHeartbeats:
             here.sendto(packet, sender)
 
 
-def _come_before_other_programs() -> None:
+def _raise_priority() -> None:
     """Give this thread, but nothing that it starts, the lowest real-time priority.
 
     If the kernel refuses, it keeps the agent's nice value: no safety rule depends on a timely heartbeat.

@@ -156,7 +156,7 @@ def promised_until(asked_at: float, ttl_s: float, margin_s: float) -> float:
     return asked_at + ttl_s - margin_s
 
 
-def carried_until(promised: Mapping[str, float], names: Iterable[str]) -> float | None:
+def extended_until(promised: Mapping[str, float], names: Iterable[str]) -> float | None:
     """Return the time (exclusive) until which promises cover the holder, or None if one is missing."""
     ends = [promised.get(name) for name in names]
     known = [end for end in ends if end is not None]

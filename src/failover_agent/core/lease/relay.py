@@ -27,7 +27,7 @@ class RouteChange:
     within_s: float  # time left on its lease when it asked
 
 
-def why_not_carry(asker: str, item: LeaseItem, only_if: Version) -> str:
+def why_not_relay(asker: str, item: LeaseItem, only_if: Version) -> str:
     """Return why a write is not relayed, or "" if it is. Only the holder's own writes are, never claims."""
     if asker != item.last_holder:
         return f"{asker} asked to write a lease that belongs to {item.last_holder or 'no node'}"

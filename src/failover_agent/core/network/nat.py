@@ -141,11 +141,11 @@ def _of_table(seen: Seen, table: Table, repairs: Mapping[str, Repair], mine: Nat
     if nat is None:  # a custom route, whatever it was before
         return Forget(repair, "an operator changed its default route") if repair else None
     if is_dead(seen, nat) is True:
-        return _lead_away(seen, table, nat, mine, repair)
+        return _reroute(seen, table, nat, mine, repair)
     return _lead_back(seen, table, repair) if repair else None
 
 
-def _lead_away(seen: Seen, table: Table, dead: Nat, mine: Nat, before: Repair | None) -> ReplaceRoute:
+def _reroute(seen: Seen, table: Table, dead: Nat, mine: Nat, before: Repair | None) -> ReplaceRoute:
     to = mine.interface_id
     if before is None:
         repair = Repair(table.table_id, dead.interface_id, dead.name, to, (to,), seen.me)

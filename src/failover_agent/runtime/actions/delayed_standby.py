@@ -71,7 +71,7 @@ def _is_ready(context: AgentContext, order: Restoring) -> bool:
         if context.restores.unheard_s() > SILENT_S:
             raise _refused(order, f"{order.by} does not answer ({why})", "an answer")
         return False
-    context.restores.heard()
+    context.restores.record_contact()
     if refuses:
         raise _refused(order, str(answer.get("why")), "a standby that can replay up to the target time")
     return answer.get("step") == "ready"

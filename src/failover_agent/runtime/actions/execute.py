@@ -56,12 +56,12 @@ class Executor:
         self._upgrade = UpgradeSteps(context, observer.expect_primary)
         self._hands: dict[type, Callable[[Any], object]] = {
             s.ResetState: self._drop_beliefs,
-            s.ShutGate: lambda _: context.keeper.dismiss(),
+            s.ShutGate: lambda _: context.keeper.shut_and_disconnect(),
             s.UnbindVips: lambda _: context.unbind_vips(),
             s.StopPostgres: lambda _: context.ports.postgres.stop(FENCE_STOP_S),
             s.Claim: self._claim,
             s.ChangePair: lambda a: change_pair(context, a, self._seen) if self._seen else None,
-            s.GatherSeals: lambda a: context.campaign.gather(a.seen, a.members),
+            s.GatherSeals: lambda a: context.seal_collector.gather(a.seen, a.members),
             s.Release: self._release,
             s.Init: self._init,
             s.RecoverPrimary: lambda a: recover_primary(context, observer.expect_primary, a.in_place),
@@ -101,7 +101,7 @@ class Executor:
             return
         if action.seen is not None:
             self._context.journal.phase("detected", action.seen.item.epoch)
-            self._numbers.claims(action.seen.item)
+            self._numbers.record_claim(action.seen.item)
         if self._context.sealer.against():
             crash_point("sealed-before-claim")
         view = self._seen.partner if self._seen and action.follows else None
@@ -127,10 +127,10 @@ class Executor:
             return
         self._observer.expect_primary()
         try:
-            context.keeper.prepare(action.epoch)
+            context.keeper.prepare_role_change(action.epoch)
             context.routes_waker.set()  # the IP is bound and old sessions are gone, so routes may move
             crash_point("shut-before-intent")
-            context.promotions.intend(action.epoch, timeline)
+            context.promotions.record_intent(action.epoch, timeline)
             crash_point("intended-before-promote")
             deadline = min(mine.valid_until, context.keeper.permitted_until(mine.item))  # N2, X1
             context.ports.postgres.promote(PROMOTE_S, deadline, above=above, unarchived=self._unarchived())
@@ -169,13 +169,13 @@ class Executor:
         keeper, server = self._context.keeper, self._context.ports.postgres.observe()
         if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
             return None
-        self._context.restores.carry_over()
-        keeper.know(server)
+        self._context.restores.reapply_roles()
+        keeper.set_server_state(server)
         for _ in range(2):  # the first try may only complete an earlier renewal, which lacks the timeline
             keeper.renew_now()
             mine = keeper.mine()
             if mine is not None and mine.item.timeline >= server.timeline:
-                self._context.restores.promoted()
+                self._context.restores.mark_done()
                 return server
         return None
 
@@ -185,7 +185,7 @@ class Executor:
         mine = context.keeper.mine()
         if mine is None or self._seen is None:
             return False
-        progress = context.synchroniser.round(self._seen, server)
+        progress = context.sync_set.round(self._seen, server)
         is_open = context.keeper.serving_epoch() == epoch
         return is_open or progress.in_place or mine.item.mode == "async"
 
@@ -198,7 +198,7 @@ class Executor:
             self._context.journal.problem("the checkpoint after the promotion", error)
 
     def _serve(self, action: s.Serve | s.AwaitSyncSet) -> None:
-        self._context.restores.promoted()  # before clients connect, or a restart would redo the restore
+        self._context.restores.mark_done()  # before clients connect, or a restart would redo the restore
         self._context.bind_vips()
         server = self._seen.server if self._seen else None
         if isinstance(server, Server) and self._may_open(action.epoch, server):
@@ -208,7 +208,7 @@ class Executor:
 
     def _open(self, epoch: int) -> None:
         context = self._context
-        context.keeper.was_primary()
+        context.keeper.record_primary_role()
         if context.keeper.serving_epoch() == epoch or not context.keeper.holds(epoch):
             return
         context.keeper.serve(epoch)
@@ -234,7 +234,7 @@ class Executor:
             context.incarnation.end()
             context.ports.postgres.init(progress)
             crash_point("initialised-before-note")
-            context.keeper.was_primary()  # fresh data: it starts as primary without a promotion
+            context.keeper.record_primary_role()  # fresh data: it starts as primary without a promotion
 
         context.jobs.start("initdb", init)
 
@@ -268,14 +268,14 @@ class Executor:
             self._get_permit(action.upstream)
             crash_point("granted-before-stop")
             postgres.stop(FENCE_STOP_S)
-            context.ports.state_notes.save(HALF_REWOUND, {"upstream": action.upstream})
+            context.ports.state_files.save(HALF_REWOUND, {"upstream": action.upstream})
             context.incarnation.end()
             crash_point("noted-before-rewind")
             self._rewind_or_note(action.upstream, progress)
             crash_point("rewound-before-notes")
-            context.verification.rewound(context.ports.clock.wall())
+            context.verification.request_after_rewind(context.ports.clock.wall())
             context.promotions.forget()
-            context.ports.state_notes.forget(HALF_REWOUND)
+            context.ports.state_files.forget(HALF_REWOUND)
             crash_point("rewound-before-start")
             context.jobs.awaits_holders_wal = not is_qualified(action.upstream)
             postgres.start_standby(action.upstream)
@@ -291,12 +291,12 @@ class Executor:
                 "diverged-kept", at=kept.get("kept"), lost=json.dumps(kept.get("lost"))
             )
         except RewindPostponed:
-            self._context.ports.state_notes.forget(HALF_REWOUND)
+            self._context.ports.state_files.forget(HALF_REWOUND)
             raise
         except RewindNotBegun:
             self._refused_rewinds += 1
             if self._refused_rewinds < CLONE_AFTER_REFUSALS:
-                self._context.ports.state_notes.forget(HALF_REWOUND)
+                self._context.ports.state_files.forget(HALF_REWOUND)
             else:
                 self._refused_rewinds = 0
             raise
@@ -314,7 +314,7 @@ class Executor:
             if context.jobs.no_room(math.inf):
                 if before == self._cloned_in and not action.requested:
                     postgres.require_room(action.upstream)
-                context.jobs.found_room()
+                context.jobs.clear_no_room()
             if action.over_existing:
                 self._get_permit(action.upstream)
                 postgres.stop(FENCE_STOP_S)
@@ -326,8 +326,8 @@ class Executor:
             (self._copy_as_requested if action.requested else self._copy)(action.upstream, progress)
             crash_point("cloned-before-notes")
             context.promotions.forget()
-            context.ports.state_notes.forget(HALF_REWOUND)
-            context.restores.replaced()
+            context.ports.state_files.forget(HALF_REWOUND)
+            context.restores.abandon_after_clone()
             context.verification.clear("cloned")
             context.reinit.end()
             crash_point("cloned-before-start")
@@ -357,12 +357,12 @@ class Executor:
         except AgentError as error:
             failed = error  # stays reported while the fallback clone runs
 
-            def tell(text: str) -> None:
+            def report_progress(text: str) -> None:
                 progress(text)
                 context.journal.problem(where, failed)
 
             context.journal.problem(where, failed)
-            context.ports.postgres.clone(upstream, tell)
+            context.ports.postgres.clone(upstream, report_progress)
             return
         context.journal.event("copy", source=source.backup or upstream, because=source.because)
         if not source.backup:

@@ -95,7 +95,7 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
         raise PeerRefused("cannot switch over: this node has lost the lease", hint="Run the command again.")
     since = context.ports.clock.now()
     context.journal.phase("detected", mine.epoch)
-    context.keeper.dismiss()
+    context.keeper.shut_and_disconnect()
     context.unbind_vips()  # first, so that no more replies leave from the virtual IP (G8)
     leaves_archive = context.settings.archive_accepts_repeats  # to the next primary
     successor = "" if is_needed_as_standby(mine.item) else target
@@ -108,7 +108,7 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
             hint="This node resumes, or a standby with every commit takes over. Check `failoverctl status`,"
             " and retry when it shows little lag.",
         )
-    if context.keeper.bars(target):
+    if context.keeper.resolve_write_and_check_barred(target):
         raise PeerRefused(
             f"cannot hand over to {target}: it has just left the sync set",
             hint="This node remains the primary. Run the command again in a few seconds.",
@@ -194,7 +194,7 @@ def recover_primary(
     was_serving = context.keeper.serving_epoch() != 0  # so no start is under way
     if mine is not None and was_serving:
         context.journal.phase("detected", mine.epoch)
-    context.keeper.dismiss()
+    context.keeper.shut_and_disconnect()
     context.unbind_vips()
     context.ports.postgres.kill(may_linger=was_serving)  # backends and walsenders outlive a postmaster
     may_move = context.jobs.failed_starts == 0 and not in_place
@@ -213,7 +213,11 @@ def recover_primary(
 
 def _offer_lease(context: AgentContext) -> None:
     successor = _successor(context)
-    if successor and not context.keeper.bars(successor) and context.keeper.release(successor):
+    if (
+        successor
+        and not context.keeper.resolve_write_and_check_barred(successor)
+        and context.keeper.release(successor)
+    ):
         context.ports.peers.wake(successor)
         context.journal.event(
             "handed-over", to=successor, because="PostgreSQL died; successor has all commits"
@@ -229,7 +233,7 @@ def _successor(context: AgentContext) -> str:
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
         return ""
-    reports = (heard.report for heard in context.fresh_heard())
+    reports = (heard.report for heard in context.peer_reports())
     names = [r.name for r in reports if _may_inherit(r, context.me) and not r.differs]
     mine = context.keeper.mine()
     if mine is None or not mine.item.sync.k:

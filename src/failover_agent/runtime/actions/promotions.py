@@ -48,7 +48,7 @@ class Promotions:
 
     # On the node being promoted
 
-    def intend(self, epoch: int, from_timeline: int) -> None:
+    def record_intent(self, epoch: int, from_timeline: int) -> None:
         """Persist the intent before PostgreSQL is promoted. Raises AgentError.
 
         A second promotion in the same epoch starts another timeline, so it must be recorded again. Otherwise
@@ -62,7 +62,7 @@ class Promotions:
         if self._recorded == epoch or self._clock.now() < self._next_try:
             return
         self._next_try = self._clock.now() + RETRY_S
-        began = self._postgres.beginning()
+        began = self._postgres.timeline_start()
         if isinstance(began, Unknown):
             self._journal.problem("recording the promotion", began)
             return
@@ -71,7 +71,7 @@ class Promotions:
             if own.began and replace(own.began, digest="") == began:
                 began = own.began  # the agent has restarted, and that WAL was recycled
             self._save(OwnPromotion(epoch, own.from_timeline, began))
-        answer = self._store.note(f"{HISTORY}{epoch}", to_note(Promotion(epoch, self._me, began)))
+        answer = self._store.put_record(f"{HISTORY}{epoch}", to_note(Promotion(epoch, self._me, began)))
         if isinstance(answer, Unknown):
             self._journal.problem("recording the promotion", answer)
             return
@@ -107,7 +107,7 @@ class Promotions:
         in_epoch, known = self._history
         if in_epoch == epoch and (awaited in known or self._clock.now() < self._incomplete_until):
             return known
-        if isinstance(found := from_notes(self._store.notes(HISTORY)), Unknown):
+        if isinstance(found := from_notes(self._store.records(HISTORY)), Unknown):
             return found
         self._history, self._incomplete_until = (epoch, found), self._clock.now() + READ_AGAIN_S
         return found

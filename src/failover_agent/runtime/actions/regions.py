@@ -65,7 +65,7 @@ def _write(context: AgentContext, seen: Snapshot, action: ChangePair, change: Ch
     assert seen.mine is not None
     is_done = context.keeper.write_change(seen.mine.epoch, if_paired_as(seen.mine.item.pairing, change))
     if is_done:
-        _say(context, seen, action, change)
+        _log_new_term(context, seen, action, change)
     return is_done
 
 
@@ -74,11 +74,11 @@ def _release(context: AgentContext, seen: Snapshot, action: ChangePair, change: 
     is_done = context.keeper.release(context.me, change=change)
     crash_point("term-released-before-claim")
     if is_done:
-        _say(context, seen, action, change)
+        _log_new_term(context, seen, action, change)
     return is_done
 
 
-def _say(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> None:
+def _log_new_term(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> None:
     """Log the new term, and have the partner read it."""
     assert seen.mine is not None
     before, own = seen.mine.item.pairing, change(seen.mine.item).pairing
@@ -116,7 +116,7 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
     view, timeline = seen.partner, seen.server.timeline
     pause_poolers(context)
     since = context.ports.clock.now()
-    context.keeper.dismiss()
+    context.keeper.shut_and_disconnect()
     context.unbind_vips()
     end, answer = _stop(context, timeline)
     if not isinstance(end, Unknown) and _missed(answer, end) and _streams_again(context, end):
@@ -161,7 +161,7 @@ def _streams_again(context: AgentContext, end: Fork) -> bool:
     if not isinstance(server, Server) or not server.clean:  # a local standby is faster than crash recovery
         return False
     context.journal.event("switchover-repeats", because="the partner's WAL receiver missed the shutdown")
-    context.synchroniser.forget()
+    context.sync_set.forget()
     context.jobs.start("start", lambda _: start_primary(context))
 
     def is_ready(answer: PartnerAnswer) -> bool:

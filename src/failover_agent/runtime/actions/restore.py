@@ -45,7 +45,7 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
     assert order is not None, "called only during a restore"
     began = order
 
-    def tell(text: str) -> None:
+    def report_progress(text: str) -> None:
         mine = context.keeper.mine()
         if mine is not None and not mine.item.paused:
             raise RestoreRefused.about(
@@ -59,14 +59,14 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
 
     if order.step == "ordered":
         order = _leave(context, order)
-        context.restores.heard()
+        context.restores.record_contact()
     elif order.step == "ready" and _is_at_rest(context):
         # It may have been promoted, but no client was admitted.
         order = context.restores.note(order.but(step="files"))
     if order.step == "waits":
         return
     try:
-        _recover(context, order, tell)
+        _recover(context, order, report_progress)
     except AgentError as error:
         _note_failure(context, order, error)
         raise
@@ -136,7 +136,7 @@ def _leave(context: AgentContext, order: Restoring) -> Restoring:
                 hint="Nothing was changed. Run the command again.",
             )
         pause_poolers(context)
-        context.keeper.dismiss()
+        context.keeper.shut_and_disconnect()
         context.unbind_vips()
         left, left_lsn = context.ports.in_place_restore.archive_all(ARCHIVE_S)
         context.restores.roles.read(left)

@@ -18,7 +18,7 @@ def step_down(context: AgentContext) -> None:
         return
     context.journal.phase("detected", mine.epoch)
     pause_poolers(context)
-    context.keeper.dismiss()
+    context.keeper.shut_and_disconnect()
     context.unbind_vips()
     context.ports.postgres.stop(STOP_S)
     crash_point("stopped-before-release")
@@ -36,7 +36,7 @@ def step_down(context: AgentContext) -> None:
 
 
 def _standbys(context: AgentContext) -> list[str]:
-    heard = (h.report for h in context.fresh_heard())
+    heard = (h.report for h in context.peer_reports())
     return [
         r.name
         for r in heard

@@ -26,7 +26,7 @@ def leave_hung_storage(context: AgentContext) -> None:
     mine = context.keeper.mine()
     if mine is not None and context.keeper.serving_epoch():
         context.journal.phase("detected", mine.epoch)
-    context.keeper.dismiss()
+    context.keeper.shut_and_disconnect()
     context.unbind_vips()
     successor = _successor_of(context, context.ports.postgres.observe(fresh=True))
     crash_point("shut-before-kill")
@@ -48,25 +48,25 @@ def _successor_of(context: AgentContext, server: object) -> str:
     if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
         context.journal.problem("querying the end of the WAL", "no result, so no successor is named")
         return ""
-    names = [h.report.name for h in context.fresh_heard()]
+    names = [h.report.name for h in context.peer_reports()]
     return best_of(context, wait_for(context, names, server.received_lsn, LAST_BYTES_S))
 
 
 def leave_full_disk(context: AgentContext) -> None:
     """Switch over to a standby with free space. Raises AgentError; this node then remains primary."""
-    fit = [h.report for h in context.fresh_heard() if _streams_and_has_room(h.report, context)]
+    fit = [h.report for h in context.peer_reports() if _streams_and_has_room(h.report, context)]
     target = best_of(context, fit)
     if not target:
-        context.jobs.rest()
+        context.jobs.begin_backoff()
         raise PostgresFailed("no standby with free space can take over", hint="Free space on this volume.")
     try:
         hand_over(context, target)
     except AgentError:
-        context.jobs.rest()
+        context.jobs.begin_backoff()
         raise
     finally:
         context.ports.postgres.await_exit()
-    context.journal.event("disk-full-left", to=target, free_bytes=context.monitor.health.free_bytes)
+    context.journal.event("disk-full-left", to=target, free_bytes=context.health_monitor.health.free_bytes)
 
 
 def _streams_and_has_room(report: NodeReport, context: AgentContext) -> bool:

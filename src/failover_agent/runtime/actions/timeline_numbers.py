@@ -26,7 +26,7 @@ class TimelineNumbers:
         self._me, self._keeper, self._parity = me, keeper, parity
         self._next: _Next | None = None
 
-    def claims(self, old: LeaseItem) -> None:
+    def record_claim(self, old: LeaseItem) -> None:
         # A partner's standby leader may still point to this node, however long ago it was the primary.
         self._next = _Next(old.epoch + 1, old.highest_timeline, old.last_holder == self._me or old.is_paired)
 

@@ -54,13 +54,13 @@ class UpgradeSteps:
         """Run a step in the background. It ends early once this node's part has failed."""
 
         def job(progress: Progress) -> None:
-            def tell(text: str) -> None:
+            def report_progress(text: str) -> None:
                 if (part := self._upgrades.part) and part.failure:
                     raise _failed(part.failure, "a complete upgrade")
                 progress(f"upgrade: {text}")
 
             try:
-                work(tell)
+                work(report_progress)
             except AgentError as error:
                 self._upgrades.fail(str(error.args[0]))
             except BaseException as error:
@@ -94,7 +94,7 @@ class UpgradeSteps:
         if any(slot.logical and slot.active for slot in context.slots.told.slots):
             # pg_upgrade needs them drained. A fast shutdown ends all other sessions, and waits for these.
             context.ports.postgres.stop(CONSUMERS_S, archives=False)
-        context.keeper.dismiss()
+        context.keeper.shut_and_disconnect()
         context.unbind_vips()
         crash_point("upgrade-shut-before-stop")
         context.ports.postgres.stop(STOP_S, archives=False)  # the next primary archives the rest
@@ -162,7 +162,7 @@ class UpgradeSteps:
         if seen.mine is not None:
             keeper.write_change(seen.mine.epoch, writes.upgrade_canceled)
         elif item is not None:
-            keeper.write_for_nobody(item, writes.upgrade_canceled(item))
+            keeper.write_without_holder(item, writes.upgrade_canceled(item))
         crash_point("upgrade-canceled-before-undo")
         for member in self._context.settings.others:
             self._context.ports.peers.wake(member.name)
@@ -204,7 +204,7 @@ class UpgradeSteps:
                     self._port.undo()  # of another attempt
                 context.incarnation.end()
                 context.promotions.forget()
-                context.ports.state_notes.forget(HALF_REWOUND)
+                context.ports.state_files.forget(HALF_REWOUND)
                 self._upgrades.note("switch", step="switching", failure="")
             crash_point("upgrade-noted-before-switch")
             self._port.switch()

@@ -50,7 +50,7 @@ class DelayedRestore(Command):
         wanted, known = _wanted(order), context.restores.order
         if known is None or known.ordered_at != wanted.ordered_at:
             known = self._begin(asked, wanted)
-        context.restores.heard()
+        context.restores.record_contact()
         if known.step in ("refused", "given up"):
             raise self._no(order, known.why or "the standby is following the primary again")
         return {"ok": True, "step": known.step}
@@ -64,7 +64,7 @@ class DelayedRestore(Command):
         if replayed.lsn > wanted.end_lsn if wanted.end_lsn else by_time:
             raise self._no(asked.order, f"{context.me} has already replayed past the target time")
         begun = context.restores.take(wanted.but(step="files", whole_before=replayed.whole_before))
-        context.restores.heard()  # before the first round checks for a timeout
+        context.restores.record_contact()  # before the first round checks for a timeout
         context.wake()
         return begun
 
@@ -92,7 +92,7 @@ def _wanted(order: OperatorRequest) -> Restoring:
 
 def _behind_the_primary(context: AgentContext) -> int:
     """Return the replay lag in bytes, including WAL that this node has not received yet."""
-    servers = (h.report.server for h in context.fresh_heard() if h.report.holds_lease)
+    servers = (h.report.server for h in context.peer_reports() if h.report.holds_lease)
     end = max((s.received_lsn for s in servers if isinstance(s, Server)), default=0)
     mine = context.ports.postgres.observe()
     return max(0, end - mine.replayed_lsn) if isinstance(mine, Server) else 0

@@ -124,7 +124,7 @@ def _timeout_s(order: OperatorRequest) -> float:
 def _ask_holder(context: AgentContext) -> Reliance | Unknown:
     if context.settings.me.replica:  # nothing relies on it, so it can also leave while there is no primary
         return Reliance(left_sync_set=True, needed=False, moving=(), staying=())
-    holders = [h.report for h in context.fresh_heard() if h.report.holds_lease]
+    holders = [h.report for h in context.peer_reports() if h.report.holds_lease]
     if not holders:
         return Unknown("no primary answers")
     holder, check = max(holders, key=lambda report: report.epoch).name, drain_check.COMMAND

@@ -27,7 +27,7 @@ class DrainCheck(Command):
         heard, mine = context.ask(name), context.keeper.mine()
         context.wake()
         mode = mine.item.mode if mine is not None else ""
-        has_left = mode == "async" or context.synchroniser.has_drained(name)
+        has_left = mode == "async" or context.sync_set.has_drained(name)
         return {
             "ok": True,
             "left_sync_set": has_left and heard is not None and heard.report.drained,
@@ -38,7 +38,7 @@ class DrainCheck(Command):
 def _others_suffice(context: AgentContext, name: str) -> bool:
     """True if strict mode can commit without standby `name`."""
     settings = context.settings
-    others = [h for h in context.fresh_heard() if h.report.name != name and _can_acknowledge(h.report)]
+    others = [h for h in context.peer_reports() if h.report.name != name and _can_acknowledge(h.report)]
     return len(others) >= least_acknowledgements(len(settings.others), settings.most_members)
 
 

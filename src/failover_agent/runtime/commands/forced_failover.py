@@ -68,7 +68,7 @@ def failover(context: AgentContext, seen: Snapshot | None, order: OperatorReques
 
 def _note(context: AgentContext, lost: Loss) -> None:
     """Record the accepted loss before the claim, so that the record survives a crash of this node."""
-    answer = context.ports.store.note(
+    answer = context.ports.store.put_record(
         f"{NOTE}{lost.epoch}",
         {"node": context.me, "at": str(round(context.ports.clock.wall())), **lost.told()},
     )

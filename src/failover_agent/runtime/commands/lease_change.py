@@ -50,9 +50,9 @@ class LeaseChange(Command):
         assert isinstance(asked.seen.lease, LeaseSeen), "called only after the lease has ended"
         return asked.seen.lease.item
 
-    def write_for_nobody(self, asked: CommandContext, old: LeaseItem, new: LeaseItem) -> None:
+    def write_without_holder(self, asked: CommandContext, old: LeaseItem, new: LeaseItem) -> None:
         """Update a lease that has no holder. Raises AgentError if the write is not confirmed."""
-        outcome = asked.context.keeper.write_for_nobody(old, new)
+        outcome = asked.context.keeper.write_without_holder(old, new)
         if not isinstance(outcome, WriteAccepted):
             why = outcome.why if isinstance(outcome, Unknown) else "it was changed concurrently"
             raise self.late(asked.order, f"the lease has no holder and could not be updated: {why}")

@@ -51,8 +51,8 @@ class Pause(LeaseChange):
         The lease is written first, so that a failed pause cannot leave Pacemaker in maintenance mode unseen.
         """
         context = asked.context
-        answer = self._write(asked) if context.keeper.mine() else self._for_nobody(asked)
-        context.pacemaker.hands_off(_pauses(asked.order))
+        answer = self._write(asked) if context.keeper.mine() else self._execute_without_holder(asked)
+        context.pacemaker.set_maintenance_mode(_pauses(asked.order))
         return answer
 
     def _write(self, asked: CommandContext) -> dict[str, object]:
@@ -82,11 +82,11 @@ class Pause(LeaseChange):
                 context.pending.close(ticket, since)
                 context.wake()
 
-    def _for_nobody(self, asked: CommandContext) -> dict[str, object]:
+    def _execute_without_holder(self, asked: CommandContext) -> dict[str, object]:
         self.refuse_outside_pacemaker(asked)
         context, old = asked.context, self.ended_item(asked)
         if old.paused:
-            self.write_for_nobody(asked, old, with_pause(old, ""))
+            self.write_without_holder(asked, old, with_pause(old, ""))
             context.journal.event("resumed", by=context.me, before=old.paused)
             context.wake()
         return _told(False, "", old.paused) | {"holder": ""}

@@ -51,7 +51,7 @@ class ReinitCommand(Command):
         seen = self._checked(asked, single_copy)
         item = seen.item()
         assert item is not None, "a rebuild without a lease has an obstacle"
-        context.ports.postgres.prove_upstream(_source(asked), to_clone=True)
+        context.ports.postgres.verify_upstream(_source(asked), to_clone=True)
         if step == "check":
             return _progress(asked) | {"step": "checked", "warnings": consequences(seen)}
         context.reinit.take(item.epoch, single_copy)

@@ -74,7 +74,7 @@ class Restore(Command):
                 CommandContext(context, OperatorRequest("pause", {"pause": True}), asked.seen, asked.holder)
             )
         else:  # an earlier pause may have failed to set Pacemaker's maintenance mode
-            context.pacemaker.hands_off(True)
+            context.pacemaker.set_maintenance_mode(True)
         context.restores.note(new.but(pauses=pauses))
 
 

@@ -45,9 +45,9 @@ class SwitchStack(LeaseChange):
         """Switch the stack; the result includes the previous one."""
         stack, context = _stack(asked.order), asked.context
         if not context.keeper.mine():
-            return self._for_nobody(asked)
+            return self._execute_without_holder(asked)
         if stack == "pacemaker":
-            context.ports.pacemaker.offer(HOLDS)  # the score must be set before anything relies on it
+            context.ports.pacemaker.set_score(HOLDS)  # the score must be set before anything relies on it
         before = self.wait_for_round(asked, ORDER_S, self.not_seen(asked.order)).before or stack
         return _told(stack, before, context.me)
 
@@ -74,10 +74,10 @@ class SwitchStack(LeaseChange):
                 context.pending.close(ticket)
                 context.wake()
 
-    def _for_nobody(self, asked: CommandContext) -> dict[str, object]:
+    def _execute_without_holder(self, asked: CommandContext) -> dict[str, object]:
         context, old = asked.context, self.ended_item(asked)
         if old.stack != "agents":
-            self.write_for_nobody(asked, old, with_stack(old, "agents"))
+            self.write_without_holder(asked, old, with_stack(old, "agents"))
             context.journal.event("stack", stack="agents", before=old.stack)
             context.wake()
         return _told("agents", old.stack, "")

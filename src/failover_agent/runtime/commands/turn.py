@@ -100,7 +100,7 @@ class Turn(Command):
 
     def _other_has_given(self, context: AgentContext, *, read: bool) -> bool:
         """True if the leases show that. They answer even if the other generation has failed since."""
-        generations, mine = context.generations, context.keeper.alone()
+        generations, mine = context.generations, context.keeper.uncontested_lease()
         if mine is not None and context.keeper.clients.are_ours():
             return True
         item = generations.read_other() if read else None
@@ -186,7 +186,7 @@ class Turn(Command):
 
     def _reopen(self, context: AgentContext, _mine: HeldLease, _: OperatorRequest) -> Result:
         _resume(context, "requested")
-        mine = context.keeper.alone()  # else a successor may have given the clients up
+        mine = context.keeper.uncontested_lease()  # else a successor may have given the clients up
         if mine is None or (mine.item.clients and not context.keeper.clients.are_ours()):
             return None
         return {"clients": mine.item.clients}

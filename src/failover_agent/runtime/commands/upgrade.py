@@ -153,7 +153,7 @@ def _why_not_here(asked: CommandContext, item: LeaseItem, own: Mapping[str, obje
         yield f"a switchover from {context.me} is in progress"
     if job := context.jobs.doing():
         yield f"{context.me} is busy: {job}"
-    if context.keeper.carried_by():
+    if context.keeper.extended_by():
         yield f"{context.me} cannot reach DynamoDB"
     if item.is_upgrading:
         yield "the last attempt is still being undone"

@@ -19,7 +19,7 @@ class RepairRecords:
 
     def read(self) -> dict[str, Repair] | Unknown:
         """Return the repairs by route table ID."""
-        found = self._store.notes(PREFIX)
+        found = self._store.records(PREFIX)
         if isinstance(found, Unknown):
             return found
         self._read = found
@@ -36,7 +36,7 @@ class RepairRecords:
         """Replace the record as last read. False if another node has changed it since."""
         key = f"{PREFIX}{table_id}"
         value = NO_REPAIR if repair is None else _encode(repair)
-        return self._store.replace_note(key, value, before=self._read.get(key))
+        return self._store.replace_record(key, value, before=self._read.get(key))
 
 
 def _encode(repair: Repair) -> dict[str, str]:

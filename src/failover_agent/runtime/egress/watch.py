@@ -172,7 +172,7 @@ class EgressWatch:
     def _carry_out(self, wish: Intention) -> None:
         where = "repairing the egress of a zone"
         try:
-            unsure = self._lead(wish) if isinstance(wish, ReplaceRoute) else None
+            unsure = self._reroute(wish) if isinstance(wish, ReplaceRoute) else None
             if isinstance(wish, Forget):
                 unsure = _unsure(self._notes.replace(wish.repair.table_id, None))
                 self._journal.event("way-out-settled", table=wish.repair.table_id, because=wish.because)
@@ -184,18 +184,18 @@ class EgressWatch:
         elif not isinstance(wish, Leave):
             self._journal.resolved(where)
 
-    def _lead(self, wish: ReplaceRoute) -> Unknown | None:
+    def _reroute(self, wish: ReplaceRoute) -> Unknown | None:
         """Record the repair, recheck the route, replace it once, and verify (W2, W3). Raises AgentError."""
         began, table = self._clock.now(), wish.table_id
         noted = self._notes.replace(table, replace(wish.repair, at=int(self._clock.wall())))
         if noted is not True:
             return _unsure(noted)
         killpoints.crash_point("repair-noted-before-route")
-        stands = self._port.leads_to(table)
+        stands = self._port.default_route_target(table)
         if stands != wish.away_from or self._clock.now() >= began + TURN_S / 2:
             return _unsure(stands)  # the route has changed, or another node's turn may start first
-        answer = self._port.lead(table, wish.to)
-        stands = self._port.leads_to(table)
+        answer = self._port.replace_default_route(table, wish.to)
+        stands = self._port.default_route_target(table)
         if stands != wish.to:
             why = stands if isinstance(stands, Unknown) else Unknown(f"{table} routes to {stands}")
             return answer or why

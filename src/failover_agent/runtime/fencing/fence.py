@@ -36,7 +36,7 @@ class NoFencing:
     def is_fenced(self, instance_id: str) -> bool | Unknown:
         return Unknown(f"no method is configured to fence {instance_id}")
 
-    def before(self, instance_id: str) -> Mapping[str, str] | Unknown:
+    def undo_state(self, instance_id: str) -> Mapping[str, str] | Unknown:
         return Unknown(f"no method is configured to fence {instance_id}")
 
     def fence(self, instance_id: str) -> Unknown | None:
@@ -92,10 +92,10 @@ class Fencer:
             if self._at_work:
                 return
             self._at_work = True
-        self._know(epoch)
+        self._record_state(epoch)
         self._workers.start("fence", lambda: self._pass(epoch))
 
-    def _know(self, epoch: int) -> None:
+    def _record_state(self, epoch: int) -> None:
         with self._lock:
             if self.fences.epoch != epoch:
                 self.fences = Fences(epoch, since=self._clock.now())
@@ -139,7 +139,7 @@ class Fencer:
         instance_id, now = holder.instance_id, self._clock.now()
         if now < self._asked_at.get(instance_id, float("-inf")) + ASK_AGAIN_S:
             return None
-        before = self._fence.before(instance_id)
+        before = self._fence.undo_state(instance_id)
         if isinstance(before, Unknown):
             return before
         unsure = self._keep(epoch, holder, before)
@@ -181,7 +181,7 @@ class Fencer:
         with self._lock:
             if self.fences.epoch == epoch:
                 self.fences = replace(self.fences, closed=self.fences.closed | {holder.instance_id})
-        self._keeper.fenced(epoch, holder.instance_id)
+        self._keeper.mark_fenced(epoch, holder.instance_id)
         self._journal.event("fenced", node=holder.name, instance=holder.instance_id, by=how)
         self._journal.phase("fenced", epoch)
         self._closed()
@@ -197,7 +197,7 @@ class Fencer:
         for holder in still_open(mine.item, self.fences) if self._fencing.on else ():
             why = self.fences.why_open(holder.instance_id)
             self._journal.event("fence-passed-over", node=holder.name, epoch=mine.epoch, why=why)
-            self._keeper.fenced(mine.epoch, holder.instance_id)
+            self._keeper.mark_fenced(mine.epoch, holder.instance_id)
 
     def waits_for(self, mine: HeldLease | None) -> tuple[Holder, ...]:
         if mine is None:
@@ -216,7 +216,7 @@ class Fencer:
                 expected="the lease holder, and a node that it is waiting to fence",
                 hint="`failoverctl status` names both. Run the command on the node that holds the lease.",
             )
-        self._know(mine.epoch)
+        self._record_state(mine.epoch)
         for holder in found:
             self._close(mine.epoch, holder, A_PERSON)
         return {"ok": True, "node": name}

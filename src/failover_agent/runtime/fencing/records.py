@@ -41,7 +41,7 @@ class FenceRecords:
             "at": str(note.at),
             "before": json.dumps(dict(note.before), sort_keys=True),
         }
-        answer = self._store.note(f"{PREFIX}{note.name}", value)
+        answer = self._store.put_record(f"{PREFIX}{note.name}", value)
         if isinstance(answer, Unknown):
             self._journal.problem("recording a fence", answer)
         else:
@@ -51,7 +51,7 @@ class FenceRecords:
     def read(self) -> dict[str, FenceRecord] | Unknown:
         """Return the fence records by node name."""
         where = "reading the fence records"
-        found = self._store.notes(PREFIX)
+        found = self._store.records(PREFIX)
         if isinstance(found, Unknown):
             self._journal.problem(where, found)
             return found

@@ -70,7 +70,9 @@ def settled(lease: LeaseState, epoch: int) -> LeaseItem | None:
     return mine.item if mine is not None and mine.epoch == epoch and lease.pending is None else None
 
 
-def for_nobody(lease: LeaseState, promises: Promises, old: LeaseItem, new: LeaseItem) -> WriteOutcome:
+def write_without_holder(
+    lease: LeaseState, promises: Promises, old: LeaseItem, new: LeaseItem
+) -> WriteOutcome:
     """Update an item that has no holder. This does not give this node the lease.
 
     The write has a new token (L1), so observers restart their timers and a former holder's late write fails.

@@ -32,7 +32,7 @@ class ClientTurns:
 
     def are_ours(self) -> bool:
         """True if the lease has the clients and no pending write gives them up."""
-        mine, pending = self._lease.held()
+        mine, pending = self._lease.confirmed_and_pending()
         return mine is not None and mine.item.clients and (pending is None or pending.item.clients)
 
     def are_admitted(self) -> bool:
@@ -55,7 +55,7 @@ class ClientTurns:
         """End the stop. The gate opens unless the clients have been given, or may have been."""
         with self._lease.gate.lock:
             self.stopped = None
-            self._lease.follow_with_gate()
+            self._lease.update_gate_deadline()
 
     def give(self, token: str, to: int) -> bool:
         """Send the write that gives the clients up. False if the stop with this token has ended."""

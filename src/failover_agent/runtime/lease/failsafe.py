@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 from functools import partial
 
-from failover_agent.core.lease.promises import Promise, ask_from, carried_until, promised_until, to_ask
+from failover_agent.core.lease.promises import Promise, ask_from, extended_until, promised_until, to_ask
 from failover_agent.core.model import LeaseItem, PeerReport, Timings, Unknown
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Peers
@@ -38,7 +38,7 @@ class Failsafe:
     def round(self, lease: LeaseState) -> None:
         """Send the requests that are due, without waiting for replies. Runs on the keeper's thread."""
         mine, now = lease.valid(), self._clock.now()
-        if mine is None or not lease.store_is_away():
+        if mine is None or not lease.store_is_unavailable():
             return
         t = self._timings
         if now < ask_from(mine.valid_until, t.beat_s, t.request_timeout_s):
@@ -59,7 +59,7 @@ class Failsafe:
         return Promise(lease.id.cluster, item.epoch, lease.id.holder, item.sync.version, ttl_s, early)
 
     def _of_whom(self, lease: LeaseState) -> tuple[str, ...]:
-        mine, pending = lease.held()
+        mine, pending = lease.confirmed_and_pending()
         if mine is None:
             return ()
         return to_ask(mine.item, pending.item if pending else mine.item, lease.id.holder.name)
@@ -95,6 +95,6 @@ class Failsafe:
             self._promised[name] = promised_until(sent, promise.ttl_s, self._timings.margin_s)
             promised = dict(self._promised)
         names = self._of_whom(lease)  # recomputed: the set of possible claimants may have grown
-        until = carried_until(promised, names)
-        if until is not None and lease.carry(promise.epoch, until, names):
+        until = extended_until(promised, names)
+        if until is not None and lease.extend_by_promises(promise.epoch, until, names):
             self._journal.resolved(WHERE)

@@ -83,7 +83,7 @@ class Gatekeeper:
             self._open_as_primary(until)
             self.serving_epoch = epoch
 
-    def read(self, epoch: int, until: float) -> None:
+    def open_for_readers(self, epoch: int, until: float) -> None:
         """Open for readers of a standby that follows `epoch`, or move the deadline. Raises GateFailed."""
         with self.lock:
             if self.serving_epoch:
@@ -109,7 +109,7 @@ class Gatekeeper:
     def reads_open(self, now: float) -> bool:
         return self.reading_epoch != 0 and not self._behind and now < self._ends
 
-    def follow(self, epoch: int, until: float) -> None:
+    def move_deadline(self, epoch: int, until: float) -> None:
         """Move the deadline to `until` if serving `epoch`. A failure is retried on the next call."""
         with self.lock:
             is_current = self._ends == until and not self._behind and self._withheld != self.admits()
@@ -130,7 +130,7 @@ class Gatekeeper:
             if self.serving_epoch != epoch:
                 self.shut()
                 return
-            self.follow(epoch, until)
+            self.move_deadline(epoch, until)
             if self._ends > until:
                 self.shut()
 
@@ -171,9 +171,9 @@ class Gatekeeper:
                 self._journal.resolved("closing the gate")
             except GateFailed as error:
                 self._journal.problem("closing the gate", error)
-                self._put_back_or_end(self._gate.restore)
+                self._fall_back_or_kill(self._gate.restore)
 
-    def dismiss(self) -> None:
+    def shut_and_disconnect(self) -> None:
         """Close the gate and reset client connections, so that clients do not wait for a reply."""
         with self.lock:
             self.shut()
@@ -183,7 +183,7 @@ class Gatekeeper:
         """Reset the client connections behind a closed gate."""
         with self.lock:
             try:
-                ended = self._gate.dismiss()
+                ended = self._gate.disconnect_clients()
                 self._journal.resolved("disconnecting clients")
             except GateFailed as error:  # the clients will time out instead
                 self._journal.problem("disconnecting clients", error)
@@ -203,9 +203,9 @@ class Gatekeeper:
                 self._journal.resolved("restoring the gate")
             except GateFailed as error:
                 self._journal.problem("restoring the gate", error)
-                self._put_back_or_end(self._gate.shut)
+                self._fall_back_or_kill(self._gate.shut)
 
-    def _put_back_or_end(self, other_way: Callable[[], None]) -> None:
+    def _fall_back_or_kill(self, other_way: Callable[[], None]) -> None:
         """Try the fallback, else kill PostgreSQL: a deleted table has no deadline to close the port."""
         try:
             other_way()

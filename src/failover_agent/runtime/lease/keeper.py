@@ -62,21 +62,21 @@ class LeaseKeeper:
         self._first_mode: Mode = first_mode  # used if this node bootstraps the cluster
         self._failsafe = failsafe
         self.promises = Promises(identity.holder.name, clock, journal)  # given by this node
-        self._gate = Gatekeeper(gate, journal, self._end_who_may_write)
+        self._gate = Gatekeeper(gate, journal, self._kill_if_writable)
         self._lease = LeaseState(
             identity,
             timings,
             store=store,
             gate=self._gate,
             clock=clock,
-            memory=SavedLease(notes, identity),
+            state_file=SavedLease(notes, identity),
             fresh_token=fresh_token,
             journal=journal,
             changed=changed,
         )
         self.clients = ClientTurns(self._lease)
         self._gate.admits = self.clients.are_admitted
-        self.follow_with_gate = self._lease.follow_with_gate
+        self.update_gate_deadline = self._lease.update_gate_deadline
         self.permitted_until = self._lease.permitted_until
         self._timings = timings
         self._clock = clock
@@ -99,9 +99,9 @@ class LeaseKeeper:
         mine = self.mine()
         return mine is not None and mine.epoch == epoch
 
-    def carried_by(self) -> tuple[str, ...]:
+    def extended_by(self) -> tuple[str, ...]:
         """Return the members whose promises keep the gate open while DynamoDB is unavailable."""
-        return self._lease.carried_by if self.mine() is not None else ()
+        return self._lease.extended_by if self.mine() is not None else ()
 
     def claiming(self) -> bool:
         return self._lease.mine is None and self._lease.pending is not None
@@ -113,11 +113,11 @@ class LeaseKeeper:
     def gate(self) -> Gatekeeper:
         return self._gate
 
-    def know(self, server: Server) -> None:
+    def set_server_state(self, server: Server) -> None:
         """Set the PostgreSQL state that the next renewal publishes."""
-        self._lease.facts = server
+        self._lease.server_state = server
 
-    def know_successors(self, names: frozenset[str]) -> None:
+    def set_successors(self, names: frozenset[str]) -> None:
         """Set the standbys that the next renewal may list as early claimants (F7)."""
         self._lease.successors = names
 
@@ -162,7 +162,7 @@ class LeaseKeeper:
             if now >= lease.retry_at:
                 lease.send()
         elif now < lease.next_renewal:
-            lease.follow_with_gate()
+            lease.update_gate_deadline()
         elif restart.is_under_way(lease):
             lease.next_renewal = self._clock.now() + RETRY_S
         else:
@@ -188,17 +188,17 @@ class LeaseKeeper:
         """Renew and save the lease before a planned exit; unless it is `for_good`, extend it (L8)."""
         if for_good or not restart.extend(self._lease):
             self.renew_now()
-        self._lease.remember()
+        self._lease.save()
 
-    def heard_by(self, report: NodeReport, sent_at: float) -> None:
+    def record_ack(self, report: NodeReport, sent_at: float) -> None:
         """Record that a member received this node's message, sent at `sent_at`, as lease holder (F6)."""
-        self._lease.heard_by(report, sent_at)
+        self._lease.record_ack(report, sent_at)
 
-    def ask_permission_of(self, permission: Callable[[LeaseItem], float]) -> None:
+    def set_permission_source(self, permission: Callable[[LeaseItem], float]) -> None:
         self._lease.permission = permission
 
-    def on_renewal(self, tell: Callable[[], None]) -> None:
-        self._lease.renewed = tell
+    def on_renewal(self, callback: Callable[[], None]) -> None:
+        self._lease.renewed = callback
 
     def heartbeat(self) -> Heartbeat | None:
         """Return the heartbeat to send to the members, or None if this node does not hold the lease."""
@@ -211,15 +211,15 @@ class LeaseKeeper:
     def heartbeat_sent_at(self, name: str) -> float:
         return self._lease.heartbeats_answered.get(name, float("-inf"))
 
-    def heartbeat_answered(self, answer: HeartbeatAnswer, epoch: int, sent_at: float) -> None:
+    def record_heartbeat_answer(self, answer: HeartbeatAnswer, epoch: int, sent_at: float) -> None:
         lease = self._lease
         lease.heartbeats_answered[answer.name] = max(
             sent_at, lease.heartbeats_answered.get(answer.name, sent_at)
         )
         if counts_as_heard(answer, epoch):
-            lease.heard_by(answer, sent_at)
+            lease.record_ack(answer, sent_at)
 
-    def alone(self) -> HeldLease | None:
+    def uncontested_lease(self) -> HeldLease | None:
         """Return the lease if no other node can have claimed it, even by the fast path (F6); else None.
 
         Check this before any external write that cannot be made conditional on the lease.
@@ -228,21 +228,21 @@ class LeaseKeeper:
             mine = self.mine()
             return mine if self._clock.now() < self._lease.unchallenged_until() else None
 
-    def unsettled(self) -> bool:
+    def has_pending_write(self) -> bool:
         """True if the outcome of a write is unknown. The sync set must not change meanwhile (S4)."""
         return self._lease.pending is not None
 
-    def known(self) -> tuple[HeldLease | None, bool]:
+    def lease_and_pending(self) -> tuple[HeldLease | None, bool]:
         """Return the valid lease and whether a write is pending, atomically (S4).
 
         If the write completed between two separate reads, PostgreSQL could be set to a stale sync set.
         """
         with self._gate.lock:
-            return self.mine(), self.unsettled()
+            return self.mine(), self.has_pending_write()
 
     def sync_sets_in_force(self) -> tuple[SyncSet, ...]:
         """Return the lease's sync set, and that of a pending write, which may already be applied."""
-        mine, pending = self._lease.held()
+        mine, pending = self._lease.confirmed_and_pending()
         items = [mine.item] if mine is not None else []
         items += [pending.item] if pending is not None else []
         return tuple(item.sync for item in items)
@@ -252,7 +252,7 @@ class LeaseKeeper:
 
     def may_be_paused(self) -> bool:
         """True if the lease or a pending write, read atomically, says paused: either forbids a handover."""
-        return any(known is not None and known.item.paused for known in self._lease.held())
+        return any(known is not None and known.item.paused for known in self._lease.confirmed_and_pending())
 
     def write_pause(self, epoch: int, since: str) -> bool:
         return changes.write_pause(self._lease, epoch, since)
@@ -266,8 +266,8 @@ class LeaseKeeper:
     def write_change(self, epoch: int, change: Change) -> bool:
         return changes.write_change(self._lease, epoch, change)
 
-    def write_for_nobody(self, old: LeaseItem, new: LeaseItem) -> WriteOutcome:
-        return changes.for_nobody(self._lease, self.promises, old, new)
+    def write_without_holder(self, old: LeaseItem, new: LeaseItem) -> WriteOutcome:
+        return changes.write_without_holder(self._lease, self.promises, old, new)
 
     # Claiming, releasing, and state that passes to the next run
 
@@ -284,7 +284,7 @@ class LeaseKeeper:
                 lease.id.holder,
                 lease.fresh_token(),
                 self._timings.ttl_s,
-                lease.facts,
+                lease.server_state,
                 lease.id.agent,
                 self._first_mode,
                 suspect_after_s=self._timings.suspect_after_s,
@@ -301,7 +301,7 @@ class LeaseKeeper:
             lease.send()
         self.waker.set()
 
-    def fenced(self, epoch: int, instance_id: str) -> None:
+    def mark_fenced(self, epoch: int, instance_id: str) -> None:
         """Drop this instance from the list of unfenced nodes in the next renewals of `epoch`."""
         self._lease.fenced.add((epoch, instance_id))
 
@@ -309,8 +309,8 @@ class LeaseKeeper:
         """Close the gate and release the lease. False if DynamoDB did not confirm it in time."""
         return release.release(self._lease, offered_to, data_lost=data_lost, change=change)
 
-    def bars(self, successor: str) -> bool:
-        return release.bars(self._lease, successor)
+    def resolve_write_and_check_barred(self, successor: str) -> bool:
+        return release.resolve_write_and_check_barred(self._lease, successor)
 
     def drop(self, why: str) -> None:
         """Close the gate, then forget the lease."""
@@ -333,9 +333,9 @@ class LeaseKeeper:
             holds, claiming = lease.mine is not None, lease.mine is None and lease.pending is not None
             return MemberSyncState(lease.id.cluster, holds, claiming, *seen())
 
-        return self.promises.ask(asked, standing)
+        return self.promises.give_if_possible(asked, standing)
 
-    def was_primary(self) -> None:
+    def record_primary_role(self) -> None:
         """Record that this node was primary in this epoch, which allows a restart in place.
 
         The sessions of any earlier role are ended first, so the next run does not have to end them (G7).
@@ -347,13 +347,13 @@ class LeaseKeeper:
             if lease.mine is not None:
                 self._gate.clear(lease.mine.epoch)
                 lease.mine = replace(lease.mine, was_primary=True)
-                lease.memory.save(lease.mine, lease.pending)
+                lease.state_file.save(lease.mine, lease.pending)
 
     # The gate
 
-    def _end_who_may_write(self) -> None:
+    def _kill_if_writable(self) -> None:
         """Kill PostgreSQL if it can write. A standby is spared: it cannot be promoted without a gate."""
-        if self._lease.facts.state not in (ServerState.PRIMARY, ServerState.STARTING):
+        if self._lease.server_state.state not in (ServerState.PRIMARY, ServerState.STARTING):
             return
         try:
             self._kill()
@@ -363,7 +363,7 @@ class LeaseKeeper:
     def serve(self, epoch: int) -> None:
         """Open the gate for `epoch` and keep it open with every renewal. Raises GateFailed."""
         with self._gate.lock:
-            mine = self.alone()
+            mine = self.uncontested_lease()
             if mine is not None and mine.epoch == epoch:
                 self._gate.serve(epoch, self._lease.unchallenged_until())
 
@@ -375,13 +375,13 @@ class LeaseKeeper:
         """Return the epoch in which this node is the standby leader, or 0."""
         return mine.epoch if (mine := self._lease.mine) and mine.item.follows and self.mine() else 0
 
-    def prepare(self, epoch: int) -> None:
+    def prepare_role_change(self, epoch: int) -> None:
         """Close the gate and end all sessions before a role change (G6, G7). Raises GateFailed."""
         self._gate.clear(epoch)
 
-    def dismiss(self) -> None:
+    def shut_and_disconnect(self) -> None:
         """Close the gate and reset the client connections."""
-        self._gate.dismiss()
+        self._gate.shut_and_disconnect()
 
     def shut(self) -> None:
         """Close the gate immediately, regardless of any write in progress."""
@@ -390,10 +390,10 @@ class LeaseKeeper:
     def check_gate(self) -> None:
         """Restore the gate if it was changed externally, and reopen it if this node is serving."""
         if not self._gate.intact():
-            self.disturbed()
+            self.repair_gate()
 
-    def disturbed(self) -> None:
+    def repair_gate(self) -> None:
         """Handle an external change to the gate's nftables table (G5)."""
         self.clients.stopped = None  # clients may have got in, so they can no longer be given up (T1)
         self._gate.restore()
-        self._lease.follow_with_gate()
+        self._lease.update_gate_deadline()

@@ -34,7 +34,7 @@ class Promises:
         self._began = clock.now()
         self._given: ActivePromise | None = None
 
-    def ask(self, asked: Promise, standing: Callable[[], MemberSyncState]) -> str:
+    def give_if_possible(self, asked: Promise, standing: Callable[[], MemberSyncState]) -> str:
         """Give the promise if possible. Return "", or the reason for refusing (P1)."""
         with self.lock:
             fresh = is_fresh_start(self._began, self._clock.now(), asked.ttl_s, None)
@@ -47,7 +47,7 @@ class Promises:
             self._journal.event("promised", to=asked.holder.name, epoch=asked.epoch, version=asked.version)
         return ""
 
-    def learn(self, item: LeaseItem) -> None:
+    def end_if_obsolete(self, item: LeaseItem) -> None:
         """End the promise if a consistent read shows that it is obsolete. Otherwise only time ends it."""
         with self.lock:
             if self._given is not None and is_over(self._given, item):

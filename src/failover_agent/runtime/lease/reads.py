@@ -41,7 +41,7 @@ class StandbyReadAccess:
         try:
             with self._gate.lock:
                 if self._gate.reads_open(now):
-                    self._gate.read(self._gate.reading_epoch, now + RESTART_TTL_S)
+                    self._gate.open_for_readers(self._gate.reading_epoch, now + RESTART_TTL_S)
         except AgentError as error:
             self._journal.problem("admitting read-only clients", error)
 
@@ -63,7 +63,7 @@ class StandbyReadAccess:
                 self._gate.clear(epoch, GateRole.STANDBY)
                 self._notes.save(NOTE, {"boot_id": self._boot_id, "epoch": epoch})
                 self._journal.event("reads-open", epoch=epoch)
-            self._gate.read(epoch, until)
+            self._gate.open_for_readers(epoch, until)
             self._journal.resolved("admitting read-only clients")
         except AgentError as error:
             self._journal.problem("admitting read-only clients", error)

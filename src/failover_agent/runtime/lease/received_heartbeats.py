@@ -16,12 +16,12 @@ class ReceivedHeartbeats:
         self._at = -math.inf  # when the last heartbeat arrived
         self._newest: tuple[Heartbeat | None, float] = None, -math.inf  # the first with the newest token
 
-    def hear(self, heartbeat: Heartbeat, now: float) -> None:
+    def record(self, heartbeat: Heartbeat, now: float) -> None:
         self._at = now
         if self._newest[0] != heartbeat:
             self._newest = heartbeat, now
 
-    def come(self, now: float) -> bool:
+    def are_arriving(self, now: float) -> bool:
         """True while heartbeats are arriving. When they stop, this node polls more often."""
         return now - self._at <= self._silence_s
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Mapping
 from functools import partial
 
 from failover_agent.core.lease.promises import is_silence
-from failover_agent.core.lease.relay import RouteChange, why_not_carry, why_not_point
+from failover_agent.core.lease.relay import RouteChange, why_not_point, why_not_relay
 from failover_agent.core.model import (
     Absent,
     LeaseItem,
@@ -45,21 +45,21 @@ class RelayedStore:
     def read(self) -> LeaseItem | Unknown | None:
         return self._own.read()
 
-    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
-        return self._own.note(key, value)
+    def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
+        return self._own.put_record(key, value)
 
-    def replace_note(
+    def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
-        return self._own.replace_note(key, value, before=before)
+        return self._own.replace_record(key, value, before=before)
 
-    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
-        return self._own.notes(prefix)
+    def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
+        return self._own.records(prefix)
 
     def write(self, item: LeaseItem, *, only_if: Absent | Version) -> WriteOutcome:
         outcome = self._own.write(item, only_if=only_if)
         if not isinstance(outcome, Unknown):
-            self._direct()
+            self._record_direct_write()
             return outcome
         if not is_silence(outcome) or isinstance(only_if, Absent) or only_if.epoch != item.epoch:
             return outcome
@@ -77,17 +77,17 @@ class RelayedStore:
         told = {name: answers[name] for name in names if name in answers}
         for name, outcome in told.items():
             if not isinstance(outcome, Unknown):
-                self._carried_by(name, isinstance(outcome, Refused))
+                self._record_relay(name, isinstance(outcome, Refused))
                 return outcome
         return next((o for o in told.values() if isinstance(o, Unknown) and not is_silence(o)), None)
 
-    def _carried_by(self, name: str, refused: bool) -> None:
+    def _record_relay(self, name: str, refused: bool) -> None:
         if self.through != name and not refused:
             self.through = name
             self._journal.event("renewed-through", peer=name)
         self._journal.problem(RENEWING, _renewed_through(name))
 
-    def _direct(self) -> None:
+    def _record_direct_write(self) -> None:
         self.through = ""
         self._journal.resolved(RENEWING)
 
@@ -166,7 +166,7 @@ class Relay:
 
     def write(self, asker: str, item: LeaseItem, only_if: Version) -> WriteOutcome:
         """Send the peer's conditional write once, unchanged (P4). Raises PeerRefused."""
-        if why := why_not_carry(asker, item, only_if):
+        if why := why_not_relay(asker, item, only_if):
             raise PeerRefused(f"not relayed: {why}", hint="A node may only write its own lease.")
         return self._store.write(item, only_if=only_if)
 

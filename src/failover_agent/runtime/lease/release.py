@@ -19,12 +19,12 @@ def release(
         with lease.gate.lock:
             lease.mine = lease.pending = None
         if not released:
-            lease.forget_note()
+            lease.delete_state_file()
     lease.changed()
     return released
 
 
-def bars(lease: LeaseState, successor: str) -> bool:
+def resolve_write_and_check_barred(lease: LeaseState, successor: str) -> bool:
     """True if `successor` may not claim (N4). Resolves a pending write first, which may exclude it."""
     with lease.writing:
         _settle(lease)
@@ -38,7 +38,7 @@ def _forget_when_settled(lease: LeaseState) -> bool:
     Otherwise the next run could resume a lease whose release went unanswered, and serve beside the successor.
     """
     _settle(lease)
-    return lease.forget_note()
+    return lease.delete_state_file()
 
 
 def _settle(lease: LeaseState) -> None:
@@ -52,7 +52,7 @@ def _give(lease: LeaseState, offered_to: str, data_lost: bool, change: Change | 
     mine = lease.valid()
     if mine is None:
         return False
-    item = writes.release(mine.item, offered_to, lease.fresh_token(), lease.facts, data_lost=data_lost)
+    item = writes.release(mine.item, offered_to, lease.fresh_token(), lease.server_state, data_lost=data_lost)
     item = item.but(ttl_s=min(item.ttl_s, lease.timings.ttl_s))  # an offer is not extended (L8)
     item = change(item) if change else item
     condition = Version(mine.epoch, mine.item.token)

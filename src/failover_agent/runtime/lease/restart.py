@@ -22,7 +22,7 @@ def extend(lease: LeaseState) -> bool:
         lease.restarts = True
         renewed = False
         # In a DynamoDB outage, further attempts would only use up the time that promises have bought.
-        for _attempt in range(1 if lease.carried_by else ATTEMPTS):
+        for _attempt in range(1 if lease.extended_by else ATTEMPTS):
             if lease.pending is None:
                 if renewed:
                     break

@@ -17,15 +17,15 @@ def adopt(lease: LeaseState) -> bool:
     The caller holds the lock that proves that run has ended. Its pending write is retried unchanged; the next
     renewal carries this run's nonce. A state file from another boot or instance is ignored.
     """
-    left = lease.memory.load()
+    left = lease.state_file.load()
     if left is None:
         return False
     mine, pending = left
     with lease.writing:
         if lease.clock.now() < mine.valid_until:
-            _go_on(lease, mine, pending)
+            _resume(lease, mine, pending)
         else:
-            _ask_to_go_on(lease, mine, pending)
+            _resume_by_renewal(lease, mine, pending)
     if lease.mine is not None:
         lease.journal.event("lease-adopted", epoch=lease.mine.epoch)
         if lease.mine.was_primary:
@@ -33,7 +33,7 @@ def adopt(lease: LeaseState) -> bool:
     return lease.mine is not None
 
 
-def _go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
+def _resume(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
     with lease.gate.lock:
         lease.mine, lease.pending = mine, pending
         # Only a lower ttl shortens the lease (L3): promises may have extended it past an old write (P1).
@@ -41,7 +41,7 @@ def _go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
             lease.shorten(lease.ends(pending))
 
 
-def _ask_to_go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
+def _resume_by_renewal(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
     """Try one conditional renewal of an expired lease. If its token is unchanged, no node has claimed."""
     current = lease.store.read()
     known = {mine.item.token, pending.item.token if pending else mine.item.token}
@@ -55,4 +55,4 @@ def _ask_to_go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -
         lease.pending = None  # one attempt: if it is applied after all, it simply expires
     else:
         lease.mine = replace(lease.mine, was_primary=mine.was_primary)
-        lease.memory.save(lease.mine, None)
+        lease.state_file.save(lease.mine, None)

@@ -46,7 +46,7 @@ from failover_agent.runtime.lease.gate import Gatekeeper
 from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
 
 RETRY_S = 0.05  # between two attempts of an unanswered write
-CARRIED = "reaching DynamoDB"
+REACHING_STORE = "reaching DynamoDB"
 Change = Callable[[LeaseItem], LeaseItem]
 
 
@@ -70,7 +70,7 @@ class LeaseState:
         store: LeaseStore,
         gate: Gatekeeper,
         clock: Clock,
-        memory: SavedLease,
+        state_file: SavedLease,
         fresh_token: Callable[[], str],
         journal: Journal,
         changed: Callable[[], None],
@@ -80,7 +80,7 @@ class LeaseState:
         self.store = store
         self.gate = gate
         self.clock = clock
-        self.memory = memory
+        self.state_file = state_file
         self.fresh_token = fresh_token
         self.journal = journal
         self.changed = changed
@@ -91,7 +91,7 @@ class LeaseState:
         self.restarts = False  # the agent is about to restart, so renewals are extended (L8)
         self.next_renewal = 0.0
         self.retry_at = 0.0
-        self.facts = Server(ServerState.ABSENT)  # as last observed
+        self.server_state = Server(ServerState.ABSENT)  # as last observed
         self.successors: frozenset[str] = frozenset()  # that could claim early, as last observed (F7)
         self.renewals = Renewals()
         self.answered: dict[str, HeartbeatAck] = {}  # per member that has heard from this node
@@ -99,9 +99,9 @@ class LeaseState:
         self.renewed: Callable[[], None] = lambda: None  # called after a successful write
         self.fenced: set[tuple[int, str]] = set()  # (epoch, instance) pairs to drop from the item
         self.renewed_until = 0.0  # `mine.valid_until` without the extension by promises
-        self.carried_by: tuple[str, ...] = ()  # members whose promises keep the gate open
+        self.extended_by: tuple[str, ...] = ()  # members whose promises keep the gate open
         self.permission: Callable[[LeaseItem], float] = lambda _: -math.inf  # of a pair's writer, until (X1)
-        self._away = ""  # token of a write for which DynamoDB was unavailable
+        self._unavailable = ""  # token of a write for which DynamoDB was unavailable
         self._unanswered = ""  # token of a write that got no response at all
         self._refused = ""  # token of a write refused because of an item that cannot be decoded
 
@@ -110,13 +110,13 @@ class LeaseState:
         mine = self.mine
         return mine if mine is not None and self.clock.now() < mine.valid_until else None
 
-    def held(self) -> tuple[HeldLease | None, Pending | None]:
+    def confirmed_and_pending(self) -> tuple[HeldLease | None, Pending | None]:
         """Return the lease and the pending write atomically: a successful write changes both."""
         with self.gate.lock:
             return self.mine, self.pending
 
     def deadline(self) -> float:
-        mine, pending = self.held()
+        mine, pending = self.confirmed_and_pending()
         if mine is not None:
             return mine.valid_until
         return self.ends(pending) if pending is not None else self.clock.now()
@@ -128,7 +128,7 @@ class LeaseState:
 
     def unchallenged_until(self) -> float:
         """Return until when no node can have claimed, under the current item or the pending one (F6)."""
-        mine, pending = self.held()
+        mine, pending = self.confirmed_and_pending()
         if mine is None:
             return self.clock.now()
         # A claim names the token that it missed, so each item counts from its own sending (F5).
@@ -144,7 +144,7 @@ class LeaseState:
         needs_one = item.pairing and item.pairing.state == "writer"
         return max(0.0, self.permission(item)) if needs_one else math.inf
 
-    def heard_by(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
+    def record_ack(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
         """Record that a member acknowledged this node's message, sent at `sent_at`, as holder (F6).
 
         Runs on the thread that receives the reply, so a renewal in progress does not hold up the gate.
@@ -154,33 +154,33 @@ class LeaseState:
             before = self.answered.get(report.name)
             if before is None or before.sent_at < sent_at:
                 self.answered[report.name] = heard
-                self.follow_with_gate()
+                self.update_gate_deadline()
 
-    def store_is_away(self) -> bool:
+    def store_is_unavailable(self) -> bool:
         """True if a pending write found DynamoDB unavailable, and its condition was never refused (P3)."""
         pending = self.pending
         if pending is None or pending.item.token == self._refused:
             return False
-        return pending.item.token == self._away
+        return pending.item.token == self._unavailable
 
     def unanswered(self) -> bool:
         """True if the pending write got no response: DynamoDB may be down, or this node isolated."""
         pending = self.pending
         return pending is not None and pending.item.token == self._unanswered
 
-    def carry(self, epoch: int, until: float, by: tuple[str, ...]) -> bool:
+    def extend_by_promises(self, epoch: int, until: float, by: tuple[str, ...]) -> bool:
         """Extend a lease that is still valid, because all possible claimants have promised (P1, P3)."""
         with self.gate.lock:
             mine = self.valid()
-            if mine is None or mine.epoch != epoch or not self.store_is_away():
+            if mine is None or mine.epoch != epoch or not self.store_is_unavailable():
                 return False
             if until > mine.valid_until:
                 self.mine = replace(mine, valid_until=until)
-                self.follow_with_gate()
-        if self.carried_by != by:
-            self.carried_by = by
+                self.update_gate_deadline()
+        if self.extended_by != by:
+            self.extended_by = by
             self.journal.event("carried", epoch=epoch, by=",".join(by))
-        self.journal.problem(CARRIED, _carried(by))
+        self.journal.problem(REACHING_STORE, _extension_problem(by))
         return True
 
     def renewal_of(self, old: LeaseItem, server: Server) -> LeaseItem:
@@ -208,7 +208,7 @@ class LeaseState:
         if mine is None:
             return  # dropped since the caller checked: `send` then has nothing to send
         old = mine.item
-        item = self.renewal_of(old, self.facts)
+        item = self.renewal_of(old, self.server_state)
         if promise is not None:
             item = item.but(
                 sync=promise.sync,
@@ -263,12 +263,12 @@ class LeaseState:
             return  # saving took too long: the write would grant nothing and only delay others (N7)
         outcome = self.store.write(pending.item, only_if=pending.only_if)
         if has_landed(outcome, pending.item):
-            self._landed(pending)
+            self._record_accepted_write(pending)
         elif isinstance(outcome, Unknown):
             self.journal.problem("the lease's renewal", outcome)
             self._unanswered = pending.item.token if is_no_answer(outcome) else ""
             if is_silence(outcome):
-                self._away = pending.item.token
+                self._unavailable = pending.item.token
             else:
                 self._refused = pending.item.token
             self.retry_at = self.clock.now() + RETRY_S
@@ -276,7 +276,7 @@ class LeaseState:
             assert isinstance(outcome, Refused)
             self.drop(f"write refused; DynamoDB shows {_show(outcome.current)}")
 
-    def _landed(self, pending: Pending) -> None:
+    def _record_accepted_write(self, pending: Pending) -> None:
         self.journal.resolved("the lease's renewal")
         with self.gate.lock:
             if self.pending is not pending:
@@ -298,9 +298,9 @@ class LeaseState:
             if old is not None:
                 self._measure(old)
             self.renewed_until = renewed_until if now < renewed_until else until  # count a miss only once
-            self.follow_with_gate()
+            self.update_gate_deadline()
         self.renewed()
-        self._store_is_back()
+        self._end_extension()
         self.next_renewal = pending.first_sent + self.timings.beat_s
         if old is None:
             if self.claims:
@@ -308,11 +308,11 @@ class LeaseState:
             self.claims = False
             self.changed()
 
-    def _store_is_back(self) -> None:
-        if self.carried_by:
-            self.journal.event("store-back", carried_by=",".join(self.carried_by))
-            self.carried_by = ()
-        self.journal.resolved(CARRIED)
+    def _end_extension(self) -> None:
+        if self.extended_by:
+            self.journal.event("store-back", carried_by=",".join(self.extended_by))
+            self.extended_by = ()
+        self.journal.resolved(REACHING_STORE)
 
     def _measure(self, old: HeldLease) -> None:
         """Record how much of the lease this renewal used, not counting any extension by promises.
@@ -325,11 +325,11 @@ class LeaseState:
         used = near_miss.share_used(self.clock.now(), self.renewed_until or old.valid_until, right_s)
         self.renewals = near_miss.add(self.renewals, used)
 
-    def follow_with_gate(self) -> None:
+    def update_gate_deadline(self) -> None:
         with self.gate.lock:
             mine, until = self.valid(), self.unchallenged_until()
             if mine is not None and self.clock.now() < until:  # else the kernel has already closed it
-                self.gate.follow(mine.epoch, until)
+                self.gate.move_deadline(mine.epoch, until)
 
     def gate_is_behind(self) -> bool:
         """True if the gate has timed out although it should be open: renewing it failed (G5)."""
@@ -343,14 +343,14 @@ class LeaseState:
             held = self.mine
             self.gate.shut()
             self.mine = self.pending = None
-            self.carried_by = ()
-        self.journal.resolved(CARRIED)
-        self.forget_note()
+            self.extended_by = ()
+        self.journal.resolved(REACHING_STORE)
+        self.delete_state_file()
         if held is not None:
             self.journal.event("lease-lost", epoch=held.epoch, why=why)
         self.changed()
 
-    def remember(self) -> None:
+    def save(self) -> None:
         """Save the current lease. The copy saved before each write has only the previous deadline.
 
         Otherwise a run that starts just before that deadline would drop a lease that was renewed since.
@@ -361,16 +361,16 @@ class LeaseState:
 
     def _save(self, pending: Pending | None) -> bool:
         try:
-            self.memory.save(self.mine, pending)
+            self.state_file.save(self.mine, pending)
         except AgentError as error:
             self.journal.problem("updating the lease's state file", error)
             return False
         return True
 
-    def forget_note(self) -> bool:
+    def delete_state_file(self) -> bool:
         """Delete the state file. True if the next run will find no lease."""
         try:
-            self.memory.forget()
+            self.state_file.forget()
         except AgentError as error:
             self.journal.problem("updating the lease's state file", error)
             return False
@@ -385,7 +385,7 @@ def has_landed(outcome: WriteOutcome, item: LeaseItem) -> bool:
     return isinstance(outcome, WriteAccepted)
 
 
-def _carried(by: tuple[str, ...]) -> CarriedByPromises:
+def _extension_problem(by: tuple[str, ...]) -> CarriedByPromises:
     return CarriedByPromises.about(
         "this node's lease",
         value=f"DynamoDB is unavailable; the lease is extended by promises from {', '.join(by)}",

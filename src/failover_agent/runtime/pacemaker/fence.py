@@ -76,7 +76,7 @@ class FenceForPacemaker:
         while self._decides() and self._clock.now() < until:
             off = self._fence.is_fenced(member.instance_id)
             if off is True:
-                self._done(member, asked=asked_at > float("-inf"))
+                self._record_fenced(member, asked=asked_at > float("-inf"))
                 self._journal.event("fenced", node=name, instance=member.instance_id, by="Pacemaker")
                 return DONE
             if isinstance(off, Unknown):
@@ -96,25 +96,25 @@ class FenceForPacemaker:
 
     def is_acknowledged(self, name: str) -> bool:
         """True if Pacemaker considers the node down, after a fence or an operator's confirmation."""
-        return self._decides() and self._pacemaker.standing(name) == "off"
+        return self._decides() and self._pacemaker.membership(name) == "off"
 
     def confirm(self, name: str) -> dict[str, object]:
         """Pass on an operator's confirmation that a node lost by Pacemaker is down. Raises AgentError."""
-        standing = self._pacemaker.standing(name)
-        if standing not in ("lost", "off"):
-            why = standing.why if isinstance(standing, Unknown) else "the node is still online"
+        membership = self._pacemaker.membership(name)
+        if membership not in ("lost", "off"):
+            why = membership.why if isinstance(membership, Unknown) else "the node is still online"
             raise FenceRefused.about(
                 f"fence of {name}",
                 value=f"local Pacemaker: {why}",
                 expected="a Pacemaker with quorum that has lost the node",
                 hint="`crm_mon -1` shows a lost node as UNCLEAN. Nothing was changed.",
             )
-        if standing == "lost":
+        if membership == "lost":
             self._pacemaker.confirm_off(name)
             self._journal.event("fenced", node=name, by=A_PERSON)
         return {"ok": True, "node": name}
 
-    def _done(self, member: Member, *, asked: bool) -> None:
+    def _record_fenced(self, member: Member, *, asked: bool) -> None:
         """Record the fence only if it was requested: an instance that an operator stopped stays stopped."""
         old = self._notes.of(member.name, member.instance_id)
         if asked or (isinstance(old, FenceRecord) and old.state == ASKED):
@@ -138,7 +138,7 @@ class FenceForPacemaker:
         """Record the fence for a later unfence. Only missing undo data delays it, not a DynamoDB outage."""
         old = self._notes.of(member.name, member.instance_id)
         kept = dict(old.before) if isinstance(old, FenceRecord) and old.state != LET_BACK else {}
-        before = kept or self._fence.before(member.instance_id)
+        before = kept or self._fence.undo_state(member.instance_id)
         if isinstance(before, Unknown):
             return before
         by, wall = self._me.name, round(self._clock.wall())

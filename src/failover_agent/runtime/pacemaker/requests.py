@@ -27,7 +27,7 @@ from primacy.common.threads import Workers
 Verb = Literal["start", "stop", "promote", "demote", "monitor"]
 
 NOTE = "pacemaker"  # key in run_dir
-SAY_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves no resource (D2)
+SET_SCORE_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves no resource (D2)
 HAND_OVER_S = 1.0  # from the offer of the lease until the successor serves
 BEGINS_S = 10.0  # for a newly started agent to take its first snapshot
 LOOK_S = 0.02  # poll interval while waiting for an action to complete
@@ -69,7 +69,7 @@ class PacemakerRequests:
         self._wake = wake
         self._lock = threading.Lock()
         self._said: tuple[int, float] | None = None  # the score, and when
-        self._saying = False
+        self._setting_score = False
         self._offered: tuple[int, float] | None = None  # the last epoch that ended in an offer, and when
         self._seen: Snapshot | None = None
         self.told, self.followed = self._recall()
@@ -120,7 +120,7 @@ class PacemakerRequests:
         """
         if not self.decides():
             return
-        self._pacemaker.offer(core.OFFERED, target)
+        self._pacemaker.set_score(core.OFFERED, target)
         if not self._wait(lambda: self.told is not None and self.told.role != "primary", MOVE_S):
             raise PacemakerUnable.about(
                 f"switchover to {target}",
@@ -129,10 +129,10 @@ class PacemakerRequests:
                 hint="`crm_mon -1A` shows why. Nothing was changed.",
             )
 
-    def hands_off(self, off: bool) -> None:
+    def set_maintenance_mode(self, off: bool) -> None:
         """Set Pacemaker's maintenance mode, unless the agents control failover. Raises AgentError."""
         if self.decides():
-            self._pacemaker.hands_off(off)
+            self._pacemaker.set_maintenance_mode(off)
 
     @contextmanager
     def hands_free(self) -> Iterator[None]:
@@ -140,13 +140,13 @@ class PacemakerRequests:
         if self._seen is None or not failover_is_paused(self._seen):
             yield
             return
-        self.hands_off(False)
+        self.set_maintenance_mode(False)
         try:
             yield
         finally:
             item = self._seen.item()
             if item is None or item.paused:  # else failover was resumed meanwhile
-                self.hands_off(True)
+                self.set_maintenance_mode(True)
 
     def decides(self) -> bool:
         return self._seen is not None and core.pacemaker_decides(self._seen)
@@ -168,14 +168,16 @@ class PacemakerRequests:
         """Publish the score in the background, because Pacemaker's tool can be slow on a busy host."""
         now = self._clock.now()
         with self._lock:
-            if self._saying or (self._said and self._said[0] == score and now < self._said[1] + SAY_AGAIN_S):
+            if self._setting_score or (
+                self._said and self._said[0] == score and now < self._said[1] + SET_SCORE_AGAIN_S
+            ):
                 return
-            self._saying = True
-        self._workers.start("score", lambda: self._say(score))
+            self._setting_score = True
+        self._workers.start("score", lambda: self._set_score(score))
 
-    def _say(self, score: int) -> None:
+    def _set_score(self, score: int) -> None:
         try:
-            self._pacemaker.offer(score)
+            self._pacemaker.set_score(score)
             if self._said is None or self._said[0] != score:
                 self._journal.event("score", score=score)
             self._said = (score, self._clock.now())
@@ -183,7 +185,7 @@ class PacemakerRequests:
         except AgentError as error:
             self._journal.problem("sending the promotion score to Pacemaker", error)
         finally:
-            self._saying = False
+            self._setting_score = False
 
     # Requests from Pacemaker
 

@@ -25,7 +25,7 @@ class RejoinPermit:
         me: str,
         others: tuple[str, ...],
         keeper: LeaseKeeper,
-        synchroniser: SyncSetManager,
+        sync_set: SyncSetManager,
         peers: Peers,
         clock: Clock,
         request_timeout_s: float,
@@ -33,7 +33,7 @@ class RejoinPermit:
         self._me = me
         self._others = others
         self._keeper = keeper
-        self._synchroniser = synchroniser
+        self._sync_set = sync_set
         self._peers = peers
         self._clock = clock
         self._request_timeout_s = request_timeout_s
@@ -80,9 +80,9 @@ class RejoinPermit:
     def _has_left_the_sync_set(self, name: str, now: float) -> bool:
         """Start removing the node from the sync set. True once nothing relies on its data."""
         self._left_at[name] = now
-        self._synchroniser.leaves(name)
+        self._sync_set.begin_removal(name)
         mine = self._keeper.mine()
-        return mine is not None and (mine.item.mode == "async" or self._synchroniser.is_clear_of(name))
+        return mine is not None and (mine.item.mode == "async" or self._sync_set.is_clear_of(name))
 
     def round(self) -> None:
         """Readmit nodes to the sync set once they are healthy and streaming.
@@ -92,11 +92,11 @@ class RejoinPermit:
         promotion.
         """
         with self._lock:
-            for name in self._synchroniser.leaving():
+            for name in self._sync_set.leaving():
                 left_at = self._left_at.setdefault(name, self._clock.now())
                 asks_again = self._clock.now() < self._refused_at.get(name, -math.inf) + ASKS_AGAIN_S
                 if not asks_again and self._is_whole(name, left_at) and self._streams(name):
-                    self._synchroniser.returns(name)
+                    self._sync_set.end_removal(name)
                     del self._left_at[name]
 
     def _is_whole(self, owner: str, granted_at: float) -> bool:

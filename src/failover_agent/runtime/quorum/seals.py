@@ -109,13 +109,13 @@ class Sealer:
 
     # Called by the loop
 
-    def see(self, seen: Snapshot) -> None:
+    def update(self, seen: Snapshot) -> None:
         """Store the parts of the snapshot that votes depend on."""
         self._holding = seen.mine is not None
         self._seen = seen.lease if isinstance(seen.lease, LeaseSeen) else None
         for heard in seen.heard:
             if heard.report.holds_lease:
-                self._hear(heard.report.name, heard.at)
+                self._set_last_contact(heard.report.name, heard.at)
 
     def may_claim_early(self, seen: LeaseSeen) -> bool:
         """True if this node could claim a lease in async mode before it expires (F7). Changes nothing."""
@@ -164,7 +164,7 @@ class Sealer:
         """Reapply or remove the block: the kernel's rules may be flushed, or left over from a crash."""
         try:
             if self._seal is not None:
-                self._postgres.keep_cut(self._seal.against)
+                self._postgres.keep_blocked(self._seal.against)
             else:
                 self._postgres.unblock_peer()
             self._journal.resolved("enforcing the seal")
@@ -173,13 +173,13 @@ class Sealer:
 
     # Requests from peers
 
-    def hear(self, holder: str) -> None:
+    def record_contact(self, holder: str) -> None:
         """Record a request from `holder` in which it said that it holds the lease.
 
         If the reply says that this node is not sealed, it gives no seal for suspect_after from the request:
         any seal either came before the reply, or its vote sees this contact (F6).
         """
-        self._hear(holder, self._clock.now())
+        self._set_last_contact(holder, self._clock.now())
 
     def suspects_after_s(self) -> float:
         """Return how long a holder must be unreachable before this node votes to seal against it (F6)."""
@@ -190,7 +190,7 @@ class Sealer:
         """Return the time of the last contact with `holder`, or -inf if there was none."""
         return self._heard_at.get(holder, -math.inf)
 
-    def _hear(self, holder: str, at: float) -> None:
+    def _set_last_contact(self, holder: str, at: float) -> None:
         with self._hearing:
             self._heard_at[holder] = max(at, self._heard_at.get(holder, at))
 

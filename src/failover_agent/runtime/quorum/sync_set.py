@@ -77,11 +77,11 @@ class SyncSetManager:
         self._failed_at = float("-inf")
         self._waits_for_nobody = False  # async mode: checked once, because only the agent changes it
 
-    def leaves(self, name: str) -> None:
+    def begin_removal(self, name: str) -> None:
         """Remove `name` from the sync set, starting with the next round."""
         self._leaving.add(name)
 
-    def returns(self, name: str) -> None:
+    def end_removal(self, name: str) -> None:
         self._leaving.discard(name)
         self._left_out = self._left_out - {name}  # it may leave again before the next round
 
@@ -129,7 +129,7 @@ class SyncSetManager:
     def _round(self, seen: Snapshot, leaving: set[str], promoted_at: int | Unknown) -> SyncProgress:
         progress = NOT_LOOKED
         for _step in range(MOST_STEPS):
-            mine, unsettled = self._keeper.known()
+            mine, unsettled = self._keeper.lease_and_pending()
             looked = self._postgres.sync()
             if mine is None or isinstance(looked, Unknown):
                 self._at = None

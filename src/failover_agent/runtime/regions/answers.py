@@ -52,7 +52,7 @@ def partner_status(
     if context.regions is None:
         return None
     view, own = context.regions.view(), item.pairing if item else None
-    reports = (mine, *(heard.report for heard in context.fresh_heard()))
+    reports = (mine, *(heard.report for heard in context.peer_reports()))
     holder = next((report for report in reports if report.holds_lease), None)
     writes = own is not None and own.state == "writer"
     leader, primary = (view.holder, holder) if writes else (holder, view.holder)

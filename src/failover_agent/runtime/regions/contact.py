@@ -264,7 +264,7 @@ class Regions:
                 taken_term=max(old.taken_term, term if is_taken else 0),
                 permitted_until=max(old.permitted_until, until),
             )
-            self._keeper.follow_with_gate()
+            self._keeper.update_gate_deadline()
             self._save(new)
         is_news = (new.highest_term, new.taken_term) != (old.highest_term, old.taken_term)
         if is_news or old.permitted_until <= self._clock.now():

@@ -24,7 +24,7 @@ def attach(step: Step) -> dict[str, object]:
 
     In an existing pair, only restore a deleted witness.
     """
-    item, parity = step.held().item, step.regions.view().parity
+    item, parity = step.held_lease().item, step.regions.view().parity
     if item.is_paired:
         return {"changed": _restore_witness(step, step.attached()), "term": step.attached().term}
     _check_this_cluster(step, item)
@@ -49,10 +49,10 @@ def attach(step: Step) -> dict[str, object]:
         step.regions.take_without_witness(term)
 
     def is_written() -> bool:
-        mine = step.held()
+        mine = step.held_lease()
         if not mine.item.is_paired and step.regions.view().permitted_until > mine.valid_until:
             step.context.keeper.write_change(mine.epoch, lambda old: terms.attached(old, step.partner, term))
-        return step.held().item.is_paired
+        return step.held_lease().item.is_paired
 
     step.wait(is_written, WRITE_S, "the lease does not name the pair")
     step.context.journal.event(
@@ -103,7 +103,7 @@ def _restore_witness(step: Step, own: Pairing) -> bool:
 
 def detach(step: Step) -> dict[str, object]:
     """End the pair. A standby cluster is promoted; a writer first rules out a takeover (X2)."""
-    item = step.held().item
+    item = step.held_lease().item
     if item.pairing is None or not item.is_paired:
         return {"changed": False, "promoted": False, "primary": step.primary()}
     own = step.attached()
@@ -121,7 +121,7 @@ def detach(step: Step) -> dict[str, object]:
         if not wants_copy:
             _refuse_unseen_writer(step, own)
         _promote(step, OperatorRequest("region", {"step": "detach", "term": own.term}))
-        _tell_witness(step, own)
+        _mark_witness_ended(step, own)
     else:
         _end_as_writer(step, own)
     return {"changed": True, "promoted": item.follows, "primary": step.primary()} | told
@@ -171,7 +171,7 @@ def _promote(step: Step, order: OperatorRequest) -> None:
         context.pending.withdraw(ticket)
 
 
-def _tell_witness(step: Step, own: Pairing) -> None:
+def _mark_witness_ended(step: Step, own: Pairing) -> None:
     """Tell a writer that cannot reach this cluster. If that fails, it stays attached, which is safe."""
     found = step.regions.read_witness() if step.regions.partner.witness else None
     if isinstance(found, Witness) and found.term <= own.term and step.regions.partner.witness:
@@ -200,7 +200,7 @@ def _refuse_overtaken(step: Step, own: Pairing) -> None:
 def _write_end(step: Step, change: Change) -> None:
     def is_written() -> bool:
         if not _is_detached(step):
-            step.context.keeper.write_change(step.held().epoch, change)
+            step.context.keeper.write_change(step.held_lease().epoch, change)
         return _is_detached(step)
 
     step.wait(is_written, WRITE_S, "the lease still names the pair")
@@ -234,8 +234,8 @@ def _outwait_writer(step: Step, term: int, change: Change) -> None:
     """Write the term to the lease, and to the witness if that answers; then wait as a takeover does (X2)."""
     regions, clock = step.regions, step.context.ports.clock
     step.running_standby()
-    log_order(step.context, step.asked.order, step.held().epoch)
-    step.context.keeper.write_change(step.held().epoch, change)
+    log_order(step.context, step.asked.order, step.held_lease().epoch)
+    step.context.keeper.write_change(step.held_lease().epoch, change)
 
     def check_term() -> None:
         if step.attached().term != term:

@@ -40,14 +40,14 @@ class Step:
     def refused(self, why: str, expected: str, hint: str) -> AgentError:
         return self.command.refused(self.asked.order, why, expected=expected, hint=hint, error=RegionRefused)
 
-    def held(self) -> HeldLease:
+    def held_lease(self) -> HeldLease:
         if (mine := self.context.keeper.mine()) is None:
             raise self.refused(f"{self.context.me} has lost the lease", "a lease holder", LOOK_FIRST)
         return mine
 
     def attached(self) -> Pairing:
         """Return this cluster's part in the pair. Raises RegionRefused if there is no pair."""
-        own = self.held().item.pairing
+        own = self.held_lease().item.pairing
         if own is None or not own.is_attached or own.partner != self.partner:
             why = f"{self.regions.cluster} is not attached to {self.partner}"
             raise self.refused(why, "a pair", "Run playbooks/site.yml with both inventories.")
@@ -107,12 +107,12 @@ class Step:
         """Return the node of this cluster that serves clients; empty if none."""
         if self.context.keeper.serving_epoch():
             return self.context.me
-        reports: list[NodeReport] = [heard.report for heard in self.context.fresh_heard()]
+        reports: list[NodeReport] = [heard.report for heard in self.context.peer_reports()]
         return next((report.name for report in reports if report.serving), "")
 
     def primary_server(self) -> Server | None:
         name, context = self.primary(), self.context
-        heard = (h.report.server for h in context.fresh_heard() if h.report.name == name)
+        heard = (h.report.server for h in context.peer_reports() if h.report.name == name)
         server = context.ports.postgres.observe() if name == context.me else next(heard, None)
         return server if isinstance(server, Server) else None
 

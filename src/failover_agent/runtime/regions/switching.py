@@ -51,7 +51,7 @@ def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
     context = step.context
     _refuse_unready(step, own)
     checked_at = context.ports.clock.now()
-    log_order(context, step.asked.order, step.held().epoch)
+    log_order(context, step.asked.order, step.held_lease().epoch)
     checkpoint_first(context, stops_cleanly=True)
     if context.ports.clock.now() - checked_at > CHECK_LASTS_S:
         _refuse_unready(step, own)
@@ -121,7 +121,9 @@ def _refuse_unready(step: Step, own: Pairing) -> None:
 def take_over(step: Step) -> dict[str, object]:
     """Make this cluster the writer without the partner's help. Without `accept_loss`, only show the loss."""
     own, regions = step.attached(), step.regions
-    highest = step.held().item.highest_timeline  # before any request: the new term may reserve one meanwhile
+    highest = (
+        step.held_lease().item.highest_timeline
+    )  # before any request: the new term may reserve one meanwhile
     if own.state == "writer" and step.primary():
         return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
     before = step.read_witness() if regions.partner.witness else None
@@ -137,7 +139,7 @@ def take_over(step: Step) -> dict[str, object]:
     step.refuse_ended(own)  # the partner may just have answered so
     if step.asked.order.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
-    log_order(step.context, step.asked.order, step.held().epoch)
+    log_order(step.context, step.asked.order, step.held_lease().epoch)
     began, view = step.context.ports.clock.now(), regions.view()
     is_ours = own.state != "standby" and view.highest_term <= own.term
     term = own.term if is_ours else terms.term_to_take(own, view.highest_term, view.parity)
@@ -160,7 +162,7 @@ def take_over(step: Step) -> dict[str, object]:
 def _take_without_witness(step: Step, own: Pairing, term: int) -> None:
     """Write the term to the lease first. One that only this agent knew of might begin days later."""
     change = if_paired_as(own, lambda item: terms.following(item, term, step.regions.view().parity))
-    if term > own.term and not step.context.keeper.write_change(step.held().epoch, change):
+    if term > own.term and not step.context.keeper.write_change(step.held_lease().epoch, change):
         raise step.refused("DynamoDB did not confirm the new term", "a confirmation", LOOK_FIRST)
     if step.attached().term == term:
         step.regions.take_without_witness(term)

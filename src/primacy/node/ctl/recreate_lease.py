@@ -127,7 +127,7 @@ def restore_promotions(store: LeaseStore, status: Json, without: Collection[str]
         has_followed = (node["timeline"] or 0) > timeline
         if epoch not in recorded and (is_latest or has_followed):
             note = to_note(Promotion(epoch, node["name"], TimelineStart(timeline, fork, digest)))
-            if isinstance(answer := store.note(f"{HISTORY}{epoch}", note), Unknown):
+            if isinstance(answer := store.put_record(f"{HISTORY}{epoch}", note), Unknown):
                 raise _refused(answer.why, AGAIN)
 
 
@@ -193,7 +193,7 @@ def _promoted(status: Json, without: Collection[str]) -> dict[int, Json]:
 
 def _recorded(store: LeaseStore) -> dict[int, int]:
     """Return the timeline of each epoch in the history of promotions. Raises Failure."""
-    if isinstance(history := from_notes(store.notes(HISTORY)), Unknown):
+    if isinstance(history := from_notes(store.records(HISTORY)), Unknown):
         raise _refused(history.why, AGAIN)
     return {epoch: promotion.began.timeline for epoch, promotion in history.items()}
 

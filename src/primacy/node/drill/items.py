@@ -69,7 +69,7 @@ class DrillItems:
         if plan.victim == plan.primary:
             facts = {"fault": plan.kind, "by": drill.by, "reason": drill.reason}
             until = self._now() + plan.hold_s + FAILOVER_S
-            self._store.note(*announcement(plan.epoch, what="drill", until=until, **facts))
+            self._store.put_record(*announcement(plan.epoch, what="drill", until=until, **facts))
 
     def read(self) -> tuple[Drill | None, dict[str, Part]]:
         """Return the latest drill, and the progress of the hosts in it."""

@@ -54,9 +54,9 @@ class Verifier:
         refresher = threading.Thread(target=self._refresh, daemon=True)
         async with await asyncio.start_server(self._answer, ADDRESS, port, backlog=BACKLOG):
             refresher.start()
-            supervisor.ready("listening")
+            supervisor.notify_ready("listening")
             while refresher.is_alive():
-                supervisor.alive("listening")
+                supervisor.notify_alive("listening")
                 await asyncio.sleep(TICK_S)
         raise SystemExit(1)
 

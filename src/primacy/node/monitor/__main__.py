@@ -59,7 +59,7 @@ def main(path: Path, check: bool) -> None:
         sys.exit(1)
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: monitor.stopping.set())
-    NotifySupervisor().ready("running")
+    NotifySupervisor().notify_ready("running")
     status = run_until_stopped(monitor.stopping, Path(sys.argv[0]))
     listeners.close()
     sys.exit(status)

@@ -41,7 +41,7 @@ def go_back(store: LeaseStore, node: str, identifier: str, sleep: Callable[[floa
     if item.upgrade is None or before != identifier:
         raise _refused(f"{node} has the system identifier {identifier}", f"the previous one: {before}")
     versions = {"from_version": item.upgrade.to_version, "to_version": item.upgrade.from_version}
-    store.note(*announcement(item.epoch, what="go-back", node=node, old=item.last_holder, **versions))
+    store.put_record(*announcement(item.epoch, what="go-back", node=node, old=item.last_holder, **versions))
     handed = item.but(system_identifier=identifier, released_by=node, offered_to=node, may_claim=(node,))
     _write_released(store, item, handed, sleep)
 
@@ -56,7 +56,7 @@ def await_copy(store: LeaseStore, identifier: str, sleep: Callable[[float], None
     if item.system_identifier != identifier:
         pairing = replace(item.pairing, streamed=False)
         named = item.but(system_identifier=identifier, pairing=pairing, released_by=item.last_holder)
-        store.note(*announcement(item.epoch, what="copy"))
+        store.put_record(*announcement(item.epoch, what="copy"))
         _write_released(store, item, named.but(offered_to=""), sleep)
 
 

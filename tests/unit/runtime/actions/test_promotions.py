@@ -23,7 +23,7 @@ def world() -> Iterator[World]:
 
 
 def history(world: World) -> dict[str, tuple[str, str]]:
-    notes = world.store.notes("history#")
+    notes = world.store.records("history#")
     assert not isinstance(notes, Unknown)
     return {key: (note["node"], note["timeline"]) for key, note in notes.items()}
 
@@ -51,7 +51,7 @@ def test_the_history_is_written_later_where_the_store_did_not_take_it_at_once(wo
 @pytest.mark.parametrize("erased_by_a_release", [False, True])
 def test_an_agents_restart_after_the_first_wal_was_recycled_costs_no_clone(world, erased_by_a_release):
     switch_over(world, "db2")
-    notes, starts = world.nodes["db2"].state_notes, len(world.postgres("db2").starts)
+    notes, starts = world.nodes["db2"].state_files, len(world.postgres("db2").starts)
     if erased_by_a_release:
         notes.save("promotion", {**notes.load("promotion"), "digest": ""})
     before, world.postgres("db2").disk.began = notes.load("promotion"), ""
@@ -128,7 +128,7 @@ def test_a_second_promotion_in_one_epoch_takes_the_place_of_the_first_in_the_his
 
     promotions.record(1)
     assert history(world)["history#1"] == ("db1", "1"), "it stands there already"
-    promotions.intend(1, 1)
+    promotions.record_intent(1, 1)
     promotions.record(1)
 
     assert history(world)["history#1"] == ("db1", "2")

@@ -72,7 +72,7 @@ def test_a_power_loss_during_a_rewind_ends_in_a_clone_only_if_data_was_overwritt
     world.postgres("db1").disk.end += 500
     world.power_off("db1")
     world.run_until(lambda: bool(serving(world)))
-    world.nodes["db1"].state_notes.save("rewinding", {"upstream": "db2"})
+    world.nodes["db1"].state_files.save("rewinding", {"upstream": "db2"})
     world.postgres("db1").half_rewound = has_overwritten
 
     world.power_on("db1")

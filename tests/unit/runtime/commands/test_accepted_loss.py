@@ -38,7 +38,7 @@ def test_what_may_be_lost_is_told_and_nothing_changes() -> None:
     assert (told["ok"], told["done"]) == (True, False)
     assert told["lost"]["bytes"] == missing > 100
     assert not world.acknowledges("db2")
-    assert world.store.notes("loss#") == {}
+    assert world.store.records("loss#") == {}
 
 
 def test_an_accepted_loss_makes_the_node_primary_and_is_noted() -> None:
@@ -50,7 +50,7 @@ def test_an_accepted_loss_makes_the_node_primary_and_is_noted() -> None:
     assert told["ok"], told
     assert world.acknowledges("db2")
     assert told["epoch"] == world.lease().epoch == lost.epoch + 1
-    notes = world.store.notes("loss#")
+    notes = world.store.records("loss#")
     assert not isinstance(notes, Unknown)
     assert notes[f"loss#{lost.epoch}"]["node"] == "db2"
     assert "claim-with-loss" in world.rules_of("db2")
@@ -81,7 +81,7 @@ def test_it_is_refused_while_a_primary_serves_or_its_lease_lasts(accept: bool) -
     world.run(0.1)
     refused = order(world, "db2", accept=accept)
     assert not refused["ok"]
-    assert world.store.notes("loss#") == {}
+    assert world.store.records("loss#") == {}
 
 
 def test_it_is_refused_where_the_store_does_not_take_the_note() -> None:

@@ -131,7 +131,7 @@ def test_a_primary_in_trouble_stays_and_leaves_when_resumed(world: World, troubl
     setattr(world.nodes["db1"].probes, trouble, True)
     world.run(60)
     assert epoch(world) == 1
-    assert world.nodes["db1"].agent.context.monitor.health.alarms
+    assert world.nodes["db1"].agent.context.health_monitor.health.alarms
 
     assert order(world, False)["ok"]
     world.run_until(lambda: any(world.acknowledges(n) for n in ("db2", "db3")))
@@ -236,10 +236,10 @@ def test_a_pause_that_lands_while_the_loop_looks_is_not_overlooked(world: World)
     mine = keeper.mine()
     assert mine is not None
     keeper.write_pause(mine.epoch, "2026-11-29T00:00:00Z")
-    assert keeper.unsettled()
+    assert keeper.has_pending_write()
     assert keeper.may_be_paused()
 
     world.lost_answers.clear()
-    world.run_until(lambda: not keeper.unsettled())
+    world.run_until(lambda: not keeper.has_pending_write())
 
     assert keeper.may_be_paused()

@@ -155,7 +155,7 @@ BREAKS: dict[str, Callable[[Generations], object]] = {
     "time limit": lambda world: world.run(STOP_S + 1),
     "failover": lambda world: fail_over(world, 1),
     "restart of the agent": lambda world: restart_agent(world, 1),
-    "flushed gate": lambda world: world.nodes["db1"].agent.keeper.disturbed(),
+    "flushed gate": lambda world: world.nodes["db1"].agent.keeper.repair_gate(),
 }
 
 

@@ -54,10 +54,10 @@ def test_an_agent_that_was_away_too_long_goes_on_if_nobody_could_claim_meanwhile
 
 def test_another_boot_never_adopts_the_lease_even_with_the_note_of_the_last(world: World) -> None:
     world.run(5)
-    note = dict(world.nodes["db1"].run_notes.pages)
+    note = dict(world.nodes["db1"].run_files.pages)
     world.power_off("db1")
     world.power_on("db1")
-    world.nodes["db1"].run_notes.pages.update(note)
+    world.nodes["db1"].run_files.pages.update(note)
     world.start_agent("db1")
 
     assert world.nodes["db1"].agent.keeper.mine() is None
@@ -65,7 +65,7 @@ def test_another_boot_never_adopts_the_lease_even_with_the_note_of_the_last(worl
 
 def test_another_instance_of_the_same_name_never_adopts_the_lease(world: World) -> None:
     world.run(5)
-    page = world.nodes["db1"].run_notes.pages["lease"]
+    page = world.nodes["db1"].run_files.pages["lease"]
     page["instance_id"] = "i-of-the-snapshot"
     world.start_agent("db1")
 

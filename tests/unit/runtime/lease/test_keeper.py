@@ -70,13 +70,13 @@ class Link:
             self.landed_at.setdefault(item.token, self.clock.time)
         return outcome
 
-    def note(self, key: str, value: object) -> Unknown | None:
+    def put_record(self, key: str, value: object) -> Unknown | None:
         return None
 
-    def replace_note(self, key: str, value: object, *, before: object) -> bool | Unknown:
+    def replace_record(self, key: str, value: object, *, before: object) -> bool | Unknown:
         return True
 
-    def notes(self, prefix: str) -> dict[str, dict[str, str]] | Unknown:
+    def records(self, prefix: str) -> dict[str, dict[str, str]] | Unknown:
         return {}
 
 
@@ -108,7 +108,7 @@ class Setup:
 
     def hold(self) -> LeaseKeeper:
         self.keeper.claim(None)
-        self.keeper.was_primary()
+        self.keeper.record_primary_role()
         self.keeper.serve(1)
         assert self.keeper.mine() is not None
         return self.keeper
@@ -339,7 +339,7 @@ def test_the_next_life_retries_the_unsettled_write_and_then_brings_its_own_nonce
 
     second = Setup(life=2, before=first)
     assert second.keeper.adopt()
-    second.keeper.know(Server(ServerState.PRIMARY, "s1", 1, 77))
+    second.keeper.set_server_state(Server(ServerState.PRIMARY, "s1", 1, 77))
     second.keeper.round()
     second.clock.time += 1.1
     second.keeper.round()

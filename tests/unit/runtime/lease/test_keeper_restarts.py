@@ -108,7 +108,7 @@ def test_a_lease_that_another_thread_drops_while_its_renewal_is_made_is_not_rene
     keeper.round()
 
     assert keeper.mine() is None
-    assert not keeper.unsettled()
+    assert not keeper.has_pending_write()
     assert setup.link.landed_at == landed
 
 
@@ -129,8 +129,8 @@ def test_an_answer_that_comes_after_the_lease_was_dropped_does_not_bring_it_back
 
     assert setup.link.landed_at, "it did land"
     assert keeper.mine() is None
-    assert not keeper.unsettled()
-    assert not keeper.alone()
+    assert not keeper.has_pending_write()
+    assert not keeper.uncontested_lease()
 
 
 @pytest.mark.parametrize(("hangs_s", "is_sent"), [(1, True), (14, False)])

@@ -24,7 +24,7 @@ def test_a_flushed_gate_that_cannot_be_put_back_hands_the_primary_over() -> None
     world.run(3)
     world.clients_write = False
     world.nodes["db1"].gate.lost = True
-    world.nodes["db1"].agent.keeper.disturbed()
+    world.nodes["db1"].agent.keeper.repair_gate()
 
     assert world.postgres("db1").starts[-1] == "kill"
     world.run_until(lambda: world.acknowledges("db2"))
@@ -35,7 +35,7 @@ def test_a_standby_behind_a_lost_gate_goes_on_receiving() -> None:
     assert world.bring_up() == "db1"
     world.run(3)
     world.nodes["db2"].gate.lost = True
-    world.nodes["db2"].agent.keeper.disturbed()
+    world.nodes["db2"].agent.keeper.repair_gate()
     world.run(20)
 
     assert "kill" not in world.postgres("db2").starts

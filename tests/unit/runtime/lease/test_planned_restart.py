@@ -178,13 +178,13 @@ def test_an_extension_that_dynamodb_has_not_confirmed_holds_nothing_open() -> No
 def test_the_promises_that_a_released_agent_saved_let_its_successor_serve_at_once() -> None:
     world = three()
     world.end_agent("db1", for_good=True)
-    notes = world.nodes["db1"].run_notes
+    notes = world.nodes["db1"].run_files
     saved = dict(notes.load("lease") or {})
     notes.save("lease", saved | {"promised": {"db2": world.clock.time + RIGHT_S}})
     world.clock.time += SUSPECT_S
     world.start_agent("db1")
 
-    assert world.nodes["db1"].agent.keeper.alone() is not None
+    assert world.nodes["db1"].agent.keeper.uncontested_lease() is not None
 
 
 def test_readers_stay_while_the_agent_of_their_standby_restarts() -> None:
@@ -257,7 +257,7 @@ def test_the_gate_is_never_open_for_longer_than_the_state_file_says() -> None:
 
     assert restart.extend(world.nodes["db1"].agent.keeper._lease)
 
-    saved = world.nodes["db1"].run_notes.load("lease") or {}
+    saved = world.nodes["db1"].run_files.load("lease") or {}
     assert world.clock.time + LONG_S < world.nodes["db1"].gate.openings[-1].end
     assert world.nodes["db1"].gate.openings[-1].end <= float(str(saved["valid_until"]))
 
@@ -275,7 +275,7 @@ def test_a_gate_that_outlasts_the_state_file_closes_before_a_lower_ttl_is_writte
     """The state file predates the last renewal. The next run stalls after `begin`."""
     world = three()
     assert restart.extend(world.nodes["db1"].agent.keeper._lease)
-    notes = world.nodes["db1"].run_notes
+    notes = world.nodes["db1"].run_files
     notes.save("lease", dict(notes.load("lease") or {}) | {"valid_until": world.clock.time + RIGHT_S})
     world.stop_agent("db1")
     world.run(BALANCED.ttl_s + 1)

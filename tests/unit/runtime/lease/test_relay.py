@@ -6,7 +6,7 @@ import pytest
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
-from failover_agent.core.lease.relay import RouteChange, why_not_carry, why_not_point
+from failover_agent.core.lease.relay import RouteChange, why_not_point, why_not_relay
 from failover_agent.core.model import Holder, LeaseItem, ServerState, Unknown, Version, WriteAccepted
 from failover_agent.errors import PeerRefused, RenewedThroughPeer
 from failover_agent.runtime.lease.relay import Relay
@@ -31,14 +31,14 @@ def writes_of(world: World, name: str) -> list[LeaseItem]:
 
 
 def test_only_a_holders_own_write_is_carried() -> None:
-    assert why_not_carry("db1", ITEM, Version(4, "t1")) == ""
-    assert why_not_carry("db2", ITEM, Version(4, "t1")) != ""
-    assert why_not_carry("db1", ITEM.but(holder=None, released_by="db1"), Version(4, "t1")) == ""
-    assert why_not_carry("db2", ITEM.but(holder=None, released_by="db1"), Version(4, "t1")) != ""
+    assert why_not_relay("db1", ITEM, Version(4, "t1")) == ""
+    assert why_not_relay("db2", ITEM, Version(4, "t1")) != ""
+    assert why_not_relay("db1", ITEM.but(holder=None, released_by="db1"), Version(4, "t1")) == ""
+    assert why_not_relay("db2", ITEM.but(holder=None, released_by="db1"), Version(4, "t1")) != ""
 
 
 def test_no_claim_is_carried() -> None:
-    assert "claims are never relayed" in why_not_carry("db1", ITEM, Version(3, "t1"))
+    assert "claims are never relayed" in why_not_relay("db1", ITEM, Version(3, "t1"))
 
 
 @pytest.mark.parametrize(

@@ -60,13 +60,13 @@ def test_a_look_ends_when_the_primary_is_missed_and_not_some_time_later(before_s
     world.run(BALANCED.beat_s)
     world.power_off("db1")
     db2, item = world.nodes["db2"].agent, world.lease()
-    db2.context.sealer.hear("db1")
+    db2.context.sealer.record_contact("db1")
     missed = world.clock.time + SUSPECT_S
     world.run(SUSPECT_S - 2 * AHEAD_S)
     world.clock.time = missed - before_s
 
     seen = db2.observer.look(world.clock.time, 0.0)
-    db2.context.sealer.see(seen)
+    db2.context.sealer.update(seen)
 
     assert (seen.now >= missed) is waits
     assert (db2.vote(Seal("c", item.epoch, item.sync.version, "", "db1")) == "") is waits
@@ -99,7 +99,7 @@ def test_who_was_sealed_for_another_looks_at_once_whether_to_claim_itself() -> N
     world = quorum("db1", "db2", "db3", k=1)
     world.freeze("db1")
     item, db2 = world.lease(), world.nodes["db2"].agent
-    db2.context.campaign.gather = lambda *_: None  # type: ignore[method-assign]  # it is asked, and asks nobody
+    db2.context.seal_collector.gather = lambda *_: None  # type: ignore[method-assign]  # it is asked, and asks nobody
     asked = Seal("c", item.epoch, item.sync.version, "", against="db1")
     world.run_until(lambda: db2.vote(asked) == "", limit_s=FAST_S)
     db2.context.waker.clear()
@@ -119,7 +119,7 @@ def test_the_claimant_and_the_others_are_sealed_no_more_and_follow() -> None:
     assert world.postgres(other).streaming
     for name in ("db2", "db3"):
         assert world.postgres(name).cut == ""
-        assert world.nodes[name].state_notes.load("seal") is None
+        assert world.nodes[name].state_files.load("seal") is None
         assert world.nodes[name].agent.report().sealed == (0, 0)
 
 
@@ -296,7 +296,7 @@ def test_a_primary_that_comes_back_before_the_claim_makes_the_seals_worthless() 
     world.run_until(lambda: bool(world.said("campaign")), limit_s=FAST_S)
     world.postgres("db2").refuse_cut = False
     world.run_until(lambda: [a.name for a in gathered(world, "db2").seals] == ["db2"], limit_s=2)
-    campaign, now = world.nodes["db2"].agent.context.campaign, world.clock.time
+    campaign, now = world.nodes["db2"].agent.context.seal_collector, world.clock.time
     assert campaign.gathered(Unknown("silence")).seals
     assert campaign.gathered(LeaseSeen(world.lease().but(token="renewed"), now, now)).seals == ()
 
@@ -311,7 +311,7 @@ def test_a_primary_that_comes_back_before_the_claim_makes_the_seals_worthless() 
 def test_a_member_whose_asking_ended_in_a_mistake_of_ours_is_asked_again() -> None:
     """A dead holder's item never changes: who counted as asked for it for ever could never help."""
     world = quorum("db1", "db2", "db3", k=1)
-    campaign, seen = world.nodes["db2"].agent.context.campaign, LeaseSeen(world.lease(), 0.0, 0.0)
+    campaign, seen = world.nodes["db2"].agent.context.seal_collector, LeaseSeen(world.lease(), 0.0, 0.0)
     asked: list[str] = []
 
     def mistaken(name: str, _asked: Seal) -> str | Unknown:

@@ -60,7 +60,7 @@ def test_a_vote_changes_nothing() -> None:
 
     assert vote(world, "db2") == ""
     assert world.postgres("db2").cut == ""
-    assert world.nodes["db2"].state_notes.load("seal") is None
+    assert world.nodes["db2"].state_files.load("seal") is None
 
 
 def test_whoever_hears_the_primary_refuses_and_so_does_the_primary() -> None:
@@ -153,7 +153,7 @@ def test_a_member_that_dies_while_it_seals_is_sealed_when_it_comes_back(point: s
     killpoints.arm(point, lambda: passed.append(point))
     seal(world, "db2")
     assert passed == [point]
-    note = world.nodes["db2"].state_notes.load("seal")
+    note = world.nodes["db2"].state_files.load("seal")
     assert note is not None, "noted before anything else"
     world.postgres("db2").cut = ""  # the kernel forgets at a reboot
 
@@ -189,7 +189,7 @@ def test_a_seal_outlives_the_return_of_the_old_primary_until_a_later_version() -
     world.run(2)
 
     assert world.postgres("db2").cut == ""
-    assert world.nodes["db2"].state_notes.load("seal") is None
+    assert world.nodes["db2"].state_files.load("seal") is None
     assert world.postgres("db2").streaming
 
 
@@ -210,7 +210,7 @@ def test_a_seal_whose_end_was_interrupted_ends_again() -> None:
     world.die_at("uncut-before-note", with_host=False)
     world.run(30)
 
-    assert world.nodes["db2"].state_notes.load("seal") is None
+    assert world.nodes["db2"].state_files.load("seal") is None
     assert world.postgres("db2").cut == ""
 
 
@@ -284,13 +284,13 @@ def test_an_unanswered_write_is_unsettled_until_it_was_sent_again() -> None:
     wanted = promise(world, "db2", k=1)
 
     assert not keeper.write_sync(1, wanted)
-    assert keeper.unsettled()
+    assert keeper.has_pending_write()
     other = SyncSetChange(SyncSet(("db3",), 1, wanted.sync.version), ("db1", "db3"), "async")
     assert not keeper.write_sync(1, other), "not before the first is settled"
 
     world.lost_answers.clear()
     world.run(1)
-    assert not keeper.unsettled()
+    assert not keeper.has_pending_write()
     assert keeper.holds(1), "the lease was kept"
     assert world.lease().sync == wanted.sync
 

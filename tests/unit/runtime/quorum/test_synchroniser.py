@@ -47,7 +47,7 @@ class Holder:
 
     @property
     def synchroniser(self) -> SyncSetManager:
-        return self.world.nodes["db1"].agent.context.synchroniser
+        return self.world.nodes["db1"].agent.context.sync_set
 
     @property
     def item(self) -> SyncSet:
@@ -217,7 +217,7 @@ def test_a_write_that_lands_between_two_looks_is_not_overlooked(monkeypatch: pyt
 
     monkeypatch.setattr(type(lease.store), "write", answer_lost)
     holder.world.power_off("db3")
-    holder.world.run_until(keeper.unsettled, LEAVE_AFTER_S + 4)
+    holder.world.run_until(keeper.has_pending_write, LEAVE_AFTER_S + 4)
     assert postgres.waits == of_item(holder.item) == alone
     monkeypatch.setattr(type(postgres), "sync", lands_meanwhile)
     holder.world.power_on("db3")
@@ -231,13 +231,13 @@ def test_a_data_directory_is_clear_only_when_it_is_out_of_both() -> None:
     holder = Holder()
     assert not holder.synchroniser.is_clear_of("db3")
 
-    holder.synchroniser.leaves("db3")
+    holder.synchroniser.begin_removal("db3")
     assert not holder.synchroniser.is_clear_of("db3")
     holder.rounds(1)
 
     assert holder.synchroniser.is_clear_of("db3")
     assert "db3" not in {*holder.item.members, *holder.world.postgres("db1").waits.members}
-    holder.synchroniser.returns("db3")
+    holder.synchroniser.end_removal("db3")
     holder.rounds(1)
     assert of_item(holder.item) == BOTH
     assert not holder.synchroniser.is_clear_of("db3")
@@ -299,8 +299,8 @@ def test_the_status_shows_the_sync_set_in_place_during_a_renewal_unless_a_change
     agent.keeper.renew_now()
 
     holder.rounds(0.5)
-    assert (agent.keeper.unsettled(), agent.report().sync) == (True, IN_PLACE)
+    assert (agent.keeper.has_pending_write(), agent.report().sync) == (True, IN_PLACE)
 
-    holder.synchroniser.leaves("db3")
+    holder.synchroniser.begin_removal("db3")
     holder.rounds(0.5)
     assert agent.report().sync == SyncProgress(False, "a lease update to be confirmed")

@@ -38,7 +38,7 @@ class OwnRoles:
         self._sql = LocalSql(plan)
 
     def mend(self) -> tuple[str, ...]:
-        """See `ports.Postgres.mend_roles`."""
+        """See `ports.Postgres.repair_roles`."""
         others = [name for name in self._plan.members if name != self._plan.node]
         compared = passwords.catch_up(self._plan, self._ask_member, others) or not others
         passwords.catch_up(self._plan, self._ask_member, self._plan.partners)

@@ -198,7 +198,7 @@ def segment_name(timeline: int, position: int, segment_bytes: int) -> str:
     return f"{timeline:08X}{number // per_log:08X}{number % per_log:08X}"
 
 
-def beginning(plan: PostgresPlan, timeline: int) -> TimelineStart | Unknown:
+def timeline_start(plan: PostgresPlan, timeline: int) -> TimelineStart | Unknown:
     """Return where `timeline` forked, and a digest of its first record (nearly always END_OF_RECOVERY).
 
     That record has the time of the promotion and a checksum, so no two promotions share it. The digest is

@@ -89,7 +89,9 @@ def current(sql: LocalSql) -> State:
     return sql.together("reading the roles", _read, TIMEOUT_S, commits=False)
 
 
-def carry_over(sql: LocalSql, before: State, with_roles: bool, save: Callable[[Sequence[str]], None]) -> None:
+def reapply_roles(
+    sql: LocalSql, before: State, with_roles: bool, save: Callable[[Sequence[str]], None]
+) -> None:
     """See `ports.InPlaceRestore.carry_over`."""
 
     def steps(ask: Ask) -> None:

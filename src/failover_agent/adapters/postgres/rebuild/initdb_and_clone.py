@@ -115,7 +115,7 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
     source = session.elsewhere(plan, upstream, REPLICATOR, f"clone-{plan.node}")
     progress("clone")
 
-    def tell(line: str) -> None:
+    def report_progress(line: str) -> None:
         if found := re.search(r"\((\d+)%\)", line):
             progress(f"clone {found.group(1)} %")
 
@@ -131,7 +131,7 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
         *tablespaces.copy_options(locations, moment_of(place)),
     )
     try:
-        done = programs.run(argv, timeout_s=CLONE_TIMEOUT_S, user=plan.user, on_line=tell)
+        done = programs.run(argv, timeout_s=CLONE_TIMEOUT_S, user=plan.user, on_line=report_progress)
     except programs.TookTooLong as error:
         raise PostgresFailed(f"clone of {upstream}: {error}", hint="Check the network throughput.") from error
     if not done.ok:  # the unfinished copy may have filled a volume that the old data still needs

@@ -102,11 +102,11 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
     crash_point("overwritten-before-unmark")
     settings.put_standby_signal(plan)
     forget_rewind(plan)
-    _have_a_record_written(plan, upstream)
+    _write_wal_record(plan, upstream)
     return {"kept": str(kept), **note}
 
 
-def _have_a_record_written(plan: PostgresPlan, upstream: str) -> None:
+def _write_wal_record(plan: PostgresPlan, upstream: str) -> None:
     """Commit on the source, because the rewound node is consistent only at the source's next record.
 
     If an idle primary has just switched segments, the node would otherwise wait minutes for any write.
@@ -243,13 +243,13 @@ def _pg_rewind(plan: PostgresPlan, upstream: str, copied: Callable[[int], None],
         *more,
     )
 
-    def tell(line: str) -> None:
+    def report_progress(line: str) -> None:
         if found := re.search(r"\d+/\d+ kB \((\d+)%\)", line):
             copied(int(found[1]))
 
     try:
         done = programs.run(
-            argv, timeout_s=REWIND_TIMEOUT_S, env={FOR_REWIND: "1"}, user=plan.user, on_line=tell
+            argv, timeout_s=REWIND_TIMEOUT_S, env={FOR_REWIND: "1"}, user=plan.user, on_line=report_progress
         )
     except programs.TookTooLong as error:
         raise PostgresFailed(

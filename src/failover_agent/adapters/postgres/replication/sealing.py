@@ -52,7 +52,7 @@ class Sealing:
         self.block_peer = ""  # the blocked member, if any
         self._lock = threading.Lock()  # prevents a seal between checking it and writing the upstream
 
-    def keep_cut(self, name: str) -> None:
+    def keep_blocked(self, name: str) -> None:
         """Block `name` in the kernel. Idempotent. Raises PostgresFailed."""
         address = self._address(name)
         was_blocked, self.block_peer = self.block_peer == name, name
@@ -89,7 +89,7 @@ class Sealing:
     def seal(self, name: str, timeline: int) -> Position:
         """See `ports.Postgres.block_peer`."""
         with self._lock:
-            self.keep_cut(name)
+            self.keep_blocked(name)
             settings.write_agent_config(self._plan, "")
         self._postmaster.reload()
         for left in poll(SHOWN_S, POLL_S):

@@ -77,19 +77,19 @@ class ServerControl:
         refuse_half_rewound(self._plan)
         settings.write_passfile(self._plan)
         settings.write_slots_config(self._plan, settings.slots_config(self._plan))
-        self._lead(upstream)
+        self._write_upstream(upstream)
         raised = self._raised()
         if raised:
-            self._lead(upstream, raised)
+            self._write_upstream(upstream, raised)
         settings.put_standby_signal(self._plan)
         self._start()
         if raised:
             # Only for this start: the next one as primary uses the configured values. Until then, PostgreSQL
             # shows a pending restart.
             try:
-                self._lead(upstream)
+                self._write_upstream(upstream)
             except PostgresFailed:
-                self._lead("")  # sealed while it started (F2)
+                self._write_upstream("")  # sealed while it started (F2)
             self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
 
     def start_recovery(self, target: Mapping[str, str]) -> None:
@@ -98,16 +98,18 @@ class ServerControl:
             return
         settings.write_passfile(self._plan)
         settings.write_slots_config(self._plan, settings.slots_config(self._plan))
-        self._lead("")
+        self._write_upstream("")
         quoted = {name: f"'{settings.quoted(value)}'" for name, value in target.items()}
-        self._lead("", {**self._raised(), **quoted})
+        self._write_upstream("", {**self._raised(), **quoted})
         settings.put_standby_signal(self._plan)
         self._start()
 
     def is_running(self) -> bool:
         return self._postmaster() is not None
 
-    def _lead(self, upstream: str, raised: Mapping[str, int | str] = settings.NOTHING_RAISED) -> None:
+    def _write_upstream(
+        self, upstream: str, raised: Mapping[str, int | str] = settings.NOTHING_RAISED
+    ) -> None:
         """Write the upstream to agent.conf. Raises PostgresFailed, also if this node is sealed against it."""
         with self._not_cut_from(upstream):
             settings.write_agent_config(self._plan, upstream, raised=raised)
@@ -175,7 +177,7 @@ class ServerControl:
         logical = self._is_logical() if slot and self._plan.brings_logical_slots else False
         # Before the upstream changes: the new one may not have the previous slot.
         settings.write_slots_config(self._plan, settings.slots_config(self._plan, slot, logical))
-        self._lead(upstream)
+        self._write_upstream(upstream)
         # Reload even if the file was unchanged: the agent's previous run may have died before its reload.
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
 
@@ -202,7 +204,7 @@ class ServerControl:
             if unarchived:
                 offered = archive_status.offer(self._plan, unarchived, size)
             crash_point("offered-before-promote")
-            promote.tell(self._plan, postmaster, deadline)
+            promote.request_promotion(self._plan, postmaster, deadline)
             _wait_for_end_of_recovery(ask, timeout_s)
             row = ask("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
             if row is None:
@@ -235,14 +237,14 @@ class ServerControl:
                 hint="Nothing to do: the agent restarts PostgreSQL with the primary's value.",
             )
 
-    def beginning(self) -> TimelineStart | Unknown:
+    def timeline_start(self) -> TimelineStart | Unknown:
         try:
             row = self._sql.do("SELECT pg_walfile_name(pg_current_wal_insert_lsn())", COMMAND_TIMEOUT_S)
         except PostgresFailed as error:
             return Unknown(str(error.args[0]))
         if row is None or row[0] is None:
             return Unknown("PostgreSQL shows no timeline")
-        return on_disk.beginning(self._plan, int(row[0][:8], 16))
+        return on_disk.timeline_start(self._plan, int(row[0][:8], 16))
 
     def _confirm_nobody_is_waited_for(self, ask: Ask) -> None:
         """Clear synchronous_standby_names before a promotion, and confirm that it took effect (S7)."""

@@ -21,7 +21,7 @@ read -r up idle < /proc/uptime
 """
 
 
-def tell(plan: PostgresPlan, postmaster: int, deadline: float) -> None:
+def request_promotion(plan: PostgresPlan, postmaster: int, deadline: float) -> None:
     """Request a promotion before `deadline` (CLOCK_BOOTTIME). Raises LeaseMovedOn or PostgresFailed."""
     argv = (
         "/bin/sh",

@@ -40,7 +40,7 @@ class Store:
         return Finding(f"table {self._config.store.table} in {self._config.store.region} answers")
 
     def permissions(self) -> Finding:
-        query = attempt(lambda: _answered(self._store.notes("member#")))
+        query = attempt(lambda: _answered(self._store.records("member#")))
         write = attempt(prove_may_write, self._client, self._config.store.table, self._config.partition)
         errors = errors_among((query, write))
         return Finding("dynamodb:GetItem, PutItem, Query" if not errors else "", errors)

@@ -30,7 +30,7 @@ class Drills:
             return
         now = time.time()
         earlier, month = (time.strftime("%Y%m", time.gmtime(at)) for at in (self._read_at - DAY_S, now))
-        items = self._store().notes(DRILL_REPORTS + (month if month == earlier else ""))
+        items = self._store().records(DRILL_REPORTS + (month if month == earlier else ""))
         if not isinstance(items, Mapping):
             return
         reports = (json.loads(item["json"]) for item in items.values())

@@ -63,7 +63,7 @@ Change = dict[str, Any]
 
 
 class Notes(Protocol):
-    def notes(self, prefix: str) -> Mapping[str, Note] | Unknown: ...
+    def records(self, prefix: str) -> Mapping[str, Note] | Unknown: ...
 
 
 def read_changes(store: Notes) -> list[Change]:
@@ -91,7 +91,7 @@ def read_changes(store: Notes) -> list[Change]:
 
 
 def _notes(store: Notes, prefix: str) -> Mapping[str, Note]:
-    found = store.notes(prefix)
+    found = store.records(prefix)
     if isinstance(found, Unknown):
         raise found.cause or StoreUnreachable.about(
             "the history in DynamoDB",

@@ -70,7 +70,9 @@ class Recorder:
             wanted, stored = self._state.records.worth_storing(), self._state.stored
         missing = sorted(epoch for epoch, record in wanted.items() if stored.get(epoch) != record)
         for epoch in missing:
-            answer = self._store().note(key_of(epoch, self._node), {**wanted[epoch], "epoch": str(epoch)})
+            answer = self._store().put_record(
+                key_of(epoch, self._node), {**wanted[epoch], "epoch": str(epoch)}
+            )
             if isinstance(answer, Unknown):
                 raise OSError(f"DynamoDB did not confirm the record of epoch {epoch}: {answer.why}")
         with self._lock:
