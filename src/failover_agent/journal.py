@@ -31,7 +31,7 @@ class Journal:
     def __init__(self, wall: Callable[[], float], sink: Sink = to_stdout) -> None:
         self._wall = wall
         self._sink = sink
-        self._said: dict[str, object] = {}
+        self._logged: dict[str, object] = {}
         self._troubles: dict[str, tuple[float, AgentError]] = {}  # where → last time seen, error
 
     def event(self, event: str, **values: object) -> None:
@@ -48,8 +48,8 @@ class Journal:
 
     def once(self, event: str, **values: object) -> None:
         """Log an event unless it repeats the last one of the same name."""
-        if self._said.get(event) != values:
-            self._said[event] = values
+        if self._logged.get(event) != values:
+            self._logged[event] = values
             self._sink(event, values)
 
     def problem(self, where: str, why: object) -> None:
@@ -57,14 +57,14 @@ class Journal:
         key = f"trouble {where}"
         text = str(why.why if isinstance(why, Unknown) else why).replace("\nHINT: ", "; hint: ")
         self._troubles[where] = (self._wall(), _as_error(where, why))
-        if self._said.get(key) != text:
-            self._said[key] = text
+        if self._logged.get(key) != text:
+            self._logged[key] = text
             self._sink("trouble", {"where": where, "why": text})
 
     def resolved(self, where: str) -> None:
         """Clear the problem reported for `where`, if any."""
         self._troubles.pop(where, None)
-        if self._said.pop(f"trouble {where}", None) is not None:
+        if self._logged.pop(f"trouble {where}", None) is not None:
             self._sink("fine", {"where": where})
 
     def resolve_all(self, kind: type[AgentError]) -> None:

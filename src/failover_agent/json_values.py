@@ -2,6 +2,9 @@
 
 Types are never coerced: `true` is not an epoch. Unknown fields are ignored, since agents may be a release
 apart, except in a lease item that will be written again (`decode_item`).
+
+A dataclass field's name is its JSON key, and keys stay as released. A field that was renamed since has its
+key in `metadata={"alias": …}`.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ class NotUnderstood(Exception):
 
 
 def encode(value: object) -> dict[str, Any]:
-    plain: dict[str, Any] = _adapter(type(value)).dump_python(value, mode="json")
+    plain: dict[str, Any] = _adapter(type(value)).dump_python(value, mode="json", by_alias=True)
     return plain
 
 

@@ -85,7 +85,7 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
     agent = Agent(ports, settings(config, version), lambda: uuid.uuid4().hex)
     members, journal = [m.name for m in config.members], agent.context.journal
     saved = SavedDecisions(config.state_dir / "decisions", version, journal.event)
-    changes = PrimaryChanges(journal, clock, agent.context.sealer.heard_at, saved.save_later)
+    changes = PrimaryChanges(journal, clock, agent.context.sealer.last_contact_at, saved.save_later)
     agent.loop.on_decision = changes.update
     app = App(
         agent,
@@ -95,7 +95,7 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
         heartbeats.key_for,
         agent.ask_for_pacemaker,
         identities=peers.identities,
-        passwords=functools.partial(passwords.told, postgres_plan(config)),
+        passwords=functools.partial(passwords.for_peers, postgres_plan(config)),
         bundle=agent.upgrade_bundle,
         other_generation=[m.name for m in config.other_members],
         partner_network=config.partner.network if config.partner else "",
@@ -194,7 +194,7 @@ def make_ports(
         bootstrap_token=TokenFile(config.secrets.bootstrap_token),
         probes=NodeProbes(postgres_plan(config), config.limits(), clock),
         fence=make_fence(config, ec2),
-        way_out=make_egress(config, ec2),
+        egress=make_egress(config, ec2),
         heartbeats=heartbeats,
         clients=TcpClients(clock),
         pooler=make_pooler(config, clock),
@@ -323,7 +323,7 @@ def settings(config: Config, version: str) -> Settings:
         failsafe=config.failsafe,
         relay=config.relay,
         archive_accepts_repeats=config.archive_accepts_repeats,
-        way_out=config.ec2.way_out,
+        egress_kind=config.ec2.way_out,
         postgres_version=config.postgres.version,
         certificates=expiries(
             {"agent": tls.cert, "postgresql": tls.cert.with_name("server.crt"), "authority": tls.ca}

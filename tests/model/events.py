@@ -14,7 +14,7 @@ from failover_agent.core.failover.seals import Seal, Sealed, why_not_claim
 from failover_agent.core.model import Holder, LeaseItem, SyncSet
 from failover_agent.core.replication import quorum as q
 from tests.model.state import (
-    NOBODY,
+    NO_QUORUM,
     NODES,
     NONE,
     NOW,
@@ -293,14 +293,14 @@ def _claimed(s: State, j: int, rules: Rules, seen: Item) -> State:
     node, old = NODES[j], s.primaries[j]
     sync = SETS[seen.sync]
     kept = "".join(m for m in sync.members if m != node)
-    item = Item(s.item.epoch + 1, node, NOBODY)
+    item = Item(s.item.epoch + 1, node, NO_QUORUM)
     if kept and not rules.claim_empties_set:
         item = item._replace(sync=NUMBER[q.waits(kept, min(sync.k, len(kept)))])
-    shown, written = (old.shown, old.written) if old else (NOBODY, NOBODY)
-    primary = Primary(item.epoch, shown, written, wanted=old.wanted if old else NOBODY)
+    shown, written = (old.shown, old.written) if old else (NO_QUORUM, NO_QUORUM)
+    primary = Primary(item.epoch, shown, written, wanted=old.wanted if old else NO_QUORUM)
     landed = rewritten(s, item, rules)
     # Deposed: what a coordinator wanted and remembered is worth nothing any more.
-    rest = tuple(Primary(p.epoch, p.shown, p.written, NOBODY) if p else None for p in landed.primaries)
+    rest = tuple(Primary(p.epoch, p.shown, p.written, NO_QUORUM) if p else None for p in landed.primaries)
     return landed._replace(
         primaries=put(rest, j, primary),
         seals=put(landed.seals, j, NONE),

@@ -89,7 +89,7 @@ def exhaust(bounds: Bounds, most_states: int = 500_000) -> int:
 
 _OTHER = str.maketrans("bc", "cb")
 _MIRRORED = tuple(
-    NUMBER[q.waits((m.translate(_OTHER) for m in wait.members), wait.k) if wait.k else q.NOBODY]
+    NUMBER[q.waits((m.translate(_OTHER) for m in wait.members), wait.k) if wait.k else q.NO_QUORUM]
     for wait in SETS
 )
 

@@ -21,11 +21,11 @@ NONE, NOW, OLD = "", "now", "old"
 
 # States hold numbers of waits, which hash quickly; `SETS` says which.
 SETS = (
-    q.NOBODY,
+    q.NO_QUORUM,
     *(q.waits(m, k) for m in ("a", "b", "c", "ab", "ac", "bc") for k in range(1, len(m) + 1)),
 )
 NUMBER = {wait: number for number, wait in enumerate(SETS)}
-NOBODY = NUMBER[q.NOBODY]
+NO_QUORUM = NUMBER[q.NO_QUORUM]
 
 
 class Item(NamedTuple):

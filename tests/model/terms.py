@@ -96,7 +96,7 @@ def _with(s: State, i: int, **changes: object) -> State:
 @cache
 def _term_to_note(i: int, own: Lease, highest: int, taken: int) -> int:
     view = PartnerView("", 1 - i, has_witness=True, highest_term=highest, taken_term=taken)
-    return terms.term_to_note(Pairing("", own.term, own.state), view)
+    return terms.term_to_record(Pairing("", own.term, own.state), view)
 
 
 def _reads_witness(s: State, i: int) -> State:

@@ -9,7 +9,7 @@ import itertools
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from failover_agent.core.lease.promises import anybody_may_claim
+from failover_agent.core.lease.promises import any_node_may_claim
 from failover_agent.core.model import LeaseItem
 from tests.sim.history import Ack, ClaimLanded, FenceSeen, History, LeaseWrite, Promotion
 from tests.sim.pause_checks import (
@@ -82,7 +82,7 @@ def no_acknowledgement_after_the_lease(h: History) -> list[str]:
 
 def _is_carried(h: History, ack: Ack, stands: LeaseWrite | None) -> bool:
     """Whoever may claim by the item that stands has promised; a write under way may name more to ask."""
-    if stands is None or anybody_may_claim(stands.item):
+    if stands is None or any_node_may_claim(stands.item):
         return False
     promised = {
         p.by for p in h.promises if p.to == ack.node and p.at <= ack.at <= p.asked_at + p.ttl_s * (1 + RATE)

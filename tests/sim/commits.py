@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from failover_agent.core.model import ServerState
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum
 from tests.sim.host import Host, Session
 from tests.sim.wal import Wal
 
@@ -51,8 +51,8 @@ class Commits:
         self.doomed = False  # killed, and hanging in the kernel: it runs no instruction of its own any more
         self.commits = 0
         self.one_sender_each = True  # each standby has a replication slot of its own
-        self.written: CommitQuorum = NOBODY  # in the agent's own file, which outlives everything here (S7)
-        self.shown: CommitQuorum = NOBODY  # what the postmaster read
+        self.written: CommitQuorum = NO_QUORUM  # in the agent's own file, which outlives everything here (S7)
+        self.shown: CommitQuorum = NO_QUORUM  # what the postmaster read
         self.defined = False  # the checkpointer's word: is anybody waited for at all
         self.senders: list[Sender] = []
         self._released = 0  # until where walsenders have let commits go

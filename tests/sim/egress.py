@@ -115,7 +115,7 @@ class SimEgress:
     def is_open(self) -> bool:
         return self._call(lambda: True) is True
 
-    def look(self) -> NatsSeen | Unknown:
+    def observe(self) -> NatsSeen | Unknown:
         return self._call(lambda: self._egresses.region.shown(self._egresses.shown))
 
     def default_route_target(self, table_id: str) -> str | Unknown:

@@ -268,4 +268,8 @@ def claims(host: Host) -> bool:
     agent = host.life.agent if host.life is not None else None
     if agent is None:
         return False
-    return agent.keeper.claiming() or agent.keeper.mine() is not None or bool(agent.context.sealer.against())
+    return (
+        agent.keeper.claiming()
+        or agent.keeper.held_lease() is not None
+        or bool(agent.context.sealer.against())
+    )

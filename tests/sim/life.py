@@ -95,7 +95,7 @@ class Life(Actor):
             bootstrap_token=SimToken(host),
             probes=SimProbes(host),
             fence=SimFence(self.world, host),
-            way_out=SimEgress(self.world, egresses, host) if egresses else NoEgress(),
+            egress=SimEgress(self.world, egresses, host) if egresses else NoEgress(),
             heartbeats=self.heartbeats,
             clients=NoClients(),
             pooler=NoPooler(),
@@ -124,7 +124,7 @@ class Life(Actor):
             fencing=world.fencing,
             failsafe=world.failsafe,
             relay=world.relay,
-            way_out="nat-instances" if world.egresses else "",
+            egress_kind="nat-instances" if world.egresses else "",
             postgres_version=self._upgrade.version if self._upgrade else 0,
         )
 
@@ -148,7 +148,7 @@ class Life(Actor):
         self.host.after(self.away_s, self.world.starter(self.host))
 
     def holds_lease(self) -> bool:
-        return self.alive and self.agent is not None and self.agent.keeper.mine() is not None
+        return self.alive and self.agent is not None and self.agent.keeper.held_lease() is not None
 
     def kill(self) -> None:
         self.alive = False

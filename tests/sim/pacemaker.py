@@ -98,7 +98,7 @@ class SimPacemaker:
         agent = host.life.agent if host.life is not None else None
         if item is None or item.stack != "pacemaker" or agent is None or world.accepts_loss(host, item.epoch):
             return
-        told, last = agent.context.pacemaker.told, self._last
+        told, last = agent.context.pacemaker.last_request, self._last
         if told is None or told.role != "primary":
             world.mistake(host, "D1", "it claims the lease, and Pacemaker has not promoted it")
         if item.mode != "async" or last is None or world.hosts[last.node].up or last.node == host.name:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.gate_table import GatePlan
-from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
+from failover_agent.core.failover.seals import Seal, Sealed, counts_as_ack
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
@@ -164,7 +164,12 @@ class SimRoutes:
         """R1: a route is changed by who holds the lease at that moment, or by a peer that it asked."""
         task, life = self._host.scheduler.current, self._host.life
         relayed = task is not None and task.name == REQUEST
-        if not relayed and life is not None and life.agent is not None and life.agent.keeper.mine() is None:
+        if (
+            not relayed
+            and life is not None
+            and life.agent is not None
+            and life.agent.keeper.held_lease() is None
+        ):
             self._world.mistake(self._host, "R1", f"it points {table_id} to itself without the lease")
 
 
@@ -228,7 +233,7 @@ class SimPeers:
         (self._refusing.add if isinstance(answer, NotListening) else self._refusing.discard)(name)
         if isinstance(answer, Unknown):
             return answer
-        if counts_as_heard(answer, holds):
+        if counts_as_ack(answer, holds):
             self._on_ack(answer, sent_at)
         heard = PeerReport(answer, self._host.clock.now())
         self._heard[name] = heard
@@ -275,7 +280,7 @@ class SimPeers:
             life = self._world.hosts[name].life
             assert life is not None
             with self._world.handover_of(life) if order.kind == "switchover" else nullcontext():
-                return agent.order(order, from_member=True)
+                return agent.handle_request(order, from_member=True)
 
         return self._request(name, given, within_s if order.kind == "region" else 0.0)
 

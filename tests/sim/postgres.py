@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Damaged, Server, ServerState, SyncSet, Unknown
-from failover_agent.core.replication.quorum import NOBODY, at_start
+from failover_agent.core.replication.quorum import NO_QUORUM, at_start
 from failover_agent.core.replication.slots import Change, SlotsSeen
 from failover_agent.errors import LeaseMovedOn, PostgresFailed, RewindNotBegun
 from failover_agent.ports import Progress
@@ -160,7 +160,7 @@ class SimPostgres(Cutting):
     def start_standby(self, upstream: str) -> None:
         self.refuse_if_cut(upstream)
         self.signal = True
-        self.written = NOBODY  # S7: only a primary waits for anybody
+        self.written = NO_QUORUM  # S7: only a primary waits for anybody
         self._start(ServerState.STANDBY, upstream)
 
     def start_primary(self, sync_sets_in_force: Iterable[SyncSet] = ()) -> None:
@@ -243,7 +243,7 @@ class SimPostgres(Cutting):
         self.host.busy(0.002, 0.02)
         if self.state is not ServerState.STANDBY:
             raise failed("it is no standby")
-        self.written = NOBODY
+        self.written = NO_QUORUM
         self.point_to(upstream)
         self.reload()
 
@@ -254,7 +254,7 @@ class SimPostgres(Cutting):
             raise failed("PostgreSQL does not run as a standby")
         if host.boottime() >= deadline:
             raise LeaseMovedOn("the promotion came too late", hint="It is a simulation.")
-        self._confirm_nobody_is_waited_for()
+        self._confirm_no_sync_standbys()
         if host.boottime() >= deadline:  # told by a helper that looks once more (N2)
             raise LeaseMovedOn("the promotion came too late", hint="It is a simulation.")
         process = self.process
@@ -267,12 +267,12 @@ class SimPostgres(Cutting):
             raise failed("it is not promoted")
         return self.wal.timeline
 
-    def _confirm_nobody_is_waited_for(self) -> None:
+    def _confirm_no_sync_standbys(self) -> None:
         """S7: the list of a standby-to-be-primary is set and confirmed before it is promoted."""
-        if self.shown != NOBODY or self.written != NOBODY:
-            self.written = NOBODY
+        if self.shown != NO_QUORUM or self.written != NO_QUORUM:
+            self.written = NO_QUORUM
             self.reload()
-            self._until(lambda: self.shown == NOBODY, 5.0, "the list is not empty")
+            self._until(lambda: self.shown == NO_QUORUM, 5.0, "the list is not empty")
 
     def _promoted(self, process: int, above: int) -> None:
         if self.process != process or self.state is not ServerState.STANDBY or self.wal is None:

@@ -11,7 +11,7 @@ import json
 from typing import TYPE_CHECKING, Any
 
 from failover_agent.core.model import LeaseItem
-from failover_agent.runtime.quorum.seals import INCARNATION, NOTE
+from failover_agent.runtime.quorum.seals import INCARNATION, STATE_FILE
 from tests.sim.history import Ack, ClaimLanded
 from tests.sim.host import Host
 
@@ -135,7 +135,7 @@ def _has(host: Host, ack: Ack) -> bool:
 
 def _note(host: Host) -> dict[str, Any] | None:
     """Its seal, as it would find it after a power loss."""
-    found: dict[str, Any] | None = json.loads(host.state_files.pages.get(NOTE, "null"))
+    found: dict[str, Any] | None = json.loads(host.state_files.pages.get(STATE_FILE, "null"))
     return found
 
 

@@ -11,9 +11,9 @@ import pytest
 
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Holder, LeaseItem, ServerState, SyncSet
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, SyncSeen, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, SyncSeen, waits
 from failover_agent.errors import PostgresFailed
-from failover_agent.runtime.quorum.seals import INCARNATION, NOTE
+from failover_agent.runtime.quorum.seals import INCARNATION, STATE_FILE
 from tests.sim import wal as w
 from tests.sim.commits import SENDER_TIMEOUT_S
 from tests.sim.history import Ack
@@ -87,7 +87,7 @@ class Trio:
     def seal(self, name: str) -> None:
         """As an agent does: the note first, then the cut."""
         note = {"cluster": "c", "epoch": 1, "version": 4, "incarnation": "x", "against": "db1"}
-        self.hosts[name].state_files.pages[NOTE] = json.dumps(note)
+        self.hosts[name].state_files.pages[STATE_FILE] = json.dumps(note)
         self.do(lambda: self.hosts[name].postgres.block_peer("db1"))
 
     def replicas_of(self, name: str) -> tuple[str, ...]:
@@ -153,7 +153,7 @@ def test_a_reload_takes_its_time_in_every_process(trio: Trio) -> None:
     """Without the steps of `set_sync` what is written and what is shown differ for a while."""
     trio.db1.written = DB2
     trio.db1.reload()
-    assert trio.db1.shown == NOBODY
+    assert trio.db1.shown == NO_QUORUM
     trio.scheduler.run(trio.scheduler.now + 2)
     assert trio.db1.shown == DB2
     assert {s.wait for s in trio.db1.senders} == {DB2}
@@ -164,7 +164,7 @@ def test_who_waits_is_let_go_when_nobody_is_waited_for(trio: Trio) -> None:
     trio.do(lambda: trio.db1.set_sync(DB2))
     waits_for_ever = trio.commit()
     assert not waits_for_ever()
-    trio.do(lambda: trio.db1.set_sync(NOBODY))
+    trio.do(lambda: trio.db1.set_sync(NO_QUORUM))
     assert waits_for_ever()
 
 
@@ -175,7 +175,7 @@ def test_the_list_outlives_a_crash_and_no_start_as_a_standby(trio: Trio) -> None
     assert trio.db1.shown == DB2
     trio.db1.crash()
     trio.do(lambda: trio.db1.start_standby(""))
-    assert trio.db1.shown == NOBODY
+    assert trio.db1.shown == NO_QUORUM
 
 
 def test_two_connections_of_one_standby_count_twice_unless_a_slot_admits_one(trio: Trio) -> None:

@@ -306,7 +306,7 @@ def test_the_deadline_without_a_write_permission_closes_the_gate(healthy) -> Non
     lease.permission = lambda _: -math.inf
     assert primary.gate_lets_pass()
 
-    lease.gate.shorten(lease.mine.epoch, lease.unchallenged_until())
+    lease.gate.shorten(lease.held_lease.epoch, lease.unchallenged_until())
 
     assert not primary.gate_lets_pass()
 

@@ -27,7 +27,7 @@ from failover_agent.core.model import (
     WriteAccepted,
     WriteOutcome,
 )
-from failover_agent.core.replication.quorum import NOBODY, show
+from failover_agent.core.replication.quorum import NO_QUORUM, show
 from failover_agent.core.timings import PROFILES
 from failover_agent.errors import PostgresFailed
 from tests.sim import claims, pacemaker, profiles, readers, replicas, upgrades
@@ -316,7 +316,7 @@ class World:
         missing = self.acked.keys() - w.commits_of(wal) - self.lost
         self.lost |= missing
         host.moved_at = self.scheduler.now
-        if (host.postgres.written, host.postgres.shown) != (NOBODY, NOBODY):
+        if (host.postgres.written, host.postgres.shown) != (NO_QUORUM, NO_QUORUM):
             self.mistake(host, "S7", f"it is promoted and waits for {show(host.postgres.shown)}")
         self.history.promotions.append(
             Promotion(

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeVar
 
-from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
+from failover_agent.core.failover.seals import Seal, Sealed, counts_as_ack
 from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
@@ -143,8 +143,8 @@ class NodePeers:
         holds, sent_at, agent = self.epoch(), self.world.clock.now(), self.world.nodes[name].agent
         report = agent.report_to(self.name, holds) if holds else agent.report_to_standby()
         if name in self.world.older:
-            report = replace(report, carries=None, led=(), pooler=None, clients=(), forwards=False)
-        if counts_as_heard(report, holds):
+            report = replace(report, bound_vips=None, routes=(), pooler=None, clients=(), forwards=False)
+        if counts_as_ack(report, holds):
             self.on_ack(report, sent_at)
         return PeerReport(report, self.world.clock.now())
 
@@ -197,7 +197,7 @@ class NodePeers:
         del within_s, again
         if not self._hears(name):
             return Unknown("silence")
-        return self.world.nodes[name].agent.order(order, from_member=True)
+        return self.world.nodes[name].agent.handle_request(order, from_member=True)
 
     def wake(self, name: str) -> None:
         if self._hears(name):

@@ -18,8 +18,8 @@ from failover_agent.core.model import (
     SyncSet,
     Unknown,
 )
-from failover_agent.core.replication.quorum import NOBODY, at_start
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
+from failover_agent.core.replication.quorum import NO_QUORUM, at_start
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method
 from failover_agent.errors import AgentError, LeaseMovedOn, PostgresFailed, RewindNotBegun
 from failover_agent.ports import Progress
 from tests.support.slots import MemorySlots
@@ -122,7 +122,7 @@ class MemoryPostgres(MemorySlots):
     def start_standby(self, upstream: str) -> None:
         self._start(f"standby of {upstream or 'nobody'}")
         self._refuse_to_leave_its_line(upstream)
-        self.waits = NOBODY
+        self.waits = NO_QUORUM
         self.state, self.upstream, self.slot = ServerState.STARTING, upstream, ""
         self._replayed_at = self.world.clock.now() + self.replays_for_s
         self.fall_behind(self.behind_s)
@@ -139,7 +139,10 @@ class MemoryPostgres(MemorySlots):
         mine, needs = self.observe(), self.disk.whole_from
         if self.disk.end >= needs or not isinstance(theirs, Server) or not isinstance(mine, Server):
             return
-        if theirs.state is ServerState.PRIMARY and choose_way(mine, needs, theirs) is RejoinMethod.REWIND:
+        if (
+            theirs.state is ServerState.PRIMARY
+            and choose_rejoin_method(mine, needs, theirs) is RejoinMethod.REWIND
+        ):
             raise PostgresFailed("the timeline does not contain its recovery point", hint="It is a test.")
 
     def start_primary(self, sync_sets_in_force: Iterable[SyncSet] = ()) -> None:
@@ -158,7 +161,7 @@ class MemoryPostgres(MemorySlots):
 
     def follow(self, upstream: str, slot: str = "") -> None:
         self.slot = slot
-        self.waits = NOBODY
+        self.waits = NO_QUORUM
         if upstream != self.upstream:
             self.starts.append(f"follow {upstream}")
             self.upstream, self.streaming = upstream, False
@@ -184,7 +187,7 @@ class MemoryPostgres(MemorySlots):
         d.history = (*d.history, Fork(d.timeline, d.end))
         d.timeline = max(d.timeline, above) + 1
         d.end += END_OF_RECOVERY_BYTES
-        self.waits = NOBODY
+        self.waits = NO_QUORUM
         d.began = f"end of recovery on {self.name} at {self.world.clock.now()}"
         self.state, self.upstream, self.streaming = ServerState.PRIMARY, "", False
         self.when_promoted()
@@ -315,7 +318,7 @@ class MemoryPostgres(MemorySlots):
             and source is not None
             and source.oldest_wal <= self.disk.end <= theirs.received_lsn
             and (not self.slot or self.slot in source.has_slots)
-            and choose_way(mine, self.disk.end, theirs) is RejoinMethod.FOLLOW
+            and choose_rejoin_method(mine, self.disk.end, theirs) is RejoinMethod.FOLLOW
         )
         self.streaming = fits
         if fits and source is not None and self.replays:

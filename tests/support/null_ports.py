@@ -23,7 +23,7 @@ class NoEgress:
     def is_open(self) -> bool:
         return True
 
-    def look(self) -> NatsSeen | Unknown:
+    def observe(self) -> NatsSeen | Unknown:
         return NOT_READ
 
     def default_route_target(self, table_id: str) -> str | Unknown:

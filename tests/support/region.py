@@ -89,7 +89,7 @@ class NodeEgress:
     def _answers(self) -> bool:
         return self.is_open() and not self.api_is_silent()
 
-    def look(self) -> NatsSeen | Unknown:
+    def observe(self) -> NatsSeen | Unknown:
         self.looks += 1
         return self.region.shown() if self._answers() else Unknown("no answer")
 

@@ -11,11 +11,11 @@ from tests.support.world import World
 
 
 class Takes(Protocol):
-    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]: ...
+    def handle_request(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]: ...
 
 
 def give(agent: Takes, kind: str, **words: object) -> dict[str, object]:
-    return agent.order(OperatorRequest(kind, words), from_member=False)
+    return agent.handle_request(OperatorRequest(kind, words), from_member=False)
 
 
 def place(agent: Agent, kind: str, **words: object) -> Ticket:

@@ -14,7 +14,7 @@ from failover_agent.errors import PeerRefused
 
 
 class CarriesNothing:
-    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
+    def handle_request(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         raise NotImplementedError(f"{order}, {from_member}")
 
     def promise(self, asked: Promise) -> str:
@@ -35,7 +35,7 @@ class SealsNothing(CarriesNothing):
         raise NotImplementedError
 
     def report_to(self, name: str, epoch: int) -> NodeReport:  # noqa: ARG002  # as the door has it
-        return replace(self.report(), noted=epoch)
+        return replace(self.report(), acknowledged_epoch=epoch)
 
     def report_to_standby(self) -> NodeReport:
         return self.report()

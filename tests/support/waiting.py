@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, SyncSeen
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, SyncSeen
 from failover_agent.errors import PostgresFailed
 
 
@@ -14,7 +14,7 @@ from failover_agent.errors import PostgresFailed
 class Waiting:
     """The part of `ports.Postgres` that synchronous modes use, over what the world says."""
 
-    waits: CommitQuorum = NOBODY
+    waits: CommitQuorum = NO_QUORUM
     cut: str = ""
     looks: int = 0  # at whom commits wait for
     refuse_cut: bool = False

@@ -137,7 +137,7 @@ class World:
             bootstrap_token=node.token,
             probes=node.probes,
             fence=NodeFence(self, node.name),
-            way_out=NoEgress(),
+            egress=NoEgress(),
             heartbeats=node.heartbeats if self.heartbeats else NoHeartbeats(),
             clients=node.clients,
             pooler=WellPooler(),

@@ -55,7 +55,11 @@ def plain_decision(decision: Decision) -> PlainDecision:
 
 
 def _plain_action(action: Action) -> str:
-    values = {field.name: getattr(action, field.name) for field in fields(action) if field.repr}
+    values = {
+        field.metadata.get("alias", field.name): getattr(action, field.name)
+        for field in fields(action)
+        if field.repr
+    }
     arguments = (
         f"epoch={value.item.epoch}" if isinstance(value, LeaseSeen) else f"{name}={value!r}"
         for name, value in values.items()

@@ -12,7 +12,7 @@ from typing import Literal
 
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.monitoring.health import WELL, Health
-from failover_agent.core.replication.slots import NOTHING_TOLD, RetainedWal
+from failover_agent.core.replication.slots import NOTHING_RETAINED, RetainedWal
 from failover_agent.core.upgrade.upgrading import LeaseUpgrade, Upgrading
 from failover_agent.errors import AgentError
 
@@ -277,7 +277,8 @@ class EndpointRoutes:
     """The lease holder's routing plan for a reader or pooler endpoint."""
 
     vip: str
-    carriers: tuple[str, ...]  # nodes that must bind the address: current and possible targets
+    # the nodes that must bind the address: current and possible targets
+    vip_holders: tuple[str, ...] = field(metadata={"alias": "carriers"})
     zones: tuple[ZoneRoute, ...]
     keep_sessions: tuple[str, ...] = ()  # nodes whose sessions go on when the routes move (R3)
 
@@ -296,7 +297,8 @@ class NodeReport:
     reaches_ec2: bool = False
     reads_store: bool = True  # it read the lease recently
     nofailover: bool = False
-    stands_back: bool = False  # in cooldown: nofailover is temporary, and it still acknowledges commits
+    # `nofailover` is temporary, after a failure; the node still acknowledges commits
+    in_cooldown: bool = field(default=False, metadata={"alias": "stands_back"})
     priority: int = 0
     version: str = ""
     serving: bool = False  # primary, and its gate is open to clients, unless they are `withheld`
@@ -310,14 +312,18 @@ class NodeReport:
     rejoins: bool = False  # running a destructive step, with the holder's grant (N5)
     sync: SyncProgress | None = None  # from the holder, in a synchronous mode
     health: Health = WELL
-    noted: int = 0  # the epoch that the asking holder stated, recorded before this report was built (F6)
-    kept: RetainedWal = NOTHING_TOLD  # its retained WAL and slots
+    # the epoch that the requesting holder stated, recorded before this report was built (F6)
+    acknowledged_epoch: int = field(default=0, metadata={"alias": "noted"})
+    kept: RetainedWal = NOTHING_RETAINED  # its retained WAL and slots
     promised: int = 0  # the epoch whose holder it promised not to claim (P1); 0: none
     paused: bool = False  # according to the lease as it last read it
-    way_out: EgressState = ""  # the state of its own egress (W1)
+    # the state of the node's own egress (W1)
+    egress: EgressState = field(default="", metadata={"alias": "way_out"})
     suspects_after_s: float = 0.0  # it suspects a silent holder no sooner than this (F6); 0: not reported
-    carries: tuple[str, ...] | None = None  # addresses bound at the holder's request; None: older agent
-    led: tuple[EndpointRoutes, ...] = ()  # from the holder
+    # the virtual IPs that it has bound at the holder's request; None: older agent
+    bound_vips: tuple[str, ...] | None = field(default=None, metadata={"alias": "carries"})
+    # the routing plans of the reader and pooler endpoints; set only by the holder
+    routes: tuple[EndpointRoutes, ...] = field(default=(), metadata={"alias": "led"})
     forwards: bool = False  # it passes on packets of other nodes' sessions (R3)
     pooler: bool | None = None  # whether its connection pooler is healthy; None: it has none
     knows_schema: int = 3  # of the lease item

@@ -28,7 +28,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.monitoring.health import BALANCED, WELL, Health, Limits
 from failover_agent.core.regions.partner import PartnerView
-from failover_agent.core.replication.slots import NOTHING_TOLD, RetainedWal
+from failover_agent.core.replication.slots import NOTHING_RETAINED, RetainedWal
 from failover_agent.core.upgrade.upgrading import Upgrading
 
 
@@ -66,8 +66,10 @@ class Snapshot:
     lag_limit_bytes: int
     server: Server | Unknown
     lease: LeaseSeen | Unknown | None  # None: DynamoDB has no item
-    mine: HeldLease | None = None
-    heard: tuple[PeerReport, ...] = ()
+    # the lease, if this node holds it
+    held_lease: HeldLease | None = field(default=None, metadata={"alias": "mine"})
+    # each peer's last report, however old; see `fresh`
+    peer_reports: tuple[PeerReport, ...] = field(default=(), metadata={"alias": "heard"})
     slept_s: float = 0.0  # since the end of the last round, minus intended waits
     server_before: Server | None = None  # the last successful observation
     blind_s: float = 0.0  # for how long `server` has been Unknown
@@ -89,13 +91,16 @@ class Snapshot:
     bootstrap_token: bool = False
     adopts: str = ""  # the system identifier that the bootstrap token lets this node adopt
     half_rewound: bool = False  # a rewind began and did not end (N5)
-    standing: PromotionStatus = PromotionStatus.IN_LINE  # of this node's own last promotion (N2)
-    order: SwitchoverRequest | None = None
+    # the status of this node's own last promotion (N2)
+    promotion_status: PromotionStatus = field(default=PromotionStatus.IN_LINE, metadata={"alias": "standing"})
+    # an operator's switchover request that waits for the loop
+    switchover_request: SwitchoverRequest | None = field(default=None, metadata={"alias": "order"})
     pause_sent: bool = False  # in a lease write whose outcome is not known yet
     accepted_loss: int = 0  # the epoch whose data loss an operator accepted
     nofailover: bool = False
     replay_delay_min: int = 0  # of a delayed standby
-    stands_back: bool = False  # in cooldown after a failure: other nodes go first
+    # this node has just failed, so other nodes go first
+    in_cooldown: bool = field(default=False, metadata={"alias": "stands_back"})
     differs: str = ""  # how this node's data differs from the others', if it is marked (S12)
     priority: int = 0
     reaches_ec2: bool = False
@@ -104,8 +109,9 @@ class Snapshot:
     sync: SyncProgress = IN_PLACE
     fencing: Fencing = OFF
     fences: Fences = NOTHING_KNOWN
-    kept: RetainedWal = NOTHING_TOLD  # this node's retained WAL and slots
-    told: PacemakerRequest | None = None  # by Pacemaker, on this node; None: nothing yet
+    kept: RetainedWal = NOTHING_RETAINED  # this node's retained WAL and slots
+    # the role that Pacemaker last assigned to this node; None: none yet
+    pacemaker_request: PacemakerRequest | None = field(default=None, metadata={"alias": "told"})
     followed: int = 0  # the epoch whose holder this standby streamed from to the end
     archiving: Archiving | None = None  # of this node's primary, where it archives
     restoring: Restoring | None = None  # the last in-place restore request
@@ -125,7 +131,7 @@ class Snapshot:
 
     def fresh(self) -> Iterator[NodeReport]:
         """Return the peers' reports that are recent enough to count."""
-        return (h.report for h in self.heard if self.now - h.at <= self.timings.suspect_after_s)
+        return (h.report for h in self.peer_reports if self.now - h.at <= self.timings.suspect_after_s)
 
     def report_of(self, name: str) -> NodeReport | None:
         return next((r for r in self.fresh() if r.name == name), None)
@@ -228,7 +234,7 @@ class PublishIdentity:
 
 @dataclass(frozen=True, slots=True)
 class SwitchOver:
-    order: SwitchoverRequest
+    request: SwitchoverRequest = field(metadata={"alias": "order"})
 
 
 @dataclass(frozen=True, slots=True)

@@ -215,7 +215,7 @@ class Egress(Protocol):
     def is_open(self) -> bool:
         """True if the EC2 API is reachable from this node, whether or not the API is healthy."""
 
-    def look(self) -> NatsSeen | Unknown:
+    def observe(self) -> NatsSeen | Unknown:
         """Return the cluster's private route tables and NAT instances."""
 
     def default_route_target(self, table_id: str) -> str | Unknown:
@@ -297,7 +297,7 @@ class Peers(Protocol):
         """Have a member change a route for us while our lease lasts (R1). Unknown: refused, or no answer."""
 
     def forward(
-        self, name: str, order: OperatorRequest, within_s: float, *, again: bool
+        self, name: str, request: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
         """Forward an operator's request to the node that must act. For the response see `Agent.order`.
 

@@ -27,14 +27,14 @@ class InPlaceRestore(Protocol):
         Returns a time and an LSN after their last commit. Raises AgentError.
         """
 
-    def restore(self, order: Restoring, named: int, progress: Progress) -> None:
+    def restore(self, request: Restoring, named: int, progress: Progress) -> None:
         """Restore the backup's files over those of the stopped server. A delayed standby keeps its files.
 
         An interrupted call can be repeated; PostgreSQL cannot start until it completes. `named`: the highest
         timeline that a lease has named. Raises AgentError.
         """
 
-    def replay(self, order: Restoring, progress: Progress) -> None:
+    def replay(self, request: Restoring, progress: Progress) -> None:
         """Start or rejoin recovery, and return once it is paused at the target and verified.
 
         Raises RestoreFailed if retrying cannot help, and AgentError otherwise.

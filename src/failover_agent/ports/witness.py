@@ -15,21 +15,21 @@ def partition_key(cluster: str, partner: str) -> str:
 
 def read(store: LeaseStore) -> Witness | Unknown | None:
     """Read consistently. None: there is no such record."""
-    notes = store.records(KEY)
-    if isinstance(notes, Unknown):
-        return notes
-    note = notes.get(KEY)
-    if note is None:
+    records = store.records(KEY)
+    if isinstance(records, Unknown):
+        return records
+    record = records.get(KEY)
+    if record is None:
         return None
-    if not note.get("term", "").isdecimal() or note.get("ended") not in ("yes", "no"):
-        return Unknown(f"the witness's item cannot be read: {dict(note)}")
-    return Witness(int(note["term"]), note["ended"] == "yes")
+    if not record.get("term", "").isdecimal() or record.get("ended") not in ("yes", "no"):
+        return Unknown(f"the witness's item cannot be read: {dict(record)}")
+    return Witness(int(record["term"]), record["ended"] == "yes")
 
 
 def replace(store: LeaseStore, new: Witness, before: Witness | None) -> bool | Unknown:
     """Write `new` if the record is still `before`. False if it is not."""
-    return store.replace_record(KEY, _note(new), before=_note(before) if before else None)
+    return store.replace_record(KEY, _to_record(new), before=_to_record(before) if before else None)
 
 
-def _note(witness: Witness) -> dict[str, str]:
+def _to_record(witness: Witness) -> dict[str, str]:
     return {"term": str(witness.term), "ended": "yes" if witness.ended else "no"}

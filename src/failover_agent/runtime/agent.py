@@ -136,9 +136,12 @@ class Agent:
         if self.endpoint_router.endpoints:
             router = self.endpoint_router
             self._spawn("carriers", router.round, self.context.endpoints_waker, router.pause_s)
-        if self.context.way_out.kind:
+        if self.context.egress_watch.kind:
             self._spawn(
-                "way-out", self.context.way_out.round, threading.Event(), self.context.way_out.pause_s
+                "way-out",
+                self.context.egress_watch.round,
+                threading.Event(),
+                self.context.egress_watch.pause_s,
             )
         if self.context.generations.other:
             watch = self.context.generations.round
@@ -170,7 +173,7 @@ class Agent:
     def router_round(self) -> None:
         self.router.round()
         self.context.connection_reset.share_new_connections()
-        self.router.look_at_interface()
+        self.router.check_interface()
         self.context.unfencer.round()
         self.observer.reaches_ec2 = self.router.reaches_ec2()
 
@@ -217,11 +220,11 @@ class Agent:
         """
         self.context.sealer.record_contact(name)
         report = self.report_to_standby()
-        return replace(report, noted=self._noted(epoch))
+        return replace(report, acknowledged_epoch=self._acknowledged_epoch(epoch))
 
     def report_to_standby(self) -> NodeReport:
         """Return a report that lists the client connections, for a member that may reset them (R2)."""
-        return replace(self.report(), clients=self.context.connection_reset.told())
+        return replace(self.report(), clients=self.context.connection_reset.reported())
 
     def answer_heartbeat(self, name: str, heartbeat: Heartbeat) -> HeartbeatAnswer:
         """Answer a heartbeat. Records and checks the same as `report_to`, in the same order (F1, F6)."""
@@ -229,22 +232,22 @@ class Agent:
         sealer.record_contact(name)
         self.observer.receive_heartbeat(heartbeat)
         sealed, patience_s = sealer.sealed_version(), sealer.suspects_after_s()
-        return HeartbeatAnswer(self.context.me, self._noted(heartbeat.epoch), sealed, patience_s)
+        return HeartbeatAnswer(self.context.me, self._acknowledged_epoch(heartbeat.epoch), sealed, patience_s)
 
-    def _noted(self, epoch: int) -> int:
+    def _acknowledged_epoch(self, epoch: int) -> int:
         # In this order: the read that shows a claim's token has raised the epoch first (F7).
         if self.context.sealer.has_renounced(self.observer.item):
             return 0
         return epoch if self.observer.last_epoch == epoch else 0
 
     def _epoch_held(self) -> int:
-        mine = self.keeper.mine()
-        return mine.epoch if mine else 0
+        held_lease = self.keeper.held_lease()
+        return held_lease.epoch if held_lease else 0
 
     def _report_of(self, server: Server | Unknown) -> NodeReport:
         settings = self.context.settings
         is_primary = isinstance(server, Server) and server.state is ServerState.PRIMARY
-        never, stands_back = settings.nofailover or self._is_abandoned(), self.context.jobs.stands_back()
+        never, in_cooldown = settings.nofailover or self._is_abandoned(), self.context.jobs.in_cooldown()
         now, no_room = self.context.ports.clock.now(), self.context.jobs.no_room()
         report = NodeReport(
             name=settings.me.name,
@@ -252,13 +255,13 @@ class Agent:
             instance_id=settings.me.instance_id,
             server=server,
             epoch=self.observer.last_epoch,
-            holds_lease=self.keeper.mine() is not None,
+            holds_lease=self.keeper.held_lease() is not None,
             doing=self.context.jobs.doing(),
             reaches_ec2=self.router.reaches_ec2(),
             reads_store=self.observer.reads_store(),
-            nofailover=never or stands_back,
+            nofailover=never or in_cooldown,
             replay_delay_min=settings.replay_delay_min,
-            stands_back=stands_back and not never,
+            in_cooldown=in_cooldown and not never,
             priority=settings.priority,
             version=settings.version,
             serving=is_primary and self.keeper.holds(self.keeper.serving_epoch()),
@@ -267,17 +270,17 @@ class Agent:
             drained=self.context.drain.is_on,
             rejoins=bool(self.context.jobs.permit_from),
             sync=self._sync(is_primary),
-            incarnation=self.context.incarnation.told(),
+            incarnation=self.context.incarnation.reported(),
             sealed=self.context.sealer.sealed_version(),
             reads_open=self.keeper.gate.reads_open(now),
             health=self.context.health_monitor.health,
-            kept=self.context.slots.told,
+            kept=self.context.slots.retained_wal,
             promised=self.keeper.promises.epoch(),
             paused=bool(self.observer.item and self.observer.item.paused),
             suspects_after_s=self.context.sealer.suspects_after_s(),
-            way_out=self.context.way_out.reported(),
-            carries=self.endpoint_router.here,
-            led=self.endpoint_router.told,
+            egress=self.context.egress_watch.reported(),
+            bound_vips=self.endpoint_router.here,
+            routes=self.endpoint_router.plans,
             forwards=self.endpoint_router.forwards,
             pooler=self.endpoint_router.pooler,
             knows_schema=LEASE_SCHEMA_VERSION,
@@ -303,21 +306,21 @@ class Agent:
         return item is not None and not item.clients
 
     def _sync(self, is_primary: bool) -> SyncProgress | None:
-        mine = self.keeper.mine()
-        if mine is None or not is_primary or mine.item.mode == "async":
+        held_lease = self.keeper.held_lease()
+        if held_lease is None or not is_primary or held_lease.item.mode == "async":
             return None
         return self.context.sync_set.reported
 
     def _is_abandoned(self) -> bool:
-        return self.observer.standing is PromotionStatus.ABANDONED
+        return self.observer.promotion_status is PromotionStatus.ABANDONED
 
     def cluster(self) -> dict[str, object]:
         """Return the output of `failoverctl status --json`."""
-        found = cluster_status(self.context, self.observer, self.router, mine := self.report())
-        order = self.context.restores.order
-        found |= {"restore": order.plain() if order else None, "rule": self.loop.rule}
+        found = cluster_status(self.context, self.observer, self.router, own_report := self.report())
+        restoring = self.context.restores.request
+        found |= {"restore": restoring.plain() if restoring else None, "rule": self.loop.rule}
         found["restart_ttl_s"] = RESTART_TTL_S  # playbooks protect an agent without it by a pause (L8)
-        found["partner"] = partner_status(self.context, self.observer.item, mine)
+        found["partner"] = partner_status(self.context, self.observer.item, own_report)
         return found | {"problems": [error.fields() for error in self.problems()]}
 
     def problems(self) -> tuple[AgentError, ...]:
@@ -325,29 +328,29 @@ class Agent:
         seen = self.loop.seen
         found = problems(seen, self.context.settings.partition) if seen is not None else ()
         context = self.context
-        found = (*found, *context.fencer.problems(self.keeper.mine()), *context.unfencer.problems())
-        found = (*found, *self.router.problems(), *context.way_out.problems())
-        told = {(type(e).__name__, e.object, e.value): e for e in (*found, *context.journal.problems())}
-        return tuple(told.values())
+        found = (*found, *context.fencer.problems(self.keeper.held_lease()), *context.unfencer.problems())
+        found = (*found, *self.router.problems(), *context.egress_watch.problems())
+        unique = {(type(e).__name__, e.object, e.value): e for e in (*found, *context.journal.problems())}
+        return tuple(unique.values())
 
-    def vote(self, asked: Seal) -> str:
+    def vote(self, request: Seal) -> str:
         """Return why this node would refuse to seal, or "" if it would seal (F1)."""
-        return self.context.sealer.vote(asked)
+        return self.context.sealer.vote(request)
 
-    def seal(self, asked: Seal) -> Sealed:
+    def seal(self, request: Seal) -> Sealed:
         """Stop replicating from the old primary and return the end of WAL here. Raises AgentError."""
-        answer = self.context.sealer.seal(asked)
+        answer = self.context.sealer.seal(request)
         self.wake()  # it may be this node's turn to claim, so do not wait for the next poll
         return answer
 
-    def promise(self, asked: Promise) -> str:
+    def promise(self, request: Promise) -> str:
         """Promise the holder not to claim the lease. Return "", or the reason for refusing (P1)."""
 
         def seen() -> tuple[tuple[int, int], int, LeaseItem | None]:
             # In this order: a later epoch is read before it ends a seal, as in `report_to` (F6).
             return self.context.sealer.sealed_version(), self.observer.last_epoch, self.observer.item
 
-        return self.keeper.promise(asked, seen)
+        return self.keeper.promise(request, seen)
 
     def relay_write(self, asker: str, item: LeaseItem, only_if: Version) -> WriteOutcome:
         """Relay the holder's write of the lease item unchanged (P4). Raises PeerRefused."""
@@ -387,13 +390,15 @@ class Agent:
         """Handle a request from the local Pacemaker. Return an OCF exit code and the reason."""
         return answer(self.context, self.router, what, node)
 
-    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
+    def handle_request(self, request: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         """Execute or forward an operator request, and wait. Raises Impossible, LocalOnly or ValueError."""
-        command = command_for(order, [m.name for m in self.context.settings.members()])
+        command = command_for(request, [m.name for m in self.context.settings.members()])
         if command.only_here and from_member:
             raise LocalOnly
-        return command.give(CommandContext(self.context, order, self.loop.seen, self.observer.holder_name))
+        return command.give(CommandContext(self.context, request, self.loop.seen, self.observer.holder_name))
 
-    def order_from_partner(self, order: OperatorRequest) -> dict[str, object]:
+    def handle_partner_request(self, request: OperatorRequest) -> dict[str, object]:
         """Answer an agent of the partner, which may only look, or ask for a switchover (X5)."""
-        return answer_partner(self.context, order, self.report, partial(self.order, from_member=True))
+        return answer_partner(
+            self.context, request, self.report, partial(self.handle_request, from_member=True)
+        )

@@ -18,8 +18,10 @@ from failover_agent.runtime.context import AgentContext
 
 
 def may_archive(context: AgentContext, name: str) -> dict[str, object]:
-    order = context.restores.order
-    if order is not None and order.can_be_given_up and not order.by:  # no lease will ever name its timeline
+    restoring = context.restores.request
+    if (
+        restoring is not None and restoring.can_be_given_up and not restoring.by
+    ):  # no lease will ever name its timeline
         return _answer("the restored data is not verified")
     return _answer(why_not_archive(context.keeper.uncontested_lease(), name))
 
@@ -58,12 +60,16 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     `term`: of a cluster in a pair, else 0; the archive has a gap between two of its terms.
     `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
-    mine, item, order = context.keeper.uncontested_lease(), context.keeper.latest(), context.restores.order
-    why = why_not_back_up(mine)
-    if order is not None and not order.is_over:
+    held_lease, item, restoring = (
+        context.keeper.uncontested_lease(),
+        context.keeper.latest(),
+        context.restores.request,
+    )
+    why = why_not_back_up(held_lease)
+    if restoring is not None and not restoring.is_over:
         why = "an in-place restore is in progress"
-    went_back_at = order.ended_at if order else 0.0
-    epoch, serves = mine.epoch if mine else 0, bool(context.keeper.serving_epoch())
+    went_back_at = restoring.ended_at if restoring else 0.0
+    epoch, serves = held_lease.epoch if held_lease else 0, bool(context.keeper.serving_epoch())
     return _answer(why) | {
         "epoch": epoch,
         "serves": serves,
@@ -89,7 +95,7 @@ def _line(context: AgentContext) -> TimelineHistory | None:
         r.server for r in _holders(context, context.settings.timings.suspect_after_s) if _is_followed(r)
     ]
     lines = [line_of(s) for s in serving if isinstance(s, Server)]
-    is_standby = context.keeper.mine() is None or context.keeper.leading_epoch()
+    is_standby = context.keeper.held_lease() is None or context.keeper.leading_epoch()
     return lines[0] if len(lines) == 1 and is_standby else None
 
 

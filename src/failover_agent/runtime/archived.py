@@ -16,8 +16,8 @@ class LastArchived:
     def round(self, seen: Snapshot) -> None:
         """Update the last archived segment. It stays valid when the primary changes."""
         holder = serving_holder(seen)
-        told = holder.archiving if holder else seen.archiving
-        name = told.last_wal if told else ""
+        archiving = holder.archiving if holder else seen.archiving
+        name = archiving.last_wal if archiving else ""
         if is_segment(name):
             self.segment = name
         elif not self.segment and is_segment(name[:SEGMENT_LETTERS]):

@@ -56,7 +56,7 @@ def build_context(
         ports = replace(ports, store=RelayedStore(ports.store, ports.peers, workers, journal))
     keeper = _keeper(ports, settings, fresh_token, workers, journal, changed=waker.set)
     if settings.relay:
-        routes = RelayedRoutes(ports.routes, ports.peers, ports.clock, keeper.mine, journal)
+        routes = RelayedRoutes(ports.routes, ports.peers, ports.clock, keeper.held_lease, journal)
         ports = replace(ports, routes=routes)
     me = settings.me.name
     promotions = Promotions(me, ports.store, ports.state_files, ports.postgres, ports.clock, journal)
@@ -98,7 +98,7 @@ def build_context(
         verification=Verification(ports.state_files, journal),
         connection_reset=_connection_reset(ports, settings, journal),
         relay=relay,
-        way_out=_egress(ports, settings, journal, generations.has_clients),
+        egress_watch=_egress(ports, settings, journal, generations.has_clients),
         generations=generations,
         regions=_regions(ports, settings, keeper, workers, journal, wake=waker.set),
         pacemaker=pacemaker,
@@ -138,7 +138,7 @@ def _regions(
         members=ports.peers,
         keeper=keeper,
         clock=ports.clock,
-        notes=ports.run_files,
+        state_files=ports.run_files,
         workers=workers,
         journal=journal,
         margin_s=settings.timings.margin_s,
@@ -189,9 +189,9 @@ def _pacemaker_fence(
 def _egress(ports: Ports, settings: Settings, journal: Journal, repairs: Callable[[], bool]) -> EgressWatch:
     return EgressWatch(
         settings.me.name,
-        ports.way_out,
+        ports.egress,
         RepairRecords(ports.cluster_store or ports.store),
-        kind="" if settings.me.replica else settings.way_out,
+        kind="" if settings.me.replica else settings.egress_kind,
         peers=ports.peers,
         clock=ports.clock,
         remembered=ports.run_files,
@@ -225,7 +225,7 @@ def _keeper(
         store=ports.store,
         gate=ports.gate,
         clock=ports.clock,
-        notes=ports.run_files,
+        state_files=ports.run_files,
         fresh_token=fresh_token,
         journal=journal,
         changed=changed,
@@ -274,12 +274,12 @@ def _fencing(
     wake: Callable[[], None],
 ) -> tuple[Fencer, Unfencer, FenceForPacemaker]:
     for_pacemaker = _pacemaker_fence(ports, settings, pacemaker, journal)
-    notes = FenceRecords(ports.store, journal)
+    records = FenceRecords(ports.store, journal)
     fencer = Fencer(
         settings.me.name,
         settings.fencing,
         ports.fence,
-        notes,
+        records,
         keeper=keeper,
         clock=ports.clock,
         workers=workers,
@@ -290,7 +290,7 @@ def _fencing(
     unfencer = Unfencer(
         settings.fencing,
         ports.fence,
-        notes,
+        records,
         machines=frozenset(member.instance_id for member in (settings.me, *settings.others)),
         keeper=keeper,
         promoted=promotions.recorded,

@@ -56,12 +56,12 @@ class ConnectionReset:
         self._vips = frozenset(e.vip for e in endpoints)
         self._writers = frozenset(e.vip for e in endpoints if e.leads_to == "primary")
         self._copies = SynCopies(me.address, tuple(self._addresses.values()), tuple(sorted(self._vips)))
-        self._heard: dict[str, tuple[str, ...]] = {}  # each node's connections, as it last reported them
+        self._reported: dict[str, tuple[str, ...]] = {}  # each node's connections, as it last reported them
         self._primary: tuple[str, tuple[str, ...]] | None = None  # the same for the last that served
         self._failed: deque[tuple[str, frozenset[str]]] = deque()  # a node, and addresses that have left it
         self._series: list[_Series] = []
 
-    def told(self) -> tuple[str, ...]:
+    def reported(self) -> tuple[str, ...]:
         """Return the client connections for this node's report."""
         try:
             found = self._clients.connected(self._vips)
@@ -69,12 +69,12 @@ class ConnectionReset:
             self._journal.problem(LISTING, error)
             return ()
         self._journal.resolved(LISTING)
-        return connection_reset.told(found)
+        return connection_reset.encode(found)
 
     def update(self, seen: Snapshot) -> None:
-        for report in (heard.report for heard in seen.heard):
-            self._heard[report.name] = report.clients
-            if report.serving and seen.mine is None:
+        for report in (peer.report for peer in seen.peer_reports):
+            self._reported[report.name] = report.clients
+            if report.serving and seen.held_lease is None:
                 self._primary = (report.name, report.clients)
 
     def share_new_connections(self) -> None:
@@ -99,7 +99,7 @@ class ConnectionReset:
             self._begin(node, lines, self._writers, epoch, now)
         while self._failed:
             node, vips = self._failed.popleft()
-            if self._begin(node, self._heard.get(node, ()), vips, epoch, now):
+            if self._begin(node, self._reported.get(node, ()), vips, epoch, now):
                 for name in self._addresses.keys() - {node}:  # they still pass packets on to it
                     self._wake_peer(name)
         for series in self._series:

@@ -94,7 +94,7 @@ class Ports:
     bootstrap_token: BootstrapToken
     probes: Probes
     fence: Fence
-    way_out: Egress
+    egress: Egress
     heartbeats: Heartbeats
     clients: Clients
     pooler: Pooler
@@ -130,7 +130,7 @@ class Settings:
     fencing: Fencing = OFF
     failsafe: bool = True  # promises keep the gate open while DynamoDB is unavailable (P1)
     relay: bool = True  # peers relay the calls that the holder cannot make itself (P4)
-    way_out: EgressKind = ""  # egress of the private subnets; empty: not monitored
+    egress_kind: EgressKind = ""  # egress of the private subnets; empty: not monitored
     archive_accepts_repeats: bool = False  # True: segments that may be missing are archived again (N8)
     certificates: tuple[tuple[str, float], ...] = ()  # see `NodeReport`
     postgres_version: int = 0  # the major version
@@ -181,7 +181,7 @@ class AgentContext:
     verification: Verification
     connection_reset: ConnectionReset
     relay: Relay
-    way_out: EgressWatch
+    egress_watch: EgressWatch
     pacemaker: PacemakerRequests
     pacemaker_fence: FenceForPacemaker
     generations: Generations
@@ -244,7 +244,7 @@ class AgentContext:
     def renewed_through(self) -> str:
         """Return the peer that relays this node's lease renewals, or "" if none is needed (P4)."""
         store = self.ports.store
-        return store.through if isinstance(store, RelayedStore) and self.keeper.mine() else ""
+        return store.through if isinstance(store, RelayedStore) and self.keeper.held_lease() else ""
 
     def ask(self, name: str) -> PeerReport | None:
         answer = self.ports.peers.ask(name)

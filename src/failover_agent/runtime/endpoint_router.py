@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 
-from failover_agent.core.facts.node import i_am_primary, i_lead
+from failover_agent.core.facts.node import i_am_primary, i_am_the_standby_leader
 from failover_agent.core.model import (
     Endpoint,
     EndpointRoutes,
@@ -47,7 +47,7 @@ class EndpointRouter:
         self._context, self._seen, self._routes = context, seen, routes
         endpoints = () if settings.me.replica else settings.endpoints  # S11
         self.endpoints = tuple(x for x in endpoints if x.leads_to != "primary")
-        self.told: tuple[EndpointRoutes, ...] = ()  # while this node holds the lease
+        self.plans: tuple[EndpointRoutes, ...] = ()  # while this node holds the lease
         self.here: tuple[str, ...] | None = None  # their addresses bound on this node; None: not checked yet
         self.pooler: bool | None = None  # True if the local pooler is healthy; None: absent or unused
         self.forwards = True  # False once the kernel has refused to
@@ -72,7 +72,7 @@ class EndpointRouter:
         self._settled = True
         self._turn: int | None = None
         self._failed: dict[tuple[str, str], int] = {}  # (address, node without sessions) → routes to it
-        self.told = ()
+        self.plans = ()
 
     def expect_news(self) -> None:
         self._expects_news = True
@@ -118,8 +118,10 @@ class EndpointRouter:
     def pause_s(self) -> float:
         """Return the time until the next poll, or until a routed node would time out if that is sooner."""
         now = self._context.ports.clock.now()
-        led_to = {zone.node for led in self.told for zone in led.zones}
-        last = (at for (_, n), f in self._fitness.items() if n in led_to for at in (f.fit_at, f.heard_at))
+        targets = {zone.node for plan in self.plans for zone in plan.zones}
+        last = (
+            at for (_, n), f in self._fitness.items() if n in targets for at in (f.fit_at, f.last_contact_at)
+        )
         missed = (at + self._patience_s - now for at in last)
         return min([ROUND_S if self._settled else RETRY_S, *(s + EDGE_S for s in missed if s > 0)])
 
@@ -137,35 +139,35 @@ class EndpointRouter:
         holders = [h.report for h in reports.values() if h.report.holds_lease]
         holder = max(holders, key=lambda report: report.epoch, default=None)
         self._holder = holder.name if holder else self._holder
-        if holder is not None and holder.led:
-            self._remember(holder.led)
-            self._apply(holder.led)
+        if holder is not None and holder.routes:
+            self._remember(holder.routes)
+            self._apply(holder.routes)
 
-    def _remember(self, told: tuple[EndpointRoutes, ...]) -> None:
+    def _remember(self, plans: tuple[EndpointRoutes, ...]) -> None:
         """Keep the holder's view of the tables, so that this node can take over without reading them."""
-        for led in told:
-            known = (zone for zone in led.zones if zone.node in self._interfaces)
-            self._routes.assume(led.vip, {zone.table_id: self._interfaces[zone.node] for zone in known})
-            if any(zone.az for zone in led.zones):
-                self._zones = {zone.table_id: zone.az for zone in led.zones}
+        for plan in plans:
+            known = (zone for zone in plan.zones if zone.node in self._interfaces)
+            self._routes.assume(plan.vip, {zone.table_id: self._interfaces[zone.node] for zone in known})
+            if any(zone.az for zone in plan.zones):
+                self._zones = {zone.table_id: zone.az for zone in plan.zones}
                 self._zones_at = self._context.ports.clock.now() + ZONES_RETRY_S
 
-    def _apply(self, told: tuple[EndpointRoutes, ...]) -> None:
+    def _apply(self, plans: tuple[EndpointRoutes, ...]) -> None:
         """Forward packets and bind addresses as the holder says."""
         context, settings = self._context, self._context.settings
         addresses = {m.name: m.address for m in (settings.me, *settings.others)}
         addresses |= context.generations.addresses()
         try:
-            context.ports.addresses.forward(forwarding.plan(told, self.endpoints, settings.me, addresses))
+            context.ports.addresses.forward(forwarding.plan(plans, self.endpoints, settings.me, addresses))
             context.journal.resolved(FORWARDING)
             self.forwards = True
         except AgentError as error:
             context.journal.problem(FORWARDING, error)
             self.forwards = False
         context.generations.keeps_sessions = self.forwards and bool(self.pooler)
-        for led in told:
-            if any(led.vip == x.vip for x in self.endpoints):
-                self._set_bound(led.vip, wanted=context.me in led.carriers)
+        for plan in plans:
+            if any(plan.vip == x.vip for x in self.endpoints):
+                self._set_bound(plan.vip, wanted=context.me in plan.vip_holders)
 
     def _is_given_up(self, vip: str) -> bool:
         """True for a reader's address in a generation without the clients: its data may be stale."""
@@ -195,9 +197,9 @@ class EndpointRouter:
         """Count its silence from its last heartbeat, and not only from the takeover."""
         name, self._holder = self._holder, ""
         if name:
-            heard = e.Fitness(heard_at=self._context.sealer.heard_at(name))
+            fitness = e.Fitness(last_contact_at=self._context.sealer.last_contact_at(name))
             for kind in {x.leads_to for x in self.endpoints}:
-                self._fitness[kind, name] = self._sessions[kind, name] = heard
+                self._fitness[kind, name] = self._sessions[kind, name] = fitness
 
     def _route(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
         moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
@@ -214,8 +216,8 @@ class EndpointRouter:
             for endpoint, table in misrouted:
                 choice = choices[endpoint.vip, table]
                 if (endpoint, table) not in left:
-                    told = {"endpoint": endpoint.name, "table": table, "to": choice.node}
-                    self._context.journal.event("endpoint-led", **told, because=choice.because)
+                    values = {"endpoint": endpoint.name, "table": table, "to": choice.node}
+                    self._context.journal.event("endpoint-led", **values, because=choice.because)
             self._settled = not left
         again = [
             (endpoint, table)
@@ -226,44 +228,52 @@ class EndpointRouter:
         if again:
             self._move(again, choices, epoch)
         self._publish(moment, choices)
-        self._apply(self.told)
+        self._apply(self.plans)
         self._reset_connections()
 
     def _notice_turn(self) -> None:
         """Forget the routes on taking the clients: the other generation may have moved them unseen."""
-        mine = self._context.keeper.mine()
-        if mine is not None and mine.item.clients and self._turn not in (None, mine.item.turn):
+        held_lease = self._context.keeper.held_lease()
+        if (
+            held_lease is not None
+            and held_lease.item.clients
+            and self._turn not in (None, held_lease.item.turn)
+        ):
             for vip in (x.vip for x in self.endpoints):
                 self._routes.assume(vip, dict.fromkeys(self._routes.targets(vip), NOT_KNOWN))
-        self._turn = mine.item.turn if mine else self._turn
+        self._turn = held_lease.item.turn if held_lease else self._turn
 
     def _reset_connections(self) -> None:
         """Have a failed node's clients reset, as soon as their answers go to another node (R2)."""
         before = self._failed
-        self._failed = forwarding.failed(self.told, self._azs.keys() - {self._context.me})
+        self._failed = forwarding.failed(self.plans, self._azs.keys() - {self._context.me})
         for node, vips in forwarding.newly_left(before, self._failed).items():
             self._context.connection_reset.mark_failed(node, vips)
             self._context.routes_waker.set()
 
     def _update_fitness(self, now: float, reports: Mapping[str, PeerReport]) -> None:
         context, seen = self._context, self._seen()
-        if seen is not None and isinstance(seen.server, Server) and (i_am_primary(seen) or i_lead(seen)):
+        if (
+            seen is not None
+            and isinstance(seen.server, Server)
+            and (i_am_primary(seen) or i_am_the_standby_leader(seen))
+        ):
             since = now - 2 * self._patience_s
             self._ends = {at: end for at, end in self._ends.items() if at >= since}
             self._ends[seen.now] = seen.server.received_lsn
-        for name, heard in reports.items():
-            self._lags[name] = e.lag_of(heard.report.server, self._ends, heard.at)
-            if (has := heard.report.carries) is not None:
+        for name, peer in reports.items():
+            self._lags[name] = e.lag_of(peer.report.server, self._ends, peer.at)
+            if (has := peer.report.bound_vips) is not None:
                 self._lacking -= {(vip, name) for vip in has}
                 self._lacking |= {(x.vip, name) for x in self.endpoints if x.vip not in has}
             # Heartbeat replies are more frequent than reports, and a missing one triggers a poll at once.
-            at = max(heard.at, context.keeper.heartbeat_sent_at(name))
+            at = max(peer.at, context.keeper.heartbeat_sent_at(name))
             for kind in {x.leads_to for x in self.endpoints}:
-                why_not = e.why_not(kind, heard.report, self._lags[name], context.settings.lag_limit_bytes)
+                why_not = e.why_not(kind, peer.report, self._lags[name], context.settings.lag_limit_bytes)
                 self._fitness[kind, name] = e.remember(
                     self._fitness_of(kind, name), why_not, at, self._patience_s
                 )
-                ends = forwarding.why_no_sessions(kind, heard.report)
+                ends = forwarding.why_no_sessions(kind, peer.report)
                 self._sessions[kind, name] = e.remember(
                     self._sessions_of(kind, name), ends, at, self._patience_s
                 )
@@ -271,16 +281,16 @@ class EndpointRouter:
         for key in (key for key in self._fitness if key[1] in refusing):
             self._fitness[key] = e.excuse(self._fitness[key], now, self._patience_s, context.settings.timings)
             self._sessions[key] = forwarding.excuse(self._sessions_of(*key), now, self._patience_s)
-        mine = e.why_no_pool(self.pooler)
+        why_no_pool = e.why_no_pool(self.pooler)
         self._fitness["pool", context.me] = e.remember(
-            self._fitness_of("pool", context.me), mine, now, self._patience_s
+            self._fitness_of("pool", context.me), why_no_pool, now, self._patience_s
         )
 
     def _fitness_of(self, kind: str, name: str) -> e.Fitness:
-        return self._fitness.get((kind, name), e.Fitness(heard_at=self._began))
+        return self._fitness.get((kind, name), e.Fitness(last_contact_at=self._began))
 
     def _sessions_of(self, kind: str, name: str) -> e.Fitness:
-        return self._sessions.get((kind, name), e.Fitness(heard_at=self._began))
+        return self._sessions.get((kind, name), e.Fitness(last_contact_at=self._began))
 
     def _keeps_sessions(self, endpoint: Endpoint, c: e.Candidate, moment: e.Moment) -> bool:
         if c.is_primary:
@@ -371,12 +381,12 @@ class EndpointRouter:
     def _has_address(self, vip: str, node: str) -> bool:
         if node == self._context.me:
             return vip in self._context.ports.addresses.bound()
-        heard = self._context.ports.peers.reports().get(node)
-        return isinstance(heard, PeerReport) and vip in (heard.report.carries or ())
+        peer = self._context.ports.peers.reports().get(node)
+        return isinstance(peer, PeerReport) and vip in (peer.report.bound_vips or ())
 
     def _publish(self, moment: e.Moment, choices: Mapping[Target, e.Choice]) -> None:
         """Publish in this node's report which nodes should bind each address, and each zone's target."""
-        told = []
+        plans = []
         for endpoint in self.endpoints:
             zones, wanted = [], set()
             for table, interface in self._tables_with_choice(endpoint, choices):
@@ -395,5 +405,5 @@ class EndpointRouter:
                 holders, keep = tuple(sorted({zone.node for zone in zones} - {""})), ()
             elif endpoint.leads_to == "pool":
                 keep += self._context.generations.poolers()
-            told.append(EndpointRoutes(endpoint.vip, holders, tuple(zones), keep))
-        self.told = tuple(told)
+            plans.append(EndpointRoutes(endpoint.vip, holders, tuple(zones), keep))
+        self.plans = tuple(plans)

@@ -44,12 +44,14 @@ class PrimaryRouter:
         self.routes.read_if_due()
 
     def _notice_new_holder(self) -> None:
-        epoch, mine = self._context.keeper.routing_epoch(), self._context.keeper.mine()
-        if mine is not None and mine.item.turn != self._turn:  # the other generation moves the routes too
-            self._turn, self._epoch = mine.item.turn, 0
+        epoch, held_lease = self._context.keeper.routing_epoch(), self._context.keeper.held_lease()
+        if (
+            held_lease is not None and held_lease.item.turn != self._turn
+        ):  # the other generation moves the routes too
+            self._turn, self._epoch = held_lease.item.turn, 0
             self.routes.expect_changes()
-        if mine is not None and not mine.item.clients:
-            self._routed_epoch = mine.epoch  # routing them later is no phase of this takeover
+        if held_lease is not None and not held_lease.item.clients:
+            self._routed_epoch = held_lease.epoch  # routing them later is no phase of this takeover
         theirs = max(
             (h.report.epoch for h in self._context.peer_reports() if h.report.holds_lease), default=0
         )
@@ -66,13 +68,20 @@ class PrimaryRouter:
         context, epoch = self._context, self._epoch
         if not epoch:
             return
-        mine = context.settings.interface_id
+        own_interface = context.settings.interface_id
         context.workers.all(
             [
-                partial(self.routes.point, table, endpoint, mine, epoch, partial(self._is_bound, endpoint))
+                partial(
+                    self.routes.point,
+                    table,
+                    endpoint,
+                    own_interface,
+                    epoch,
+                    partial(self._is_bound, endpoint),
+                )
                 for endpoint in self._endpoints
                 for table, target in sorted(self.routes.targets(endpoint.vip).items())
-                if self.routes.take_repeat(endpoint.vip, table) or target != mine
+                if self.routes.take_repeat(endpoint.vip, table) or target != own_interface
             ]
         )
         self._reset_connections()
@@ -89,19 +98,21 @@ class PrimaryRouter:
 
     def _reset_connections(self) -> None:
         context = self._context
-        epoch, mine = context.keeper.serving_epoch(), context.settings.interface_id
-        is_routed = any(mine in self.routes.targets(endpoint.vip).values() for endpoint in self._endpoints)
+        epoch, own_interface = context.keeper.serving_epoch(), context.settings.interface_id
+        is_routed = any(
+            own_interface in self.routes.targets(endpoint.vip).values() for endpoint in self._endpoints
+        )
         context.connection_reset.round(epoch, context.ports.clock.now(), is_routed=is_routed)
 
-    def look_at_interface(self) -> None:
+    def check_interface(self) -> None:
         """Check periodically, on standbys too, whether EC2 would drop packets sent to a virtual IP here."""
         if self._context.ports.clock.now() >= self._interface_at:
             self.routes.in_background("read-interface", self._read_interface)
 
     def _read_interface(self) -> None:
-        now, mine = self._context.ports.clock.now(), self._context.settings.interface_id
+        now, own_interface = self._context.ports.clock.now(), self._context.settings.interface_id
         self._interface_at = now + CHECK_INTERFACE_S
-        answer = self._context.ports.routes.source_dest_check_on(mine)
+        answer = self._context.ports.routes.source_dest_check_on(own_interface)
         where = "reading the source/destination check"
         if isinstance(answer, Unknown):
             self._interface_at = now + IDLE_S
@@ -109,7 +120,7 @@ class PrimaryRouter:
             return
         self._context.journal.resolved(where)
         if answer != self._drops_strangers:
-            self._context.journal.event("source-dest-check", interface=mine, on=answer)
+            self._context.journal.event("source-dest-check", interface=own_interface, on=answer)
         self._drops_strangers = answer
         if answer:  # recheck soon, so that an operator's fix shows promptly
             self._interface_at = now + RECONCILE_S
@@ -131,7 +142,9 @@ class PrimaryRouter:
     def reaches_ec2(self) -> bool:
         """True if EC2 answered the last read, even by throttling it, and egress has not failed since."""
         failure = self.routes.failure
-        return (failure is None or is_throttled(failure)) and self._context.way_out.told() != "closed"
+        return (
+            failure is None or is_throttled(failure)
+        ) and self._context.egress_watch.egress_state() != "closed"
 
     @property
     def seen(self) -> Mapping[str, Mapping[str, str] | Unknown]:

@@ -61,10 +61,10 @@ class Generations:
         return item.clients if item else self.number == 1
 
     def round(self) -> None:
-        mine = self._keeper.mine()
-        if mine is None:
+        held_lease = self._keeper.held_lease()
+        if held_lease is None:
             return
-        if not mine.item.clients:
+        if not held_lease.item.clients:
             self.read_other()
         self.poll()
 
@@ -75,7 +75,11 @@ class Generations:
             self._journal.problem(READING, item)
             return item
         self._journal.resolved(READING)
-        if item and (mine := self._keeper.mine()) and may_take(self.number, mine.item, item):
+        if (
+            item
+            and (held_lease := self._keeper.held_lease())
+            and may_take(self.number, held_lease.item, item)
+        ):
             self.offer = item
             self._wake()
         return item
@@ -97,14 +101,18 @@ class Generations:
     def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
         """Send the order `turn` to a node of the other generation."""
         assert self.other is not None
-        order = OperatorRequest("turn", {**words, "from": self.number, "to": self.other.number})
-        return self.other.peers.forward(name, order, within_s, again=True)
+        request = OperatorRequest("turn", {**words, "from": self.number, "to": self.other.number})
+        return self.other.peers.forward(name, request, within_s, again=True)
 
-    def look(self) -> dict[str, object]:
+    def report(self) -> dict[str, object]:
         """Answer the other generation's poll. Before its first turn a new generation has no sessions."""
         item = self._keeper.latest()
         had_clients = item is not None and (item.clients or item.turn > 0)
-        return {"ok": True, "holds": bool(self._keeper.mine()), "pool": self.keeps_sessions and had_clients}
+        return {
+            "ok": True,
+            "holds": bool(self._keeper.held_lease()),
+            "pool": self.keeps_sessions and had_clients,
+        }
 
     def addresses(self) -> dict[str, str]:
         return {member.name: member.address for member in self.other.members} if self.other else {}
@@ -117,12 +125,14 @@ class Generations:
         item = self._keeper.latest()
         if self._clock.now() - self._polled_at > SILENT_S and item is not None and item.has_turns:
             return tuple(self.addresses())
-        return tuple(name for name in self.addresses() if self._said(name, "pool"))
+        return tuple(name for name in self.addresses() if self._reported(name, "pool"))
 
     def holder_first(self) -> list[str]:
         """Return the other generation's nodes: its holder, then those that answer, then the rest."""
-        return sorted(self.addresses(), key=lambda n: (not self._said(n, "holds"), not self._said(n, "ok")))
+        return sorted(
+            self.addresses(), key=lambda n: (not self._reported(n, "holds"), not self._reported(n, "ok"))
+        )
 
-    def _said(self, name: str, word: str) -> bool:
+    def _reported(self, name: str, word: str) -> bool:
         at, answer = self._answers.get(name, (0.0, {}))
         return bool(answer.get(word)) and self._clock.now() - at <= SILENT_S

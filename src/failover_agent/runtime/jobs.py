@@ -72,7 +72,7 @@ class Jobs:
         self._cooldown_until = self._clock.now() + COOLDOWN_S
         self.begin_backoff()
 
-    def stands_back(self) -> bool:
+    def in_cooldown(self) -> bool:
         return self._clock.now() < self._cooldown_until
 
     def start(self, name: str, job: Job) -> bool:

@@ -31,7 +31,7 @@ class Loop:
         self._executor = Executor(context, observer)
         self._round_ended = context.ports.clock.now()
         self._gate_checked = 0.0
-        self._turn_asked = 0.0
+        self._permit_renewed_at = 0.0
         self._forming = (0, 0.0)  # the last epoch that began with an empty sync set, and when that was seen
         self._hurries = False
         self._role = (0, "")  # the epoch and rule of the last calm round
@@ -42,7 +42,7 @@ class Loop:
     def round(self) -> None:
         clock = self._context.ports.clock
         began = clock.now()
-        seen = self._observer.look(began, slept_s=began - self._round_ended)
+        seen = self._observer.observe(began, slept_s=began - self._round_ended)
         self._context.pacemaker.round(seen)
         decision = decide(seen)
         self.rule, self.seen = decision.rule, seen
@@ -52,10 +52,10 @@ class Loop:
         self._context.sealer.update(seen)
         self._context.keeper.set_successors(could_claim_early([*seen.fresh()] if i_am_primary(seen) else ()))
         self._context.connection_reset.update(seen)
-        if seen.mine is None:
+        if seen.held_lease is None:
             self._context.sealer.end_or_keep_seal()
         self._context.readers.round(seen)
-        if seen.mine is None or seen.state() is not ServerState.PRIMARY:
+        if seen.held_lease is None or seen.state() is not ServerState.PRIMARY:
             self._context.sync_set.forget()
         self._context.rejoin_permit.round()
         for action in decision.actions:
@@ -65,11 +65,13 @@ class Loop:
                 self._context.journal.problem(f"rule {decision.rule}", error)
                 break  # the remaining actions depend on it
             self._context.journal.resolved(f"rule {decision.rule}")
-        if seen.mine is not None:  # ending a seal can wait until after the actions that clients wait for
+        if (
+            seen.held_lease is not None
+        ):  # ending a seal can wait until after the actions that clients wait for
             self._context.sealer.end_or_keep_seal()
         for command in COMMANDS.values():
             command.in_round(self._context, seen)
-        self._refuse_order_unless(decision.rule, seen.mine)
+        self._refuse_switchover_without_lease(decision.rule, seen.held_lease)
         try:
             self._spend_token(seen.lease)
             self._check_gate()
@@ -122,24 +124,24 @@ class Loop:
             return self.rule in CALM
         if not context.settings.timings.pulse_s or seen is None or self.rule not in CALM or seen.job:
             return False
-        if seen.mine is None:
+        if seen.held_lease is None:
             return self._observer.heartbeats.are_arriving(
                 context.ports.clock.now()
             ) and context.sealer.sealed_version() == (0, 0)
         others = [member.name for member in context.settings.others]
         return bool(others) and seen.sync.in_place and context.keeper.heartbeats_are_answered(others)
 
-    def _refuse_order_unless(self, rule: str, mine: HeldLease | None) -> None:
+    def _refuse_switchover_without_lease(self, rule: str, held_lease: HeldLease | None) -> None:
         """Refuse a switchover that this node cannot perform, instead of keeping it queued."""
-        order = self._context.pending.switchover()
-        if order is not None and mine is None:
+        request = self._context.pending.switchover()
+        if request is not None and held_lease is None:
             error = PeerRefused.about(
                 f"switchover by {self._context.me}",
                 value=f"this node does not hold the lease (current rule: {rule})",
                 expected="the lease holder",
                 hint="Run the command again when `failoverctl status` shows a node `running`.",
             )
-            self._context.pending.answer_switchover(order.number, error=error)
+            self._context.pending.answer_switchover(request.number, error=error)
 
     def _spend_token(self, lease: object) -> None:
         """Discard the bootstrap token once the lease has a system identifier: no more initdb (L6)."""
@@ -163,7 +165,7 @@ class Loop:
         if jobs.awaits_holders_wal and (item := context.keeper.latest()) and item.follows:
             jobs.permit_from = ""
         now, holder = context.ports.clock.now(), jobs.permit_from
-        is_due = now - self._turn_asked >= KEEP_TURN_S and not context.settings.me.replica
+        is_due = now - self._permit_renewed_at >= KEEP_TURN_S and not context.settings.me.replica
         if holder not in ("", context.me) and is_due:
-            self._turn_asked = now
+            self._permit_renewed_at = now
             context.ports.peers.ask_rejoin(holder)

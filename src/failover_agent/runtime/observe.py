@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from dataclasses import replace
 
-from failover_agent.core.facts.peers import WRONG_PRIMARY_S, i_start_for_somebody_else
+from failover_agent.core.facts.peers import WRONG_PRIMARY_S, i_start_with_the_wrong_upstream
 from failover_agent.core.failover.promotion import PromotionStatus
 from failover_agent.core.lease.heartbeats import Heartbeat
 from failover_agent.core.lease.suspicion import expires_at, is_suspected, suspects_after_s
@@ -37,7 +37,7 @@ class Observer:
         self.heartbeats = ReceivedHeartbeats(context.settings.timings.pulse_s)
         self.reaches_ec2 = False
         self._store_read_at = float("-inf")
-        self.standing = PromotionStatus.IN_LINE
+        self.promotion_status = PromotionStatus.IN_LINE
         self.last_epoch = 0
         self.holder_name = ""
 
@@ -45,7 +45,7 @@ class Observer:
     def item(self) -> LeaseItem | None:
         return self._context.keeper.last_seen
 
-    def look(self, round_began: float, slept_s: float) -> Snapshot:
+    def observe(self, round_began: float, slept_s: float) -> Snapshot:
         context, clock = self._context, self._context.ports.clock
         mark = context.jobs.mark()
         server = self._server()
@@ -64,8 +64,8 @@ class Observer:
             lag_limit_bytes=settings.lag_limit_bytes,
             server=server,
             lease=lease,
-            mine=context.keeper.mine(),
-            heard=self._heard(),
+            held_lease=context.keeper.held_lease(),
+            peer_reports=self._peer_reports(),
             slept_s=max(slept_s, now - round_began),
             server_before=self._server_before,
             blind_s=_lasts_s(self._blind_since, now),
@@ -85,12 +85,12 @@ class Observer:
             bootstrap_token=ports.bootstrap_token.present(),
             adopts=ports.bootstrap_token.adopts(),
             half_rewound=ports.state_files.load(HALF_REWOUND) is not None,
-            standing=self._standing(server, lease),
-            order=context.pending.switchover(),
+            promotion_status=self._promotion_status(server, lease),
+            switchover_request=context.pending.switchover(),
             pause_sent=context.keeper.may_be_paused(),
             accepted_loss=context.pending.accepted_loss,
             nofailover=settings.nofailover,
-            stands_back=context.jobs.stands_back(),
+            in_cooldown=context.jobs.in_cooldown(),
             priority=settings.priority,
             reaches_ec2=self.reaches_ec2,
             health=health,
@@ -98,11 +98,11 @@ class Observer:
             sync=context.sync_set.progress,
             fencing=settings.fencing,
             fences=context.fencer.fences,
-            kept=context.slots.told,
-            told=context.pacemaker.told,
+            kept=context.slots.retained_wal,
+            pacemaker_request=context.pacemaker.last_request,
             followed=context.pacemaker.followed,
             archiving=context.slots.archiving,
-            restoring=context.restores.order,
+            restoring=context.restores.request,
         )
         return context.upgrades.add_to(self._with_its_upstream(seen), settings.postgres_version)
 
@@ -110,12 +110,12 @@ class Observer:
         """Add this standby's relation to its primary: silence, wrong upstream, delay, operator requests."""
         lease, ticket = seen.lease, self._context.pending.open("region")
         if self._context.regions:
-            seen = self._context.regions.add_to(seen, ticket.order if ticket else None)
+            seen = self._context.regions.add_to(seen, ticket.request if ticket else None)
         return seen.but(
             may_claim_early=isinstance(lease, LeaseSeen) and self._context.sealer.may_claim_early(lease),
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
             replay_delay_min=self._context.settings.replay_delay_min,
-            unasked_s=self._context.restores.unheard_s(),
+            unasked_s=self._context.restores.since_contact_s(),
             differs=self._context.verification.differs,
             reinit_epoch=self._context.reinit.open_epoch(),
             reinit_single_copy=self._context.reinit.request.single_copy,
@@ -123,7 +123,7 @@ class Observer:
 
     def _time_wrong_primary(self, seen: Snapshot) -> float:
         """Return how long the server has been starting with the wrong upstream, if it lacks WAL; else 0."""
-        if not i_start_for_somebody_else(seen) or self._context.health_monitor.health.hung:
+        if not i_start_with_the_wrong_upstream(seen) or self._context.health_monitor.health.hung:
             self._wrong_primary_since = self._lacks_wal = None
             return 0.0
         if self._wrong_primary_since is None:
@@ -137,18 +137,20 @@ class Observer:
         return waiting_for_wrong_primary_s if self._lacks_wal else 0.0
 
     def _lease_seen(self) -> LeaseSeen | Unknown | None:
-        mine, clock = self._context.keeper.mine(), self._context.ports.clock
-        if mine is None:
+        held_lease, clock = self._context.keeper.held_lease(), self._context.ports.clock
+        if held_lease is None:
             return self._read()
         # the holder needs no read: its next conditional write detects any change
-        self._learn(mine.item)
-        return LeaseSeen(mine.item, clock.now(), clock.now())
+        self._learn(held_lease.item)
+        return LeaseSeen(held_lease.item, clock.now(), clock.now())
 
-    def _standing(self, server: Server | Unknown, lease: LeaseSeen | Unknown | None) -> PromotionStatus:
-        if (mine := self._context.keeper.mine()) is not None and not mine.item.follows:
+    def _promotion_status(
+        self, server: Server | Unknown, lease: LeaseSeen | Unknown | None
+    ) -> PromotionStatus:
+        if (held_lease := self._context.keeper.held_lease()) is not None and not held_lease.item.follows:
             return PromotionStatus.IN_LINE  # the holder's timeline is the cluster's by definition
-        self.standing = self._context.promotions.judge(server, lease)
-        return self.standing
+        self.promotion_status = self._context.promotions.judge(server, lease)
+        return self.promotion_status
 
     def _bound(self) -> bool:
         """True if a virtual IP is bound here. Unknown counts as bound, so that it gets removed."""
@@ -230,8 +232,8 @@ class Observer:
         return self._lease
 
     def _known_since(self, item: LeaseItem, received: float) -> float:
-        told_at = self.heartbeats.knows_since(item)
-        return received if told_at is None or told_at < self._ignore_before else told_at
+        announced_at = self.heartbeats.knows_since(item)
+        return received if announced_at is None or announced_at < self._ignore_before else announced_at
 
     def receive_heartbeat(self, heartbeat: Heartbeat) -> None:
         self.heartbeats.record(heartbeat, self._context.ports.clock.now())
@@ -252,7 +254,7 @@ class Observer:
             self._suspected_token = seen.item.token
             self._context.journal.phase("suspected", seen.item.epoch)
 
-    def _heard(self) -> tuple[PeerReport, ...]:
+    def _peer_reports(self) -> tuple[PeerReport, ...]:
         return tuple(h for h in self._context.peer_reports() if h.at >= self._ignore_before)
 
     def forget(self) -> None:
@@ -273,20 +275,23 @@ class Observer:
         if not isinstance(lease, LeaseSeen) or not is_suspected(lease, timings):
             return
         due_s = suspects_after_s(lease.item, timings)
-        left_s = self._context.sealer.heard_at(lease.item.last_holder) + due_s - clock.now()
+        left_s = self._context.sealer.last_contact_at(lease.item.last_holder) + due_s - clock.now()
         if 0 < left_s <= AHEAD_S:
             clock.wait(threading.Event(), left_s + EDGE_S)
 
     def pause_s(self, at_most_s: float) -> float:
         """Return the time to the next poll, or to when the lease can be claimed if that is sooner."""
         timings = self._context.settings.timings
-        if self._lease is None or self._context.keeper.mine() is not None:
+        if self._lease is None or self._context.keeper.held_lease() is not None:
             return at_most_s
-        now, heard_at = self._context.ports.clock.now(), self._context.sealer.heard_at(self.holder_name)
+        now, last_contact_at = (
+            self._context.ports.clock.now(),
+            self._context.sealer.last_contact_at(self.holder_name),
+        )
         # A missed renewal needs a read after the deadline; lost contact is judged when observation ends.
         due_s = suspects_after_s(self._lease.item, timings)
         token_at = max(self._lease.token_seen_at, self.heartbeats.token_since())
-        missed = max(token_at, heard_at - AHEAD_S) + due_s
+        missed = max(token_at, last_contact_at - AHEAD_S) + due_s
         moments = (expires_at(self._lease), missed)
         return min([at_most_s, *(moment - now + EDGE_S for moment in moments if moment > now)])
 

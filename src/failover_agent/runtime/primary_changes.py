@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from failover_agent.core import snapshot as s
 from failover_agent.core.facts.upgrading import no_epoch_has_begun_since
-from failover_agent.core.failover.election import on_the_line
+from failover_agent.core.failover.election import lsn_on_lease_timeline
 from failover_agent.core.model import LeaseSeen, Server
 from failover_agent.core.rules.rule import Decision
 from failover_agent.journal import Journal
@@ -33,23 +33,25 @@ def step_of(decision: Decision) -> str:
 
 def _operation(seen: s.Snapshot) -> dict[str, object]:
     """Describe the major upgrade or the restore that a claim completes. `stopped_at` is on our own clock."""
-    item, part, order = seen.item(), seen.upgrading, seen.restoring
+    item, part, restoring = seen.item(), seen.upgrading, seen.restoring
     if item and (plan := item.upgrade) and no_epoch_has_begun_since(seen):
         stopped_at = dict(part.times).get("stop") if part and part.plan == plan else None
         return {"from_version": plan.from_version, "to_version": plan.to_version, "stopped_at": stopped_at}
-    if order and order.is_half_made:
+    if restoring and restoring.is_half_made:
         return {
-            "restore_to": order.until,
-            "stopped_at": None if order.by else round(order.ordered_at, 4) or None,
+            "restore_to": restoring.until,
+            "stopped_at": None if restoring.by else round(restoring.ordered_at, 4) or None,
         }
     return {}
 
 
 class PrimaryChanges:
-    def __init__(self, journal: Journal, clock: Clock, heard_at: Callable[[str], float], save: Save) -> None:
+    def __init__(
+        self, journal: Journal, clock: Clock, last_contact_at: Callable[[str], float], save: Save
+    ) -> None:
         self._journal = journal
         self._clock = clock
-        self._heard_at = heard_at
+        self._last_contact_at = last_contact_at
         self._save = save
         self._previous: tuple[object, ...] = ()  # identifies the last round's decision
         self._held = 0  # the last epoch that this run of the agent held
@@ -66,10 +68,10 @@ class PrimaryChanges:
             self._journal.once("primary-change-not-logged", why=repr(error))
 
     def _log(self, seen: s.Snapshot, decision: Decision) -> None:
-        self._held = seen.mine.epoch if seen.mine is not None else self._held
+        self._held = seen.held_lease.epoch if seen.held_lease is not None else self._held
         step, item = step_of(decision), seen.item()
         epoch = (item.epoch if item else 0) if step == "claim" else self._held
-        previous, self._previous = self._previous, (decision.rule, epoch, seen.order)
+        previous, self._previous = self._previous, (decision.rule, epoch, seen.switchover_request)
         if not step or previous == self._previous:
             return
         if step == "give-up":
@@ -91,7 +93,7 @@ class PrimaryChanges:
             "offered_to": item.offered_to,
             "mode": item.mode,
             "stack": item.stack,
-            "behind_bytes": max(0, item.lsn - on_the_line(server, item))
+            "behind_bytes": max(0, item.lsn - lsn_on_lease_timeline(server, item))
             if isinstance(server, Server)
             else None,
             "last_seen_at": self._wall(last_seen) if math.isfinite(last_seen) else None,
@@ -101,7 +103,7 @@ class PrimaryChanges:
 
     def _last_seen(self, lease: LeaseSeen, beat_s: float) -> float:
         """Return the holder's last sign of life, or -inf. A renewal is read late, so contact is preferred."""
-        contact = self._heard_at(lease.item.last_holder)
+        contact = self._last_contact_at(lease.item.last_holder)
         return contact if contact >= lease.token_seen_at - beat_s else self._renewed_at
 
     def _watch_renewals(self, seen: s.Snapshot) -> None:
@@ -116,9 +118,9 @@ class PrimaryChanges:
 
     def _watch_successor(self, seen: s.Snapshot) -> None:
         """Log the end of a handover on the clock that saw its beginning."""
-        for heard in seen.heard if self._given_up else ():
-            if heard.report.serving and heard.report.epoch == self._given_up + 1:
-                self._journal.event("successor-seen", epoch=self._given_up, at=self._wall(heard.at))
+        for peer in seen.peer_reports if self._given_up else ():
+            if peer.report.serving and peer.report.epoch == self._given_up + 1:
+                self._journal.event("successor-seen", epoch=self._given_up, at=self._wall(peer.at))
                 self._given_up = 0
                 return
 

@@ -11,7 +11,7 @@ from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.ports import StateFiles
 
-NOTE = "reinit"
+STATE_FILE = "reinit"
 BEGINS_WITHIN_S = 60.0  # longer than a rejoin permit lasts; afterwards the request is dropped
 
 
@@ -24,18 +24,18 @@ class Request:
 
 
 class Reinit:
-    def __init__(self, notes: StateFiles, journal: Journal) -> None:
-        self._notes = notes
+    def __init__(self, state_files: StateFiles, journal: Journal) -> None:
+        self._state_files = state_files
         self._journal = journal
         self._lock = threading.Lock()
         self._waits_since: float | None = None
-        note = notes.load(NOTE) or {}
-        epoch = note.get("epoch")
+        saved = state_files.load(STATE_FILE) or {}
+        epoch = saved.get("epoch")
         self.request = Request(
             epoch if isinstance(epoch, int) else 0,
-            note.get("single_copy") is True,
-            str(note.get("step", "")),
-            str(note.get("why", "")),
+            saved.get("single_copy") is True,
+            str(saved.get("step", "")),
+            str(saved.get("why", "")),
         )
 
     def open_epoch(self) -> int:
@@ -47,7 +47,7 @@ class Reinit:
         """Record a new request. Raises AgentError."""
         with self._lock:
             request = Request(epoch, single_copy, "requested")
-            self._notes.save(NOTE, asdict(request))
+            self._state_files.save(STATE_FILE, asdict(request))
             self.request, self._waits_since = request, None
         self._journal.event("reinit", step="requested", epoch=epoch)
 
@@ -60,7 +60,7 @@ class Reinit:
             self.request = replace(self.request, step=step, why=failed_because)
             self._journal.event("reinit", step=step, why=failed_because)
             try:
-                self._notes.save(NOTE, asdict(self.request))
+                self._state_files.save(STATE_FILE, asdict(self.request))
             except AgentError as error:
                 self._journal.problem("recording the end of the rebuild", error)
 

@@ -9,84 +9,90 @@ from failover_agent.errors import AgentError, RestoreRefused
 from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, InPlaceRestore, StateFiles
-from failover_agent.runtime.carry_over import CarryOver
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.pacemaker.requests import PacemakerRequests
+from failover_agent.runtime.saved_roles import SavedRoles
 
-NOTE = "restoring"
+STATE_FILE = "restoring"
 RESUMING = "resuming failover after the restore"
 
 
 class Restores:
     def __init__(
-        self, notes: StateFiles, server: InPlaceRestore, keeper: LeaseKeeper, clock: Clock, journal: Journal
+        self,
+        state_files: StateFiles,
+        server: InPlaceRestore,
+        keeper: LeaseKeeper,
+        clock: Clock,
+        journal: Journal,
     ) -> None:
-        self.roles = CarryOver(notes, server, journal)
-        self._notes, self._keeper, self._clock, self._journal = notes, keeper, clock, journal
-        found = notes.load(NOTE)
-        self.order: Restoring | None = from_plain(found) if found else None  # the latest, finished or not
-        self._heard_at: float | None = None
+        self.roles = SavedRoles(state_files, server, journal)
+        self._state_files, self._keeper, self._clock, self._journal = state_files, keeper, clock, journal
+        found = state_files.load(STATE_FILE)
+        self.request: Restoring | None = from_plain(found) if found else None  # the latest, finished or not
+        self._last_contact_at: float | None = None
         self._taking = threading.Lock()
 
     def is_half_made(self) -> bool:
-        return self.order is not None and self.order.is_half_made
+        return self.request is not None and self.request.is_half_made
 
     def record_contact(self) -> None:
         """Record that the primary and its delayed standby have just communicated about the restore."""
-        self._heard_at = self._clock.now()
+        self._last_contact_at = self._clock.now()
 
-    def unheard_s(self) -> float:
+    def since_contact_s(self) -> float:
         """Return the time since that contact, or since this run first asked; 0 without such a restore."""
-        if self.order is None or not self.order.by or self.order.is_over:
+        if self.request is None or not self.request.by or self.request.is_over:
             return 0.0
         now = self._clock.now()
-        if self._heard_at is None:
-            self._heard_at = now
-        return now - self._heard_at
+        if self._last_contact_at is None:
+            self._last_contact_at = now
+        return now - self._last_contact_at
 
-    def take(self, order: Restoring) -> Restoring:
+    def take(self, request: Restoring) -> Restoring:
         """Save the primary's request. If it is a repeat, return the saved one with its progress."""
         with self._taking:
-            if self.order is not None and self.order.ordered_at == order.ordered_at:
-                return self.order
-            return self.note(order)
+            if self.request is not None and self.request.ordered_at == request.ordered_at:
+                return self.request
+            return self.save(request)
 
-    def advance(self, order: Restoring) -> Restoring:
+    def advance(self, request: Restoring) -> Restoring:
         """Save the progress of a restore job. Raises RestoreRefused if a newer request has replaced it."""
         with self._taking:
-            self.refuse_replaced(order)
-            return self.note(order)
+            self.refuse_replaced(request)
+            return self.save(request)
 
-    def refuse_replaced(self, order: Restoring) -> None:
-        if self.order is not None and self.order.ordered_at != order.ordered_at:
+    def refuse_replaced(self, request: Restoring) -> None:
+        if self.request is not None and self.request.ordered_at != request.ordered_at:
             raise RestoreRefused(
-                f"the restore to {order.until} was replaced", hint="No action is needed: the new one starts."
+                f"the restore to {request.until} was replaced",
+                hint="No action is needed: the new one starts.",
             )
 
     def replace(self, new: Restoring) -> bool:
         """Replace a restore that is not verified yet with `new`. True if replaced. Raises AgentError."""
         with self._taking:
-            old = self.order
+            old = self.request
             if old is None or not old.can_be_given_up:
                 return False
             left = {"left": old.left, "left_timeline": old.left_timeline, "left_lsn": old.left_lsn}
-            self.note(new.but(step="files", pauses=old.pauses, **left))
+            self.save(new.but(step="files", pauses=old.pauses, **left))
             return True
 
-    def note(self, order: Restoring) -> Restoring:
+    def save(self, request: Restoring) -> Restoring:
         """Save the restore's state durably. Raises AgentError."""
-        self._notes.save(NOTE, order.plain())
-        self.order = order
+        self._state_files.save(STATE_FILE, request.plain())
+        self.request = request
         self.roles.is_applied = False
-        if order.is_over:
+        if request.is_over:
             self.roles.end()
-        self._journal.event("restore", step=order.step, until=order.until, why=order.why)
-        return order
+        self._journal.event("restore", step=request.step, until=request.until, why=request.why)
+        return request
 
     def reapply_roles(self) -> None:
         """Give a promoted server the current roles, if its data was restored. Raises AgentError."""
         item = self._keeper.latest()
-        self.roles.apply(self.order, item.system_identifier if item else "")
+        self.roles.apply(self.request, item.system_identifier if item else "")
 
     def mark_done(self) -> None:
         """Mark the restore as done, because the lease names its timeline.
@@ -94,23 +100,25 @@ class Restores:
         Raises AgentError; no client may then be admitted, since a repeated restore would discard its writes.
         """
         self.reapply_roles()
-        if self.order is not None and self.order.step == "ready":
-            self.note(self.order.but(step="done", ended_at=self._clock.wall()))
+        if self.request is not None and self.request.step == "ready":
+            self.save(self.request.but(step="done", ended_at=self._clock.wall()))
 
     def abandon_after_clone(self) -> None:
         """Abandon an unfinished restore, because the data directory was cloned. Raises AgentError."""
-        if self.order is not None and self.order.is_half_made:
-            self.note(self.order.but(step="given up", pauses=False))
+        if self.request is not None and self.request.is_half_made:
+            self.save(self.request.but(step="given up", pauses=False))
 
     def leave(self) -> None:
         """Abandon the restore, so that this delayed standby follows the primary again. Raises AgentError."""
-        if self.order is not None and not self.order.is_over:
-            self.note(self.order.but(step="given up", pauses=False))
+        if self.request is not None and not self.request.is_over:
+            self.save(self.request.but(step="given up", pauses=False))
 
     def is_recent(self, within_s: float) -> bool:
         """True during a restore, and for this long after it is done."""
-        order = self.order
-        return order is not None and (not order.is_over or self._clock.wall() < order.ended_at + within_s)
+        request = self.request
+        return request is not None and (
+            not request.is_over or self._clock.wall() < request.ended_at + within_s
+        )
 
     def resume_failover(self, epoch: int, pacemaker: PacemakerRequests) -> bool:
         """End the pause, and return whether the lease shows that. Raises AgentError.
@@ -123,13 +131,13 @@ class Restores:
 
     def _close_if_overtaken(self, me: str) -> None:
         """End this node's request once another has the lease, so that it does not act on a later pause."""
-        order, item = self.order, self._keeper.latest()
-        if order is None or item is None or item.epoch <= order.epoch or item.last_holder == me:
+        request, item = self.request, self._keeper.latest()
+        if request is None or item is None or item.epoch <= request.epoch or item.last_holder == me:
             return
-        if order.step in ("ordered", "waits"):
-            self.advance(order.but(step="refused", why="another node has taken over", pauses=False))
-        elif order.pauses and order.step in ("done", "refused"):
-            self.advance(order.but(pauses=False))
+        if request.step in ("ordered", "waits"):
+            self.advance(request.but(step="refused", why="another node has taken over", pauses=False))
+        elif request.pauses and request.step in ("done", "refused"):
+            self.advance(request.but(pauses=False))
 
     def round(self, me: str, pacemaker: PacemakerRequests) -> None:
         """Resume failover once clients are admitted again, if the restore paused it."""
@@ -137,17 +145,17 @@ class Restores:
             self._close_if_overtaken(me)
         except AgentError as error:
             self._journal.problem(RESUMING, error)
-        order, mine = self.order, self._keeper.mine()
-        if order is None or not order.pauses or not order.is_over or mine is None:
+        request, held_lease = self.request, self._keeper.held_lease()
+        if request is None or not request.pauses or not request.is_over or held_lease is None:
             return
-        if order.step == "handed" and mine.epoch > order.epoch + 1:
-            self.note(order.but(pauses=False))  # the node that received the lease ended that pause
+        if request.step == "handed" and held_lease.epoch > request.epoch + 1:
+            self.save(request.but(pauses=False))  # the node that received the lease ended that pause
             return
-        if self._keeper.serving_epoch() != mine.epoch:
+        if self._keeper.serving_epoch() != held_lease.epoch:
             return
         try:
-            if not mine.item.paused or self.resume_failover(mine.epoch, pacemaker):
-                self.note(order.but(pauses=False))
+            if not held_lease.item.paused or self.resume_failover(held_lease.epoch, pacemaker):
+                self.save(request.but(pauses=False))
                 self._journal.resolved(RESUMING)
         except AgentError as error:
             self._journal.problem(RESUMING, error)

@@ -6,7 +6,7 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from failover_agent.core.facts.node import i_lead
+from failover_agent.core.facts.node import i_am_the_standby_leader
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.snapshot import Snapshot
@@ -34,9 +34,9 @@ class RoleMaintenance:
     def round(self, seen: Snapshot) -> None:
         """Start a pass if one is due."""
         now, upstream = self._clock.now(), ""
-        if i_lead(seen) and any(report.rejoins for report in seen.fresh()):
+        if i_am_the_standby_leader(seen) and any(report.rejoins for report in seen.fresh()):
             self._start(now, self._make_restartpoint)
-        if seen.mine is None or i_lead(seen):
+        if seen.held_lease is None or i_am_the_standby_leader(seen):
             holder = serving_holder(seen)
             upstream = holder.name if holder else ""
             if not upstream or self._follows(seen, now):

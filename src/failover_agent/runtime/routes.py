@@ -152,8 +152,8 @@ class Routes:
         try:
             if context.ports.clock.now() < retry_at or not is_bound():
                 return
-            mine = context.keeper.uncontested_lease()  # last, after anything that can take time
-            if mine is None or mine.epoch != epoch:
+            held_lease = context.keeper.uncontested_lease()  # last, after anything that can take time
+            if held_lease is None or held_lease.epoch != epoch:
                 return
             if not context.keeper.clients.are_ours():
                 return  # T1
@@ -162,7 +162,7 @@ class Routes:
             self._pause(target, failures + 1)
             context.journal.problem(where, error)
             if isinstance(error, RouteTableMissing):
-                self._note_deleted(table)
+                self._omit_deleted(table)
             return
         self.expect_changes()
         self._throttled.pop(target, None)
@@ -176,7 +176,7 @@ class Routes:
             self._changed.add(target)
         context.journal.resolved(where)
 
-    def _note_deleted(self, table: str) -> None:
+    def _omit_deleted(self, table: str) -> None:
         """Omit the table until the next read, unless it is the last, without which all would seem routed."""
         others = set(self._context.ports.routes.table_ids()) - {table}
         with self._lock:

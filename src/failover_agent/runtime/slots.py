@@ -8,13 +8,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from failover_agent.core.backup.archiving import Archiving
-from failover_agent.core.facts.node import i_lead
+from failover_agent.core.facts.node import i_am_the_standby_leader
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.failover.logical_loss import logical_slots_at_risk
 from failover_agent.core.model import PeerReport, Server, ServerState, Unknown
 from failover_agent.core.regions.partner import SLOT_OWNER
 from failover_agent.core.replication.slots import (
-    NOTHING_TOLD,
+    NOTHING_RETAINED,
     AdvanceSlot,
     Change,
     CreateSlot,
@@ -37,7 +37,7 @@ from primacy.common.threads import Workers
 EVERY_S = 2.0
 WHERE = "keeping replication slots"
 DROPPED = "The slot was dropped. Create it again in the writer; its consumer needs a new copy of the data."
-DROPPED_TOLD_S = 3600.0  # nothing shows that an operator has seen it
+DROPPED_REPORTED_S = 3600.0  # nothing shows that an operator has seen it
 
 
 class SlotKeeper:
@@ -48,24 +48,26 @@ class SlotKeeper:
         self._journal = journal
         self._passing = threading.Lock()
         self._passed_at = float("-inf")
-        self._heard_at: dict[str, float] = {}  # when each replica last answered
+        self._last_contact_at: dict[str, float] = {}  # when each replica last answered
         self._at_risk = ""
         self._unanswered = False
         self._given_up: dict[str, tuple[float, SlotGivenUp]] = {}  # when and why, by slot
-        self.told: RetainedWal = NOTHING_TOLD  # as last observed; empty while PostgreSQL is stopped
+        self.retained_wal: RetainedWal = (
+            NOTHING_RETAINED  # as last observed; empty while PostgreSQL is stopped
+        )
         self.archiving: Archiving | None = None  # likewise
 
     def round(self, seen: Snapshot, replicas: Mapping[str, PeerReport | Unknown]) -> None:
         """Start a pass if one is due."""
-        self._heard_at = {
-            name: heard.at if isinstance(heard, PeerReport) else self._heard_at.get(name, -math.inf)
-            for name, heard in replicas.items()
+        self._last_contact_at = {
+            name: peer.at if isinstance(peer, PeerReport) else self._last_contact_at.get(name, -math.inf)
+            for name, peer in replicas.items()
         }
         self._log_slots_at_risk(seen)
         if not isinstance(seen.server, Server) or seen.job:
             return
         if seen.server.state not in (ServerState.PRIMARY, ServerState.STANDBY):
-            self.told, self.archiving = NOTHING_TOLD, None
+            self.retained_wal, self.archiving = NOTHING_RETAINED, None
             return
         if self._clock.now() - self._passed_at < EVERY_S or not self._passing.acquire(blocking=False):
             return
@@ -95,7 +97,7 @@ class SlotKeeper:
             try:
                 self._postgres.change_slots(changes)
                 self._journal.resolved(WHERE)
-                self._note_given_up(seen, found, planned, names)
+                self._record_given_up(seen, found, planned, names)
             except AgentError as error:
                 self._journal.problem(WHERE, error)
             self._log_changes(changes)
@@ -103,10 +105,10 @@ class SlotKeeper:
             found = found if isinstance(again, Unknown) else again
         else:
             self._journal.resolved(WHERE)
-        self.told, self.archiving = found.kept, found.archiving
+        self.retained_wal, self.archiving = found.kept, found.archiving
         self._report_given_up(seen, found)
 
-    def _note_given_up(
+    def _record_given_up(
         self, seen: Snapshot, found: SlotsSeen, planned: Sequence[Change], given_up: set[str]
     ) -> None:
         """Remember each slot that was given up, until its consumer has moved it on."""
@@ -130,7 +132,7 @@ class SlotKeeper:
     def _report_given_up(self, seen: Snapshot, found: SlotsSeen) -> None:
         slots = {slot.name: slot for slot in found.kept.slots}
         for name, (at, error) in list(self._given_up.items()):
-            is_over = slots[name].active if name in slots else seen.now - at > DROPPED_TOLD_S
+            is_over = slots[name].active if name in slots else seen.now - at > DROPPED_REPORTED_S
             if is_over or not _is_paired(seen):
                 self._forget_given_up(name)
             else:
@@ -143,8 +145,8 @@ class SlotKeeper:
     def _changes(self, seen: Snapshot, found: SlotsSeen) -> tuple[Change, ...]:
         holder = serving_holder(seen)
         theirs = holder.kept if holder else None
-        silent_s = {name: seen.now - at for name, at in self._heard_at.items()}
-        leads, item = i_lead(seen), seen.item()
+        silent_s = {name: seen.now - at for name, at in self._last_contact_at.items()}
+        leads, item = i_am_the_standby_leader(seen), seen.item()
         replicas = replicas_served(replace(found, primary=found.primary or leads), silent_s, theirs)
         names = [*(member.name for member in seen.others), *replicas]
         if seen.partner is not None and _is_paired(seen):
@@ -155,9 +157,9 @@ class SlotKeeper:
         return plan(found, () if seen.me.replica else names, upstream, theirs, leads=leads)
 
     def _log_changes(self, changes: tuple[Change, ...]) -> None:
-        told = [_words(change) for change in changes if not isinstance(change, AdvanceSlot)]
-        if told:
-            self._journal.event("slots", changes="; ".join(told))
+        descriptions = [_words(change) for change in changes if not isinstance(change, AdvanceSlot)]
+        if descriptions:
+            self._journal.event("slots", changes="; ".join(descriptions))
 
     def _log_slots_at_risk(self, seen: Snapshot) -> None:
         """Log which logical slots a failover would lose, whenever that changes."""

@@ -16,8 +16,8 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.replication.lsn import show
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
-from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method
+from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
 from failover_agent.core.upgrade.summary import summary
 from failover_agent.runtime.archive import has_clients
 from failover_agent.runtime.context import AgentContext
@@ -26,12 +26,12 @@ from failover_agent.runtime.observe import Observer
 
 
 def cluster_status(
-    context: AgentContext, observer: Observer, router: PrimaryRouter, mine: NodeReport
+    context: AgentContext, observer: Observer, router: PrimaryRouter, own_report: NodeReport
 ) -> dict[str, object]:
-    heard = {**context.ports.peers.reports(), **context.replica_reports()}
-    reports: dict[str, NodeReport | Unknown] = {context.me: mine}
+    peers = {**context.ports.peers.reports(), **context.replica_reports()}
+    reports: dict[str, NodeReport | Unknown] = {context.me: own_report}
     for member in (*context.settings.others, *context.settings.replicas):
-        answer = heard.get(member.name, Unknown("not asked yet"))
+        answer = peers.get(member.name, Unknown("not asked yet"))
         reports[member.name] = answer.report if isinstance(answer, PeerReport) else answer
     epoch = max(r.epoch for r in reports.values() if isinstance(r, NodeReport))
     holders = [r.name for r in reports.values() if isinstance(r, NodeReport) and r.holds_lease]
@@ -39,7 +39,7 @@ def cluster_status(
     followed = _primary_server(reports)
     holder = holders[0] if len(holders) == 1 else ""
     kept = {m.name: r.kept for m in members if not m.replica and isinstance(r := reports[m.name], NodeReport)}
-    primary = kept.get(holder, NOTHING_TOLD)
+    primary = kept.get(holder, NOTHING_RETAINED)
     lost = {name: lost_by_promotion(primary, k) for name, k in kept.items() if name != holder}
     return {
         "cluster": context.settings.cluster,
@@ -62,12 +62,12 @@ def cluster_status(
         ],
         "endpoints": _endpoints(context, router, reports),
         "upgrade": summary(observer.item, (r for r in reports.values() if isinstance(r, NodeReport))),
-        "way_out": context.way_out.status(),
+        "way_out": context.egress_watch.status(),
         "archive": _archive(reports, holder),
         "fencing": {
             "method": context.settings.fencing.method,
             "when_unanswered": context.settings.fencing.when_unanswered,
-            "waits_for": [holder.name for holder in context.fencer.waits_for(context.keeper.mine())],
+            "waits_for": [holder.name for holder in context.fencer.waits_for(context.keeper.held_lease())],
             "fenced": sorted(context.unfencer.fenced),
         },
     }
@@ -95,8 +95,8 @@ def _sync(item: LeaseItem | None, reports: dict[str, NodeReport | Unknown]) -> d
     """Describe the sync set; None in async mode. `in_place` is None if the holder has not reported it."""
     if item is None or item.mode == "async":
         return None
-    told = [r.sync for r in reports.values() if isinstance(r, NodeReport) and r.sync is not None]
-    progress = told[0] if len(told) == 1 else None
+    reported = [r.sync for r in reports.values() if isinstance(r, NodeReport) and r.sync is not None]
+    progress = reported[0] if len(reported) == 1 else None
     return {
         "members": list(item.sync.members),
         "k": item.sync.k,
@@ -189,7 +189,9 @@ def state_of(report: NodeReport, server: Server, primary: Server | None) -> str:
     if report.doing:
         return report.doing
     if delayed_first(report.replay_delay_min, server):
-        has_diverged = primary and choose_way(server, server.received_lsn, primary) is RejoinMethod.REWIND
+        has_diverged = (
+            primary and choose_rejoin_method(server, server.received_lsn, primary) is RejoinMethod.REWIND
+        )
         return "not streaming" if has_diverged else "delayed"
     waits = {ServerState.PRIMARY: "not serving", ServerState.STANDBY: "not streaming"}
     return waits.get(server.state, server.state.value)
@@ -199,14 +201,14 @@ def _endpoints(
     context: AgentContext, router: PrimaryRouter, reports: dict[str, NodeReport | Unknown]
 ) -> list[dict[str, object]]:
     """List the endpoints: the primary's routes as seen from here, the others as the holder reports."""
-    heard = [r for r in reports.values() if isinstance(r, NodeReport)]
-    names = {r.interface_id: r.name for r in heard if r.interface_id}
-    holder = max((r for r in heard if r.holds_lease), key=lambda r: r.epoch, default=None)
-    led = {one.vip: one.zones for one in holder.led} if holder is not None else {}
-    azs = {zone.table_id: zone.az for zones in led.values() for zone in zones}
+    peers = [r for r in reports.values() if isinstance(r, NodeReport)]
+    names = {r.interface_id: r.name for r in peers if r.interface_id}
+    holder = max((r for r in peers if r.holds_lease), key=lambda r: r.epoch, default=None)
+    zones_by_vip = {one.vip: one.zones for one in holder.routes} if holder is not None else {}
+    azs = {zone.table_id: zone.az for zones in zones_by_vip.values() for zone in zones}
     rows: list[dict[str, object]] = []
     for endpoint in context.settings.endpoints:
-        zones = led.get(endpoint.vip, ())
+        zones = zones_by_vip.get(endpoint.vip, ())
         if endpoint.leads_to == "primary":
             seen = router.seen.get(endpoint.vip, Unknown("not read yet"))
             tables = {} if isinstance(seen, Unknown) else dict(sorted(seen.items()))

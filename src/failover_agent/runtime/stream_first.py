@@ -9,11 +9,11 @@ ASKS_AGAIN_S = 10.0
 
 class StreamFirst:
     def __init__(self) -> None:
-        self._since = self._asked_at = float("-inf")
+        self._since = self._requested_at = float("-inf")
 
     def lasts(self, now: float) -> bool:
         """True while streaming is still preferred. Call on each request for WAL that the primary has."""
-        if now - self._asked_at > ASKS_AGAIN_S:
+        if now - self._requested_at > ASKS_AGAIN_S:
             self._since = now
-        self._asked_at = now
+        self._requested_at = now
         return now - self._since < FIRST_S

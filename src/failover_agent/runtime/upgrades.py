@@ -17,17 +17,17 @@ from failover_agent.journal import Journal
 from failover_agent.json_values import decode, encode
 from failover_agent.ports import Clock, MajorUpgrade, StateFiles
 
-NOTE = "upgrading"
+STATE_FILE = "upgrading"
 SAVING = "saving the state of the upgrade"
 
 
 class Upgrades:
     def __init__(
-        self, me: str, port: MajorUpgrade | None, notes: StateFiles, clock: Clock, journal: Journal
+        self, me: str, port: MajorUpgrade | None, state_files: StateFiles, clock: Clock, journal: Journal
     ) -> None:
-        self._port, self._notes, self._clock, self._journal = port, notes, clock, journal
+        self._port, self._state_files, self._clock, self._journal = port, state_files, clock, journal
         self._lock = threading.RLock()
-        found = notes.load(NOTE)
+        found = state_files.load(STATE_FILE)
         self.part = _after_a_restart(me, decode(Upgrading, found)) if found else None  # finished or not
         self._taken_at = self._step_at = clock.now()
         self._was_committed = False
@@ -42,7 +42,7 @@ class Upgrades:
             self._save(part)
             self._taken_at = self._step_at = self._clock.now()
 
-    def note(self, begins: str = "", **changes: Any) -> Upgrading:
+    def save(self, begins: str = "", **changes: Any) -> Upgrading:
         """Save the changes durably, and the time at which `begins` began. Raises AgentError."""
         with self._lock:
             old = self.part
@@ -63,7 +63,7 @@ class Upgrades:
                 self._journal.event("upgrade", step="failed", why=why)
 
     def _save(self, part: Upgrading) -> None:
-        self._notes.save(NOTE, encode(part))
+        self._state_files.save(STATE_FILE, encode(part))
         before, self.part = self.part, part
         if before is None or (before.plan, before.step) != (part.plan, part.step):
             self._journal.event("upgrade", step=part.step, to_version=part.plan.to_version)
@@ -72,8 +72,8 @@ class Upgrades:
         """Add this node's part to the snapshot. `version`: of PostgreSQL, as configured."""
         if self.part is None and g.plan(seen) is None:
             return seen
-        if g.it_is_committed(seen) != self._was_committed:
-            self._was_committed, self._step_at = g.it_is_committed(seen), seen.now
+        if g.the_upgrade_is_committed(seen) != self._was_committed:
+            self._was_committed, self._step_at = g.the_upgrade_is_committed(seen), seen.now
         seen = seen.but(
             upgrading=self.part, upgrade_step_s=seen.now - self._step_at, postgres_version=version
         )
@@ -93,10 +93,10 @@ class Upgrades:
         part, plan = self.part, g.plan(seen)
         if part is not None and seen.upgrading is not None and seen.upgrading.plan == part.plan:
             self.fail(g.why_give_up(seen, seen.now - self._taken_at))
-        if plan is None or not g.it_is_committed(seen):
+        if plan is None or not g.the_upgrade_is_committed(seen):
             return
         try:
-            if seen.held_back and seen.mine is None:
+            if seen.held_back and seen.held_lease is None:
                 if part is None or (part.plan, part.step) != (plan, "held back"):
                     self.take(Upgrading(plan, step="held back"))
             elif self.is_open() and not g.i_run_the_old_version(seen) and part and part.plan == plan:
@@ -111,11 +111,11 @@ class Upgrades:
             holder is not None and holder.serving and (not holder.upgrading or holder.upgrading.is_over)
         )
         if serves:
-            self.note("serving", step="done", failure="")
+            self.save("serving", step="done", failure="")
         elif is_served and isinstance(seen.server, Server) and seen.server.streaming:
-            self.note(step="done", failure="")
-        elif seen.mine is not None:
-            self.note("promote" if i_am_a_standby(seen) or not g.no_epoch_has_begun_since(seen) else "start")
+            self.save(step="done", failure="")
+        elif seen.held_lease is not None:
+            self.save("promote" if i_am_a_standby(seen) or not g.no_epoch_has_begun_since(seen) else "start")
 
 
 def _after_a_restart(me: str, part: Upgrading) -> Upgrading:

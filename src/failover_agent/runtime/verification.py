@@ -15,31 +15,31 @@ MARK = "differs"
 
 
 class Verification:
-    def __init__(self, notes: StateFiles, journal: Journal) -> None:
-        self._notes = notes
+    def __init__(self, state_files: StateFiles, journal: Journal) -> None:
+        self._state_files = state_files
         self._journal = journal
         self._lock = threading.Lock()
         self.checkpointing = threading.Lock()
-        self.differs = str((notes.load(MARK) or {}).get("why", ""))  # how; empty: it is not marked
+        self.differs = str((state_files.load(MARK) or {}).get("why", ""))  # how; empty: it is not marked
 
     def mark(self, why: str) -> None:
         """Raises AgentError. The mark holds in this run even if its state file cannot be written."""
         with self._lock:
             self.differs = why
             self._journal.event("data-differs", why=why)
-            self._notes.save(MARK, {"why": why})
+            self._state_files.save(MARK, {"why": why})
 
     def clear(self, because: str) -> None:
         """Remove the mark, if there is one. Raises AgentError."""
         with self._lock:
             if self.differs:
-                self._notes.forget(MARK)
+                self._state_files.forget(MARK)
                 self.differs = ""
                 self._journal.event("data-differs-over", because=because)
 
     def request_after_rewind(self, at: float) -> None:
         """Request a check. The mark stays, because a rewind copies only what has changed."""
         try:
-            self._notes.save(VERIFY_DUE, {"rewound_at": at})
+            self._state_files.save(VERIFY_DUE, {"rewound_at": at})
         except AgentError as error:
             self._journal.problem("requesting the check after the rewind", error)

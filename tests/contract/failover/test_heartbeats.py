@@ -88,7 +88,7 @@ def test_every_member_hears_the_holder_and_is_heard(members: Members) -> None:
     wait_until(lambda: members.heard_of("db2", began) and members.heard_of("db3", began))
 
     answer, epoch, sent_at = members.answered[0]
-    assert (answer.noted, answer.sealed, answer.suspects_after_s, epoch) == (7, (0, 0), 1.6, 7)
+    assert (answer.acknowledged_epoch, answer.sealed, answer.suspects_after_s, epoch) == (7, (0, 0), 1.6, 7)
     assert began <= sent_at <= SystemClock().now()
     assert set(members.told["db2"]) == {("db1", HEARTBEAT)}
 

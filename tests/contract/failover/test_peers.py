@@ -108,7 +108,7 @@ class StubAgent(SealsNothing):
         self.asked.append(("rejoin", name))
         return self.grants
 
-    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
+    def handle_request(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         assert from_member
         self.asked.append((order.kind, str(next(iter(order.words.values())))))
         return self.outcome

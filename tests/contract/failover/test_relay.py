@@ -42,7 +42,7 @@ from tests.support.certificates import Authority
 from tests.support.seals import SealsNothing
 
 VIP = "172.16.52.1"
-NOBODY = "http://127.0.0.1:9"
+NO_QUORUM = "http://127.0.0.1:9"
 ADDRESSES = {"db1": "127.0.0.1", "db2": "127.0.0.2", "db3": "127.0.0.3"}
 MEMBERS = tuple(Member(name, address, "a", f"i-{name}") for name, address in ADDRESSES.items())
 ITEM = LeaseItem(
@@ -116,10 +116,10 @@ def way(server: MotoServer, tmp_path: Path) -> Iterator[Way]:
     ec2 = administrator("ec2", server.url)
     table_id, interfaces = route_table(ec2)
     good = DynamoLeaseStore(dynamodb_client(server.url), table=TABLE, cluster="primacy", request_timeout_s=30)
-    cut = DynamoLeaseStore(dynamodb_client(NOBODY, 1), table=TABLE, cluster="primacy", request_timeout_s=1)
+    cut = DynamoLeaseStore(dynamodb_client(NO_QUORUM, 1), table=TABLE, cluster="primacy", request_timeout_s=1)
     good_routes = Ec2RouteTables(lambda: ec2, table_ids=[table_id], request_timeout_s=30)
     cut_routes = Ec2RouteTables(
-        lambda: client("ec2", NOBODY, 1), table_ids=[table_id], request_timeout_s=0.25
+        lambda: client("ec2", NO_QUORUM, 1), table_ids=[table_id], request_timeout_s=0.25
     )
     report = NodeReport("db2", "a", "i-db2", Server(ServerState.STANDBY), 4, False, reaches_ec2=True)
     carrier = Carrier(Relay(good, good_routes, frozenset({VIP}), clock), report)

@@ -75,14 +75,14 @@ def test_only_the_clusters_own_nat_instances_are_seen_and_who_is_behind_which_ta
         RouteTableId=vpc.table, DestinationCidrBlock=EVERYWHERE, NetworkInterfaceId=vpc.interface
     )
 
-    seen = way_out.look()
+    seen = way_out.observe()
 
     assert not isinstance(seen, Unknown)
     assert seen.tables == (Table(vpc.table, vpc.interface, ("db1",), vpc.zone),)
     assert seen.nats == (Nat("nat-a", vpc.interface, vpc.zone),)
 
     vpc.ec2.stop_instances(InstanceIds=[vpc.nat])
-    seen = way_out.look()
+    seen = way_out.observe()
     assert not isinstance(seen, Unknown)
     assert seen.nats == (Nat("nat-a", vpc.interface, vpc.zone, running=False),)
 
@@ -104,7 +104,7 @@ def test_a_default_route_is_replaced_and_never_made(vpc: Vpc) -> None:
 def test_a_deleted_table_does_not_hide_the_others(vpc: Vpc) -> None:
     egress = vpc.way_out(vpc.table, "rtb-00000000")
 
-    assert [table.table_id for table in egress.look().tables] == [vpc.table]
+    assert [table.table_id for table in egress.observe().tables] == [vpc.table]
     assert isinstance(egress.default_route_target("rtb-00000000"), Unknown)
 
 
@@ -119,7 +119,7 @@ def test_a_way_is_open_where_a_connection_comes_about_whatever_the_api_says() ->
             request_timeout_s=0.5,
         )
         assert way_out.is_open()
-        assert isinstance(way_out.look(), Unknown)
+        assert isinstance(way_out.observe(), Unknown)
         assert way_out.is_open()
     assert not way_out.is_open()
 
@@ -130,11 +130,11 @@ def test_a_nat_instance_is_probed_only_while_no_table_points_to_it(vpc: Vpc) -> 
     ]
     vpc.silent.add(interface["PrivateIpAddress"])
 
-    unused = vpc.way_out().look()
+    unused = vpc.way_out().observe()
     vpc.ec2.create_route(
         RouteTableId=vpc.table, DestinationCidrBlock=EVERYWHERE, NetworkInterfaceId=vpc.interface
     )
-    used = vpc.way_out().look()
+    used = vpc.way_out().observe()
 
     assert not isinstance(unused, Unknown)
     assert not isinstance(used, Unknown)

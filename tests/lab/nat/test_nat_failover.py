@@ -7,7 +7,7 @@ import time
 import pytest
 
 from failover_agent.core.network.nat import WELL_S
-from failover_agent.runtime.egress.watch import LOOK_REPAIRED_S
+from failover_agent.runtime.egress.watch import POLL_REPAIRED_S
 from rehearsal.aws import nat_of
 from rehearsal.cluster import Cluster
 from rehearsal.scenarios.disturbances import disturb, problems_told
@@ -43,7 +43,7 @@ def test_no_route_returns_to_a_nat_instance_until_it_has_power_again(cluster: Cl
     lab.fault("crash", own)
     try:
         wait_for("a route to another NAT instance", lambda: nat_of(lab, primary) != own, BACK_S)
-        until = time.monotonic() + WELL_S + 2 * LOOK_REPAIRED_S  # by then it would count as healthy
+        until = time.monotonic() + WELL_S + 2 * POLL_REPAIRED_S  # by then it would count as healthy
         while time.monotonic() < until:
             assert nat_of(lab, primary) != own
             time.sleep(1)

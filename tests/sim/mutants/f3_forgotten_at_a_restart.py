@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="F3",
     wrong="a restarted agent does not reapply its seal",
     function=Sealer.begin,
-    text="_from_note(note) if note is not None else None",
+    text="_from_state_file(saved) if saved is not None else None",
     instead="None",
 )

@@ -15,6 +15,6 @@ MUTANT = Mutant(
         wrong="",
         function=LeaseState.unchallenged_until,
         text="if pending else []",
-        instead="if pending and mine.item.suspect_after_s < mine.item.ttl_s else []",
+        instead="if pending and held_lease.item.suspect_after_s < held_lease.item.ttl_s else []",
     ),
 )

@@ -6,7 +6,7 @@ MUTANT = Mutant(
     rule="P1",
     wrong="a sealed member promises while its claim is pending, then acts on the claim",
     function=LeaseKeeper.promise,
-    text="lease.mine is None and lease.pending is not None",
+    text="lease.held_lease is None and lease.pending is not None",
     instead="False",
     also=Mutant("P1", "", Agent.promise, "self.context.sealer.sealed_version()", "(0, 0)"),
 )

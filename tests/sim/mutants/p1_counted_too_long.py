@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="P1",
     wrong="the holder relies on a promise after it has expired",
     function=promises.promised_until,
-    text="asked_at + ttl_s - margin_s",
-    instead="asked_at + 2 * ttl_s",
+    text="sent_at + ttl_s - margin_s",
+    instead="sent_at + 2 * ttl_s",
 )

@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="R1",
     wrong="a deposed holder sends a route change that it decided on earlier",
     function=Routes.point,
-    text="if mine is None or mine.epoch != epoch",
+    text="if held_lease is None or held_lease.epoch != epoch",
     instead="if False",
 )

@@ -12,7 +12,7 @@ MUTANT = Mutant(
         rule="R1",
         wrong="and that is not rechecked before the call",
         function=EndpointRouter._has_address,
-        text="isinstance(heard, PeerReport) and",
+        text="isinstance(peer, PeerReport) and",
         instead="True or",
     ),
 )

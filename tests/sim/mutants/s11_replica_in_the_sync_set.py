@@ -5,7 +5,7 @@ from tests.sim.mutants import Mutant
 MUTANT = Mutant(
     rule="S11",
     wrong="a replica that streams joins the sync set",
-    function=Observer.look,
+    function=Observer.observe,
     text="others=settings.others",
     instead="others=(*settings.others, *settings.replicas)",
     also=Mutant(
@@ -13,6 +13,6 @@ MUTANT = Mutant(
         wrong="",
         function=SyncSetManager._fits,
         text="report = seen.report_of(name)",
-        instead="report = seen.report_of(name)\n    if 'read' in name: return name in looked.flushed",
+        instead="report = seen.report_of(name)\n    if 'read' in name: return name in observed.flushed",
     ),
 )

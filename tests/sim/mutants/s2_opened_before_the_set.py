@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="S2",
     wrong="the gate opens before the sync set is established",
     function=Executor._may_open,
-    text='return is_open or progress.in_place or mine.item.mode == "async"',
+    text='return is_open or progress.in_place or held_lease.item.mode == "async"',
     instead="return True",
 )

@@ -6,5 +6,5 @@ MUTANT = Mutant(
     wrong="the lease item and its pending write are read at different times",
     function=SyncSetManager._round,
     text="self._keeper.lease_and_pending()",
-    instead="seen.mine, self._keeper.has_pending_write()",
+    instead="seen.held_lease, self._keeper.has_pending_write()",
 )

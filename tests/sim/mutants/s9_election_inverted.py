@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="S9",
     wrong="the node with the least WAL is elected",
     function=election._rank,
-    text="-on_the_line(c.server, lease)",
-    instead="on_the_line(c.server, lease)",
+    text="-lsn_on_lease_timeline(c.server, lease)",
+    instead="lsn_on_lease_timeline(c.server, lease)",
 )

@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="W2",
     wrong="a table is routed to a NAT instance that the repairing node does not use",
     function=nat.decide,
-    text="mine = my_nat(seen)",
-    instead="mine = my_nat(seen) and seen.nats[-1]",
+    text="own_nat = my_nat(seen)",
+    instead="own_nat = my_nat(seen) and seen.nats[-1]",
 )

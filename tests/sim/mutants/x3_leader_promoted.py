@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 MUTANT = Mutant(
     rule="X3",
     wrong="a standby leader acts as the holder of a primary's lease",
-    function=node.the_lease_is_mine,
-    text=" and not s.mine.item.follows",
+    function=node.i_hold_the_lease,
+    text=" and not s.held_lease.item.follows",
     instead="",
 )

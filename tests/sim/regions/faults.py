@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from failover_agent.core.model import ServerState
-from failover_agent.core.replication.quorum import NOBODY
+from failover_agent.core.replication.quorum import NO_QUORUM
 from tests.sim.faults import Faults
 from tests.sim.faults_network import Undo
 from tests.sim.host import Host
@@ -108,7 +108,7 @@ class RegionFaults:
                 False,
                 False,
             )
-            pg.written = NOBODY
+            pg.written = NO_QUORUM
             pg.has_slots.clear()
             host.state_files.pages.clear()
         return undo

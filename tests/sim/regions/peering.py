@@ -48,7 +48,7 @@ class PartnerPeers:
             assert target.life is not None
             assert target.life.agent is not None
             try:
-                return target.life.agent.order_from_partner(order)
+                return target.life.agent.handle_partner_request(order)
             except AgentError as error:
                 return Unknown(str(error.args[0]))
 

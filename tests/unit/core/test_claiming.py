@@ -43,7 +43,7 @@ def gathered(*seals: Sealed, ago_s: float = 0.0) -> CollectedSeals:
 
 
 BOTH = gathered(sealed("db2"), sealed("db3"))
-missing = following.but(others=(DB1, DB3), lease=SUSPECTED, heard=(DB3_STANDS_BY,))
+missing = following.but(others=(DB1, DB3), lease=SUSPECTED, peer_reports=(DB3_STANDS_BY,))
 ready = missing.but(gathered=BOTH)
 
 
@@ -56,8 +56,8 @@ def rule(s: Snapshot) -> str:
 
 def test_members_are_asked_once_the_primary_is_missed_on_both_ways() -> None:
     beaten = missing.but(lease=replace(SUSPECTED, token_seen_at=NOW - TIMES.suspect_after_s + 0.1))
-    heard = missing.but(heard=(DB3_STANDS_BY, report(DB1, PRIMARY, holds=True)))
-    heard_without_lease = missing.but(heard=(DB3_STANDS_BY, report(DB1, STANDBY)))
+    heard = missing.but(peer_reports=(DB3_STANDS_BY, report(DB1, PRIMARY, holds=True)))
+    heard_without_lease = missing.but(peer_reports=(DB3_STANDS_BY, report(DB1, STANDBY)))
 
     assert decide(missing).actions == (a.GatherSeals(SUSPECTED, ("db2", "db3")),)
     assert rule(heard_without_lease) == "campaign"
@@ -104,7 +104,7 @@ def test_it_goes_on_after_the_lease_ended_and_when_it_was_released() -> None:
 
 
 def test_only_who_was_heard_lately_is_asked_and_the_silent_are_named() -> None:
-    alone = decide(missing.but(heard=()))
+    alone = decide(missing.but(peer_reports=()))
 
     assert alone.actions == (a.GatherSeals(SUSPECTED, ("db2",)),)
     assert "db3: it does not answer" in alone.because
@@ -129,14 +129,14 @@ def test_seals_of_another_version_are_none() -> None:
 
 
 def test_seals_do_not_make_up_for_a_primary_that_is_heard_again() -> None:
-    assert rule(ready.but(heard=(DB3_STANDS_BY, report(DB1, PRIMARY, holds=True)))) == "following"
+    assert rule(ready.but(peer_reports=(DB3_STANDS_BY, report(DB1, PRIMARY, holds=True)))) == "following"
 
 
 def test_neither_the_lag_limit_nor_who_is_silent_or_still_starts_counts() -> None:
     far = ITEM.but(lsn=10**9)
     starting = report(DB3, Server(ServerState.STARTING, "s1", 1, 500, standby_signal=True))
     just_free = LeaseSeen(far.but(holder=None, released_by="db1"), NOW - 0.01, NOW)
-    lagging = ready.but(lease=just_free, others=(DB1, DB3), heard=(starting,))
+    lagging = ready.but(lease=just_free, others=(DB1, DB3), peer_reports=(starting,))
     plain = lagging.but(lease=replace(just_free, item=far.but(holder=None, mode="async", may_claim=())))
 
     assert rule(lagging) == "claim"
@@ -155,17 +155,19 @@ def test_the_most_advanced_claims_at_once_and_the_others_only_where_they_suffice
 def test_equals_claim_in_the_order_of_the_election_each_after_its_time() -> None:
     last_holders_zone = ready.but(others=(DB1, replace(DB3, az=DB1.az)))
     near = report(replace(DB3, az=DB1.az), STANDBY)
-    second = last_holders_zone.but(heard=(near,))
+    second = last_holders_zone.but(peer_reports=(near,))
     until = NOW + 2 * TIMES.poll_s
 
     assert rule(second) == "not-me"
     assert rule(second.but(now=until - 0.01)) == "not-me"
-    assert rule(second.but(now=until, lease=replace(SUSPECTED, read_at=until), heard=(near,))) == "claim"
+    assert (
+        rule(second.but(now=until, lease=replace(SUSPECTED, read_at=until), peer_reports=(near,))) == "claim"
+    )
 
 
 def test_equals_that_differ_in_name_alone_wait_for_nobody() -> None:
     """Else the one that has its seals first waits until the other has gathered the same ones."""
-    me_last = ready.but(me=DB3, others=(DB1, DB2), heard=(report(DB2, STANDBY),))
+    me_last = ready.but(me=DB3, others=(DB1, DB2), peer_reports=(report(DB2, STANDBY),))
 
     assert rule(me_last) == rule(ready) == "claim"
     assert rule(me_last.but(priority=-1)) == "not-me"

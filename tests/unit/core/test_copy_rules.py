@@ -25,7 +25,7 @@ def led_from(fork: int) -> dict[str, object]:
     lease = following.lease
     assert isinstance(lease, LeaseSeen)
     item = lease.item.but(timeline=3, history=history)
-    return {"heard": (report(DB1, primary, holds=True),), "lease": replace(lease, item=item)}
+    return {"peer_reports": (report(DB1, primary, holds=True),), "lease": replace(lease, item=item)}
 
 
 stopped = following.but(server=replace(BROKEN_OFF, history=(Fork(1, 400),)), **led_from(NEEDS - 1))
@@ -47,7 +47,7 @@ def test_a_server_that_starts_for_nobody_is_stopped_only_while_another_node_serv
     for_nobody = waiting.but(server=replace(STARTING, upstream=""))
 
     assert decide(for_nobody).rule == "start-anew"
-    assert decide(for_nobody.but(heard=())).actions == ()
+    assert decide(for_nobody.but(peer_reports=())).actions == ()
 
 
 def test_a_copy_that_lacks_wal_which_the_primarys_line_never_had_is_cloned() -> None:
@@ -72,4 +72,4 @@ def test_a_copy_whose_own_end_was_not_read_is_not_cloned_for_that() -> None:
 
 
 def test_a_copy_is_cloned_only_while_another_node_serves() -> None:
-    assert a.Clone not in {type(x) for x in decide(stopped.but(heard=())).actions}
+    assert a.Clone not in {type(x) for x in decide(stopped.but(peer_reports=())).actions}

@@ -11,7 +11,7 @@ ITEM = LeaseItem("c", "s1", Holder("db1", "i-1", "n"), 7, "t", 6, 1, 500)
 LAG_LIMIT = 100
 # In the order of their weight: the better value, and the worse.
 CRITERIA = {
-    "stands_back": (False, True),
+    "in_cooldown": (False, True),
     "received_lsn": (500, 450),
     "differs": (False, True),
     "full": (False, True),
@@ -43,7 +43,7 @@ def test_the_first_criterion_that_differs_decides_whatever_the_later_ones_say(cr
     ("change", "is_elected"),
     [
         ({}, True),
-        ({"stands_back": True, "full": True, "differs": True}, True),
+        ({"in_cooldown": True, "full": True, "differs": True}, True),
         ({"server": replace(STANDBY, received_lsn=400)}, True),
         ({"server": replace(STANDBY, received_lsn=399)}, False),
         ({"server": replace(STANDBY, system_identifier="s2")}, False),

@@ -29,9 +29,9 @@ NOW, PATIENCE_S = 1000.0, 2.0
 READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
 POOL = Endpoint("pool", "172.16.52.3", 9999, "pool")
 MOMENT = Moment(NOW, PATIENCE_S)
-FIT = Fitness(heard_at=NOW, fit_at=NOW, since=NOW - CALM_S)
-SILENT = Fitness(heard_at=NOW - PATIENCE_S - 0.1, fit_at=NOW - PATIENCE_S - 0.1, since=0.0)
-PRIMARY = Candidate("db1", "a", Fitness(heard_at=NOW), is_primary=True, has_address=True)
+FIT = Fitness(last_contact_at=NOW, fit_at=NOW, since=NOW - CALM_S)
+SILENT = Fitness(last_contact_at=NOW - PATIENCE_S - 0.1, fit_at=NOW - PATIENCE_S - 0.1, since=0.0)
+PRIMARY = Candidate("db1", "a", Fitness(last_contact_at=NOW), is_primary=True, has_address=True)
 DB2 = Candidate("db2", "b", FIT, has_address=True)
 DB3 = Candidate("db3", "c", FIT, has_address=True)
 ALL = (PRIMARY, DB2, DB3)
@@ -57,7 +57,7 @@ def test_who_serves_stays_though_another_is_fresher() -> None:
 
 
 def test_who_serves_stays_until_it_was_silent_for_longer_than_is_borne() -> None:
-    a_moment = replace(FIT, heard_at=NOW - PATIENCE_S, fit_at=NOW - PATIENCE_S)
+    a_moment = replace(FIT, last_contact_at=NOW - PATIENCE_S, fit_at=NOW - PATIENCE_S)
     assert led("b", "db2", PRIMARY, replace(DB2, fitness=a_moment), DB3) == "db2"
     assert led("b", "db2", PRIMARY, replace(DB2, fitness=SILENT), DB3) == "db3"
 
@@ -76,7 +76,7 @@ def test_nobody_is_led_to_a_node_without_the_address() -> None:
 
 def test_after_a_change_of_primary_a_standby_may_take_a_moment_to_turn() -> None:
     """Its gate is shut to readers until it streams from the new primary; moving them would only cost them."""
-    turning = replace(DB2, fitness=Fitness(heard_at=NOW, why_not="it takes no readers"))
+    turning = replace(DB2, fitness=Fitness(last_contact_at=NOW, why_not="it takes no readers"))
     fresh = Moment(NOW, PATIENCE_S, settles_until=NOW + SETTLING_S)
 
     assert choose(READER, "b", "db2", (PRIMARY, turning, DB3), fresh).node == "db2"
@@ -87,7 +87,7 @@ def test_after_a_change_of_primary_a_standby_may_take_a_moment_to_turn() -> None
 
 
 def test_after_a_change_of_primary_a_standby_keeps_the_address_while_it_turns() -> None:
-    turning = replace(DB2, fitness=Fitness(heard_at=NOW, why_not="it takes no readers"))
+    turning = replace(DB2, fitness=Fitness(last_contact_at=NOW, why_not="it takes no readers"))
     fresh = Moment(NOW, PATIENCE_S, settles_until=NOW + SETTLING_S)
 
     assert address_holders(READER, (PRIMARY, turning, DB3), {"db3"}, fresh) == ("db2", "db3")
@@ -106,7 +106,7 @@ def test_named_nodes_serve_in_their_order_before_any_zone_and_the_primary_when_n
 
 
 def test_the_reason_names_each_better_node_and_what_it_lacks() -> None:
-    lagging = replace(DB2, fitness=Fitness(heard_at=NOW, why_not="it lags"))
+    lagging = replace(DB2, fitness=Fitness(last_contact_at=NOW, why_not="it lags"))
     because = choose(READER, "b", "", (PRIMARY, lagging, DB3), MOMENT).because
 
     assert "db2: it lags" in because
@@ -140,7 +140,7 @@ STANDBY = NodeReport(
     holds_lease=False,
     reads_open=True,
     interface_id="eni-2",
-    carries=(),
+    bound_vips=(),
     pooler=True,
 )
 
@@ -168,7 +168,7 @@ def test_a_postgres_that_does_not_answer_is_neither_fit_nor_unfit() -> None:
     assert isinstance(silent, Unknown)
 
     after = remember(FIT, silent, NOW + 1, PATIENCE_S)
-    assert (after.heard_at, after.fit_at) == (NOW + 1, FIT.fit_at)
+    assert (after.last_contact_at, after.fit_at) == (NOW + 1, FIT.fit_at)
 
 
 def test_a_standby_whose_agent_starts_anew_is_fit_until_its_gate_shuts() -> None:
@@ -198,7 +198,7 @@ def test_only_a_pooler_that_is_well_takes_clients() -> None:
 @pytest.mark.parametrize("kind", ["reader", "pool"])
 def test_an_older_agent_carries_no_address(kind: LeadsTo) -> None:
     assert why_not(kind, STANDBY, 0, 0) == ""
-    assert why_not(kind, replace(STANDBY, carries=None), 0, 0)
+    assert why_not(kind, replace(STANDBY, bound_vips=None), 0, 0)
     assert why_not(kind, replace(STANDBY, interface_id=""), 0, 0), "no route can lead to it"
 
 

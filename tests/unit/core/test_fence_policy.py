@@ -25,7 +25,7 @@ def holding(item: LeaseItem, **more: object) -> a.Snapshot:
     """db2, a standby that holds the lease and was not promoted yet."""
     mine = HeldLease(item, NOW + 3, was_primary=False)
     known = {"server": STANDBY, "fencing": WAIT, "fences": BEGUN, **more}
-    return serving.but(mine=mine, lease=LeaseSeen(item, NOW, NOW), **known)
+    return serving.but(held_lease=mine, lease=LeaseSeen(item, NOW, NOW), **known)
 
 
 def claim(old: LeaseItem, *, fences: bool = True) -> LeaseItem:
@@ -96,7 +96,7 @@ def test_a_stopped_claimant_starts_in_recovery_first_and_fences_then() -> None:
 def test_whoever_restarts_in_place_was_promoted_in_this_epoch_and_fences_nobody() -> None:
     mine = HeldLease(CLAIMED, NOW + 3, was_primary=True)
 
-    assert decide(serving.but(mine=mine, server=STOPPED, fencing=WAIT)).rule == "recover"
+    assert decide(serving.but(held_lease=mine, server=STOPPED, fencing=WAIT)).rule == "recover"
 
 
 @pytest.mark.parametrize("refused", [frozenset[str](), frozenset({"i-1"})], ids=["silent", "refused"])
@@ -122,8 +122,8 @@ def test_with_policy_promote_a_refusal_is_not_waited_for_but_others_are() -> Non
 
 def test_no_lease_no_fence() -> None:
     """Only who holds the lease may fence: two that fence each other leave nobody."""
-    ended = holding(CLAIMED).but(mine=HeldLease(CLAIMED, NOW, was_primary=False))
+    ended = holding(CLAIMED).but(held_lease=HeldLease(CLAIMED, NOW, was_primary=False))
 
     assert decide(ended).rule != "fence-first"
-    assert decide(holding(CLAIMED).but(mine=None)).rule != "fence-first"
+    assert decide(holding(CLAIMED).but(held_lease=None)).rule != "fence-first"
     assert MINE.item.unfenced == ()

@@ -6,7 +6,7 @@ import pytest
 
 from failover_agent.core.lease.lease_writes import claim, release, renewal, switched, with_pause
 from failover_agent.core.model import Holder, LeaseItem, Mode, Server, ServerState, SyncSet
-from failover_agent.core.replication.quorum import NOBODY, at_start, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, at_start, waits
 
 A, B = Holder("a", "i-a", "n1"), Holder("b", "i-b", "n2")
 STANDBY = Server(ServerState.STANDBY, "s1", 1, 1000)
@@ -89,11 +89,11 @@ def test_a_primary_starts_waiting_for_no_less_than_the_lease_may_count_on() -> N
 
     assert at_start(any_one, [one]) == any_one
     assert at_start(both, [one]) == both, "stricter than needed: a change was under way"
-    assert at_start(NOBODY, [one]) == any_one, "a copied or emptied list never acts"
+    assert at_start(NO_QUORUM, [one]) == any_one, "a copied or emptied list never acts"
     assert at_start(any_one, [one, two]) == both, "an unsettled write may have landed"
     assert at_start(any_one, [SyncSet()]) == any_one
-    assert at_start(NOBODY, [SyncSet()]) == NOBODY
-    assert at_start(NOBODY, [one, SyncSet(("e",), 1, 8)]) is None
+    assert at_start(NO_QUORUM, [SyncSet()]) == NO_QUORUM
+    assert at_start(NO_QUORUM, [one, SyncSet(("e",), 1, 8)]) is None
 
 
 def test_every_holder_writes_by_what_it_keeps_its_gate_open() -> None:

@@ -46,7 +46,7 @@ LED_TO_B = replace(
     WELL,
     tables=(replace(TABLE_A, leads_to="eni-b"), TABLE_B, TABLE_C),
     repairs={"rtb-a": REPAIR},
-    noted_at={"rtb-a": 0.0},
+    changed_at={"rtb-a": 0.0},
     well_since={"eni-a": WELL.now - WELL_S},
 )
 
@@ -133,15 +133,17 @@ def test_what_is_not_known_is_no_ground_to_change_anything(missing: str) -> None
 
 def test_a_change_that_somebody_noted_has_its_time_before_another_makes_it() -> None:
     """Two that repair at once, and one that dies between its note and the change, or between two tables."""
-    noted = replace(A_IS_DEAD, repairs={"rtb-a": replace(REPAIR, by="db3", to="eni-c", led_to=("eni-c",))})
+    noted = replace(
+        A_IS_DEAD, repairs={"rtb-a": replace(REPAIR, by="db3", to="eni-c", earlier_targets=("eni-c",))}
+    )
 
-    assert isinstance(decide(replace(noted, noted_at={"rtb-a": noted.now - TURN_S + 0.1})), Leave)
-    wish = decide(replace(noted, noted_at={"rtb-a": noted.now - TURN_S}))
+    assert isinstance(decide(replace(noted, changed_at={"rtb-a": noted.now - TURN_S + 0.1})), Leave)
+    wish = decide(replace(noted, changed_at={"rtb-a": noted.now - TURN_S}))
 
     assert isinstance(wish, ReplaceRoute)
-    assert wish.repair.led_to == ("eni-c", "eni-b"), "the other's change may still land"
+    assert wish.repair.earlier_targets == ("eni-c", "eni-b"), "the other's change may still land"
     assert (wish.repair.home, wish.repair.times) == ("eni-a", 1)
-    others = replace(noted, ways={"db1": False, "db2": True, "db3": False}, noted_at={"rtb-a": noted.now})
+    others = replace(noted, ways={"db1": False, "db2": True, "db3": False}, changed_at={"rtb-a": noted.now})
     second = decide(others)
     assert isinstance(second, ReplaceRoute)
     assert second.table_id == "rtb-c"
@@ -182,7 +184,11 @@ def test_a_second_dead_nat_leaves_the_table_its_first_home() -> None:
 
     assert isinstance(wish, ReplaceRoute)
     assert (wish.table_id, wish.to) == ("rtb-a", "eni-c")
-    assert (wish.repair.home, wish.repair.led_to, wish.repair.times) == ("eni-a", ("eni-b", "eni-c"), 1)
+    assert (wish.repair.home, wish.repair.earlier_targets, wish.repair.times) == (
+        "eni-a",
+        ("eni-b", "eni-c"),
+        1,
+    )
 
 
 def test_a_late_repair_is_undone_as_long_as_it_is_remembered() -> None:
@@ -196,7 +202,7 @@ def test_a_late_repair_is_undone_as_long_as_it_is_remembered() -> None:
     assert isinstance(decide(at_home), Leave)
     long_well = replace(at_home, well_since={"eni-a": at_home.now - FORGET_S})
     assert isinstance(decide(long_well), Leave), "the time before the failback does not count"
-    assert isinstance(decide(replace(long_well, noted_at={"rtb-a": at_home.now - FORGET_S})), Forget)
+    assert isinstance(decide(replace(long_well, changed_at={"rtb-a": at_home.now - FORGET_S})), Forget)
 
 
 def test_a_nat_is_well_from_the_first_look_that_shows_nothing_wrong() -> None:

@@ -21,7 +21,15 @@ from tests.unit.core.test_rules import (
 )
 
 from failover_agent.core import snapshot as a
-from failover_agent.core.failover.pacemaker import HEARD_S, HOLDS, NEVER, OFFERED, follows, score, why_not
+from failover_agent.core.failover.pacemaker import (
+    HOLDS,
+    MONITORED_WITHIN_S,
+    NEVER,
+    OFFERED,
+    follows,
+    score,
+    why_not,
+)
 from failover_agent.core.model import (
     LeaseItem,
     LeaseSeen,
@@ -39,9 +47,11 @@ ORDERED: LeaseItem = ITEM.but(stack="pacemaker", schema_version=4)
 ALONE = replace(STANDBY, upstream="", streaming=False)
 PROMOTED = PacemakerRequest("primary", NOW)
 
-missing = following.but(lease=replace(EXPIRED, item=ORDERED), heard=(), server=ALONE, followed=ORDERED.epoch)
+missing = following.but(
+    lease=replace(EXPIRED, item=ORDERED), peer_reports=(), server=ALONE, followed=ORDERED.epoch
+)
 holding = serving.but(
-    mine=HeldLease(MINE.item.but(stack="pacemaker"), NOW + 3, was_primary=True),
+    held_lease=HeldLease(MINE.item.but(stack="pacemaker"), NOW + 3, was_primary=True),
     lease=LeaseSeen(MINE.item.but(stack="pacemaker"), NOW, NOW),
 )
 
@@ -61,14 +71,14 @@ def under_agents(s: Snapshot) -> Snapshot:
 def test_a_free_lease_is_claimed_only_by_whom_pacemaker_has_promoted() -> None:
     assert rule(under_agents(missing)) == "claim"
     for told in (None, PacemakerRequest("standby", NOW)):
-        assert rule(missing.but(told=told)) == "not-promoted"
-    assert rule(missing.but(told=PROMOTED)) == "claim"
+        assert rule(missing.but(pacemaker_request=told)) == "not-promoted"
+    assert rule(missing.but(pacemaker_request=PROMOTED)) == "claim"
 
 
 def test_its_word_lapses_when_it_asks_no_more_except_for_the_last_holder() -> None:
-    old = PacemakerRequest("primary", NOW - HEARD_S - 1)
-    assert rule(missing.but(told=old)) == "not-promoted"
-    back = missing.but(me=DB1, others=(DB2,), heard=(report(DB2, STANDBY),), told=old)
+    old = PacemakerRequest("primary", NOW - MONITORED_WITHIN_S - 1)
+    assert rule(missing.but(pacemaker_request=old)) == "not-promoted"
+    back = missing.but(me=DB1, others=(DB2,), peer_reports=(report(DB2, STANDBY),), pacemaker_request=old)
     assert rule(back) == "claim"
 
 
@@ -76,11 +86,11 @@ def test_nobody_is_sealed_off_before_it_has_promoted_this_node() -> None:
     item = ORDERED.but(mode="quorum", sync=SyncSet(("db2", "db3"), 1, 4), may_claim=("db1", "db2", "db3"))
     missed = missing.but(lease=LeaseSeen(item, NOW - missing.timings.suspect_after_s, NOW), others=(DB1, DB3))
     assert rule(missed) == "not-promoted"
-    assert rule(missed.but(told=PROMOTED)) == "campaign"
+    assert rule(missed.but(pacemaker_request=PROMOTED)) == "campaign"
 
 
 def test_a_lease_that_another_node_holds_is_not_taken_whatever_it_orders() -> None:
-    held = following.but(lease=LeaseSeen(ORDERED, NOW, NOW), told=PROMOTED)
+    held = following.but(lease=LeaseSeen(ORDERED, NOW, NOW), pacemaker_request=PROMOTED)
     assert rule(held) == "following"
 
 
@@ -89,16 +99,20 @@ def test_a_lease_that_another_node_holds_is_not_taken_whatever_it_orders() -> No
 
 @pytest.mark.parametrize("role", ["standby", "stopped"])
 def test_the_holder_steps_down_at_its_word_and_not_at_its_silence(role: Role) -> None:
-    assert rule(holding.but(told=None)) == rule(holding.but(told=PROMOTED)) == "serve"
-    assert decide(holding.but(told=PacemakerRequest(role, NOW))).actions == (a.StepDown(),)
-    assert rule(serving.but(told=PacemakerRequest(role, NOW))) == "serve"  # where the agents decide
+    assert (
+        rule(holding.but(pacemaker_request=None)) == rule(holding.but(pacemaker_request=PROMOTED)) == "serve"
+    )
+    assert decide(holding.but(pacemaker_request=PacemakerRequest(role, NOW))).actions == (a.StepDown(),)
+    assert (
+        rule(serving.but(pacemaker_request=PacemakerRequest(role, NOW))) == "serve"
+    )  # where the agents decide
 
 
 def test_a_stopped_node_runs_no_postgresql() -> None:
     told = PacemakerRequest("stopped", NOW)
     seen = following.but(lease=LeaseSeen(ORDERED, NOW, NOW))
-    assert decide(seen.but(told=told)).actions == (a.StopPostgres(),)
-    assert decide(seen.but(told=told, server=STOPPED)).actions == ()
+    assert decide(seen.but(pacemaker_request=told)).actions == (a.StopPostgres(),)
+    assert decide(seen.but(pacemaker_request=told, server=STOPPED)).actions == ()
     assert rule(seen.but(server=STOPPED)) == "return"
 
 
@@ -118,9 +132,9 @@ def test_while_nobody_serves_a_node_with_less_wal_goes_after_one_with_more() -> 
     item = ORDERED.but(mode="quorum", sync=SyncSet(("db2", "db3"), 1, 4), may_claim=("db1", "db2", "db3"))
     lost = missing.but(lease=LeaseSeen(item, NOW - 9, NOW), others=(DB1, DB3))
     more = replace(ALONE, received_lsn=ALONE.received_lsn + 1)
-    alike, behind = lost.but(heard=(report(DB3, ALONE),)), lost.but(heard=(report(DB3, more),))
+    alike, behind = lost.but(peer_reports=(report(DB3, ALONE),)), lost.but(peer_reports=(report(DB3, more),))
     assert score(alike) == score(lost)
-    assert 0 < score(behind) < score(alike.but(me=DB3, others=(DB1, DB2), heard=(report(DB2, ALONE),)))
+    assert 0 < score(behind) < score(alike.but(me=DB3, others=(DB1, DB2), peer_reports=(report(DB2, ALONE),)))
 
 
 def test_whom_a_switchover_names_goes_before_the_old_primary() -> None:
@@ -134,7 +148,7 @@ def test_in_async_a_node_that_did_not_follow_to_the_end_waits_for_who_may_have_m
     assert score(missing) > 0
     assert score(behind) == NEVER
     assert "waiting for db1" in why_not(behind)
-    assert score(behind.but(heard=(report(DB1, replace(ALONE, received_lsn=1)),))) > 0
+    assert score(behind.but(peer_reports=(report(DB1, replace(ALONE, received_lsn=1)),))) > 0
     assert score(behind.but(followed=0, server=replace(ALONE, received_lsn=ORDERED.lsn))) > 0
 
 

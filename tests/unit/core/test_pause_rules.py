@@ -40,18 +40,18 @@ PAUSED: LeaseItem = ITEM.but(paused=SINCE, schema_version=3)
 GONE = replace(EXPIRED, item=PAUSED)
 ALIKE = replace(STANDBY, upstream="", streaming=False)
 
-missing = following.but(lease=GONE, heard=())  # db2's; db1 was the holder and is gone
-back = following.but(me=DB1, others=(DB2,), server=ALIKE, lease=GONE, heard=(report(DB2, STANDBY),))
+missing = following.but(lease=GONE, peer_reports=())  # db2's; db1 was the holder and is gone
+back = following.but(me=DB1, others=(DB2,), server=ALIKE, lease=GONE, peer_reports=(report(DB2, STANDBY),))
 holding = serving.but(
-    mine=HeldLease(MINE.item.but(paused=SINCE), NOW + 3, was_primary=True),
+    held_lease=HeldLease(MINE.item.but(paused=SINCE), NOW + 3, was_primary=True),
     lease=LeaseSeen(MINE.item.but(paused=SINCE), NOW, NOW),
 )
 
 
 def resumed(s: Snapshot) -> Snapshot:
     assert isinstance(s.lease, LeaseSeen)
-    mine = replace(s.mine, item=s.mine.item.but(paused="")) if s.mine else None
-    return s.but(lease=replace(s.lease, item=s.lease.item.but(paused="")), mine=mine)
+    mine = replace(s.held_lease, item=s.held_lease.item.but(paused="")) if s.held_lease else None
+    return s.but(lease=replace(s.lease, item=s.lease.item.but(paused="")), held_lease=mine)
 
 
 def rule(s: Snapshot) -> str:
@@ -110,7 +110,7 @@ def test_the_last_holder_takes_its_own_lease_again_also_where_another_ranks_befo
 def test_but_not_over_one_that_has_more() -> None:
     ahead = report(DB2, replace(STANDBY, received_lsn=501))
 
-    assert rule(back.but(heard=(ahead,))) == "not-me"
+    assert rule(back.but(peer_reports=(ahead,))) == "not-me"
 
 
 def test_it_is_the_last_holder_by_its_instance_not_by_its_name_alone() -> None:
@@ -153,7 +153,7 @@ def test_a_person_may_order_a_node_to_take_over_and_is_told_of_the_pause_before(
     ],
 )
 def test_a_primary_that_fares_badly_goes_on(why: str, seen: Snapshot, otherwise: str) -> None:
-    paused = seen.but(mine=holding.mine, lease=holding.lease, heard=successor())
+    paused = seen.but(held_lease=holding.held_lease, lease=holding.lease, peer_reports=successor())
 
     assert rule(resumed(paused)) == otherwise, why
     assert rule(paused) == "serve", why
@@ -186,7 +186,7 @@ def test_a_data_directory_that_is_gone_is_waited_for() -> None:
 
 
 def test_a_switchover_that_a_person_orders_goes() -> None:
-    ordered = holding.but(order=a.SwitchoverRequest(1, "db1"))
+    ordered = holding.but(switchover_request=a.SwitchoverRequest(1, "db1"))
 
     assert decide(ordered).actions == (a.SwitchOver(a.SwitchoverRequest(1, "db1")),)
 
@@ -203,9 +203,9 @@ def test_who_follows_a_primary_goes_on_following_it() -> None:
 
 
 def test_a_holder_whose_lease_ends_is_fenced() -> None:
-    assert holding.mine is not None
+    assert holding.held_lease is not None
     assert rule(holding) == "serve"
-    assert rule(holding.but(now=holding.mine.valid_until)) == "fence"
+    assert rule(holding.but(now=holding.held_lease.valid_until)) == "fence"
     assert rule(missing.but(server=PRIMARY)) == "fence"
 
 

@@ -10,7 +10,7 @@ from failover_agent.core.lease.promises import (
     ActivePromise,
     MemberSyncState,
     Promise,
-    anybody_may_claim,
+    any_node_may_claim,
     ask_from,
     binds,
     extended_until,
@@ -129,9 +129,9 @@ def test_of_whom_promises_are_needed() -> None:
 
 def test_one_name_alone_locks_nobody_out_in_mode_async() -> None:
     """→ an older agent's claim leaves its own name there; it dies, and nobody might claim for ever."""
-    assert anybody_may_claim(ITEM.but(may_claim=("db2",)))
-    assert not anybody_may_claim(ITEM.but(may_claim=("db2",), mode="quorum"))
-    assert not anybody_may_claim(ITEM)
+    assert any_node_may_claim(ITEM.but(may_claim=("db2",)))
+    assert not any_node_may_claim(ITEM.but(may_claim=("db2",), mode="quorum"))
+    assert not any_node_may_claim(ITEM)
 
 
 def test_the_oldest_question_counts_and_every_promise_is_needed() -> None:

@@ -7,9 +7,9 @@ from failover_agent.core.failover.promotion import (
     Promotion,
     PromotionStatus,
     TimelineStart,
-    from_notes,
-    standing,
-    to_note,
+    from_records,
+    promotion_status,
+    to_record,
 )
 from failover_agent.core.model import Unknown
 
@@ -25,7 +25,7 @@ def judged(
     history: object = RECORDED,
     last_holder: str = "db2",
 ) -> PromotionStatus:
-    return standing(own, "db1", timeline, epoch, last_holder, history)  # type: ignore[arg-type]
+    return promotion_status(own, "db1", timeline, epoch, last_holder, history)  # type: ignore[arg-type]
 
 
 def test_a_recorded_promotion_that_others_built_on_counts() -> None:
@@ -77,8 +77,10 @@ def test_a_promotion_that_never_came_to_pass_is_none() -> None:
 
 
 def test_a_history_entry_is_read_back_as_written() -> None:
-    assert from_notes({"history#7": to_note(RECORDED[7])}) == {7: RECORDED[7]}
+    assert from_records({"history#7": to_record(RECORDED[7])}) == {7: RECORDED[7]}
 
 
 def test_one_unreadable_entry_makes_the_history_unknown() -> None:
-    assert isinstance(from_notes({"history#7": to_note(RECORDED[7]), "history#8": {"node": "db1"}}), Unknown)
+    assert isinstance(
+        from_records({"history#7": to_record(RECORDED[7]), "history#8": {"node": "db1"}}), Unknown
+    )

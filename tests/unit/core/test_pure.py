@@ -19,7 +19,7 @@ from failover_agent.core.model import (
     Unknown,
 )
 from failover_agent.core.replication import lsn
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way, last_shared
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method, last_shared
 from failover_agent.core.timings import PROFILES, complaints
 
 ITEM = LeaseItem("c", "s1", Holder("db0", "i-0", "n"), 3, "t", 6, 2, 1000)
@@ -150,7 +150,7 @@ def at(timeline: int, *forks: tuple[int, int]) -> Server:
 def test_the_in_place_restore_follows_from_where_the_timelines_part(
     mine: Server, end: int, primary: Server, way: RejoinMethod
 ) -> None:
-    assert choose_way(mine, end, primary) is way
+    assert choose_rejoin_method(mine, end, primary) is way
 
 
 def test_the_last_shared_point_is_where_the_first_of_two_left() -> None:

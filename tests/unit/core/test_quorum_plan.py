@@ -14,7 +14,7 @@ import pytest
 
 from failover_agent.core.model import SyncSet, Unknown
 from failover_agent.core.replication.quorum import (
-    NOBODY,
+    NO_QUORUM,
     AwaitBarrier,
     Barrier,
     CommitQuorum,
@@ -41,7 +41,7 @@ CAUGHT_UP = dict.fromkeys(STANDBYS, END)
 
 
 def every_wait() -> Iterator[CommitQuorum]:
-    yield NOBODY
+    yield NO_QUORUM
     for size in range(1, len(STANDBYS) + 1):
         for members in itertools.combinations(STANDBYS, size):
             for k in range(1, size + 1):
@@ -143,8 +143,8 @@ B, C, BC, BC2 = waits("b", 1), waits("c", 1), waits("bc", 1), waits("bc", 2)
         (B, BC, ["item bc/1", "postgres bc/1"]),  # laxer
         (BC, BC2, ["postgres bc/2", "item bc/2"]),
         (BC2, BC, ["item bc/1", "postgres bc/1"]),
-        (NOBODY, BC, ["postgres bc/1", "item bc/1"]),
-        (BC, NOBODY, ["item /0", "postgres /0"]),
+        (NO_QUORUM, BC, ["postgres bc/1", "item bc/1"]),
+        (BC, NO_QUORUM, ["item /0", "postgres /0"]),
         (B, C, ["item bc/1", "postgres c/1", "item c/1"]),
     ],
 )
@@ -171,7 +171,7 @@ def test_the_item_grows_stricter_only_when_the_new_quorum_has_flushed_the_barrie
 
 
 def test_a_barrier_of_another_rule_is_no_barrier() -> None:
-    at = settled(NOBODY, BC2, BC2)
+    at = settled(NO_QUORUM, BC2, BC2)
 
     assert next_step(replace(at, barrier=Barrier(BC, END))) == SetPostgres(BC2)
     assert isinstance(next_step(replace(at, barrier=Barrier(BC2, END))), WriteItem)
@@ -247,5 +247,5 @@ def test_a_process_that_was_not_seen_to_let_commits_wait_is_seen_to_first() -> N
 
     assert next_step(replace(at, proved=False)) == SetPostgres(wait)
     assert next_step(at) == InPlace()
-    nobody = settled(NOBODY, NOBODY, NOBODY)
+    nobody = settled(NO_QUORUM, NO_QUORUM, NO_QUORUM)
     assert next_step(replace(nobody, proved=False)) == InPlace()

@@ -20,7 +20,7 @@ LEADER = replace(FAR, server=LEADING, leads=True)
     ("change", "is_refused"),
     [
         ({}, False),
-        ({"nofailover": True, "stands_back": True}, False),
+        ({"nofailover": True, "in_cooldown": True}, False),
         ({"nofailover": True}, True),
         ({"paused": True}, True),
         ({"drained": True}, True),
@@ -52,11 +52,13 @@ def test_an_older_agents_answer_is_judged_by_its_report(change, is_refused: bool
 def test_strict_mode_needs_a_standby_that_would_acknowledge(mode: str, change, is_refused: bool) -> None:
     end = 2 * readiness.BEHIND_BYTES
     seen = holding("standby", 1, view("writer", 1))
-    item = seen.mine.item.but(pairing=replace(seen.mine.item.pairing, mode=mode))
+    item = seen.held_lease.item.but(pairing=replace(seen.held_lease.item.pairing, mode=mode))
     peer = report(DB1, replace(STANDBY, upstream="db2", received_lsn=end))
     heard = () if change is None else (replace(peer, report=replace(peer.report, **change)),)
     seen = seen.but(
-        mine=replace(seen.mine, item=item), heard=heard, server=replace(LEADING, received_lsn=end)
+        held_lease=replace(seen.held_lease, item=item),
+        peer_reports=heard,
+        server=replace(LEADING, received_lsn=end),
     )
 
     assert (readiness.of_standbys(seen, 2) is not None) == is_refused

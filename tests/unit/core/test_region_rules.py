@@ -57,7 +57,7 @@ def holding(state: str, term: int, partner: PartnerView | None, **more) -> Snaps
     item = MINE.item.but(pairing=Pairing("far", term, state, streamed=True))
     writes = state in ("writer", "detaching")
     mine = HeldLease(item, NOW + 3, was_primary=writes)
-    seen = serving.but(mine=mine, lease=LeaseSeen(item, NOW, NOW), partner=partner)
+    seen = serving.but(held_lease=mine, lease=LeaseSeen(item, NOW, NOW), partner=partner)
     return seen.but(**({"serving_epoch": 7} if writes else {"server": LEADING}) | more)
 
 
@@ -65,7 +65,9 @@ def led_by(leader: Server, **more) -> Snapshot:
     heard = report(DB1, leader, holds=True)
     item = ITEM.but(pairing=Pairing("far", 1, "standby", streamed=True), timeline=leader.timeline)
     told = replace(heard, report=replace(heard.report, serving=False, leads=True, reads_open=True))
-    return following.but(lease=LeaseSeen(item, NOW, NOW), heard=(told,), partner=view("writer", 1), **more)
+    return following.but(
+        lease=LeaseSeen(item, NOW, NOW), peer_reports=(told,), partner=view("writer", 1), **more
+    )
 
 
 def test_the_gate_closes_the_moment_the_permission_ends() -> None:
@@ -120,7 +122,7 @@ def test_a_standby_leader_is_rewound_only_to_its_writer(theirs: str, system: str
     lease = replace(partner.lease, timeline=3, system_identifier=system)
     partner = replace(partner, holder=primary, lease=lease)
 
-    assert decide(holding("standby", 1, partner, server=APART, unstreamed_s=9, heard=())).rule == rule
+    assert decide(holding("standby", 1, partner, server=APART, unstreamed_s=9, peer_reports=())).rule == rule
 
 
 @pytest.mark.parametrize(("streams", "rule"), [(True, "rewind"), (False, "hold")])
@@ -139,7 +141,7 @@ def test_a_standby_is_not_rewound_to_a_leader_that_is_merely_behind() -> None:
 @pytest.mark.parametrize(("lsn", "actions"), [(501, (a.Release("db1"),)), (500, ())])
 def test_a_leader_without_a_writer_gives_way_to_more_wal(lsn: int, actions: tuple) -> None:
     heard = (report(DB1, replace(STANDBY, received_lsn=lsn)),)
-    seen = holding("standby", 1, replace(view("writer", 1), holder=None), server=APART, heard=heard)
+    seen = holding("standby", 1, replace(view("writer", 1), holder=None), server=APART, peer_reports=heard)
 
     assert decide(seen).actions == actions
 
@@ -147,7 +149,7 @@ def test_a_leader_without_a_writer_gives_way_to_more_wal(lsn: int, actions: tupl
 @pytest.mark.parametrize("streamed", [True, False])
 def test_readers_wait_until_a_former_writer_has_streamed(streamed: bool) -> None:
     seen = holding("standby", 1, view("writer", 1))
-    item = seen.mine.item.but(pairing=Pairing("far", 1, "standby", streamed=streamed))
+    item = seen.held_lease.item.but(pairing=Pairing("far", 1, "standby", streamed=streamed))
 
     assert (reads_until(seen.but(lease=LeaseSeen(item, NOW, NOW))) is not None) == streamed
 
@@ -167,7 +169,7 @@ def test_a_connected_receiver_streams_only_if_the_partner_can_continue_its_wal(
 @pytest.mark.parametrize(("theirs", "claims"), [("writer", True), ("taking over", False)])
 def test_an_empty_former_writer_follows_once_the_partner_writes(theirs: str, claims: bool) -> None:
     expired = LeaseSeen(ITEM.but(mode="quorum", pairing=Pairing("far", 2, "writer")), NOW - 100, NOW)
-    seen = following.but(server=ABSENT, lease=expired, heard=(), partner=view(theirs, 3))
+    seen = following.but(server=ABSENT, lease=expired, peer_reports=(), partner=view(theirs, 3))
 
     assert decide(seen).actions == ((a.Claim(expired, follows=True),) if claims else ())
     assert terms.joined(expired.item, view("writer", 3)).pairing == Pairing("far", 3, "standby", "quorum")
@@ -181,7 +183,9 @@ def test_a_stalled_leader_gives_way_to_a_node_that_reaches_the_partner(
     heard = replace(heard, report=replace(heard.report, hears_partner=hears_partner))
 
     assert (
-        decide(holding("standby", 1, view("writer", 1), server=APART, heard=(heard,), unmoved_s=120)).rule
+        decide(
+            holding("standby", 1, view("writer", 1), server=APART, peer_reports=(heard,), unmoved_s=120)
+        ).rule
         == rule
     )
 
@@ -191,7 +195,7 @@ def test_a_leader_without_a_writer_takes_the_readers_that_no_standby_takes(
     standbys: dict, why_not: str
 ) -> None:
     mine = replace(report(DB2, APART, holds=True).report, serving=False, leads=True, reads_open=True)
-    seen = holding("standby", 1, view("writer", 1), server=APART, heard=())
+    seen = holding("standby", 1, view("writer", 1), server=APART, peer_reports=())
 
     assert judge(Verdict(0, NOT_STREAMING, standbys=standbys), mine, seen, NOW).why_not == why_not
 
@@ -251,15 +255,21 @@ VIEWS = (
     None,
     view("writer", 1),
     replace(view("writer", 1), holder=None, silent_s=60),
-    view("writer", 1, order="detach"),
+    view("writer", 1, requested_step="detach"),
     view("standby", 2, ENDED),
-    view("standby", 2, order="switchover"),
+    view("standby", 2, requested_step="switchover"),
     view("standby", 2, permitted_until=NOW),
     view("detached", 2),
     view("writer", 3),
 )
 SERVERS = (PRIMARY, LEADING, APART, replace(LEADING, slot="primacy_db2"), STOPPED, ABSENT, SILENT)
-REST = ({}, {"job": "clone"}, {"half_rewound": True}, {"order": SwitchoverRequest(1, "")}, {"adopts": "s1"})
+REST = (
+    {},
+    {"job": "clone"},
+    {"half_rewound": True},
+    {"switchover_request": SwitchoverRequest(1, "")},
+    {"adopts": "s1"},
+)
 SERVES = (a.TakeOver, a.Serve, a.AwaitSyncSet, a.RecoverPrimary, a.Init)
 
 
@@ -270,7 +280,7 @@ def every_snapshot():
         yield from (holding(state, term, partner, server=server, **rest) for state, term in states)
         yield fresh.but(partner=partner, server=server, **rest)
         yield following.but(
-            partner=partner, server=server, lease=expired, heard=(report(DB2, ABSENT),), **rest
+            partner=partner, server=server, lease=expired, peer_reports=(report(DB2, ABSENT),), **rest
         )
 
 
@@ -280,7 +290,7 @@ def test_only_a_writer_with_permission_in_the_highest_term_is_promoted_or_serves
         decision = decide(seen)
         fired.add(decision.rule)
         if any(isinstance(action, SERVES) for action in decision.actions):
-            own = seen.mine.item.pairing
+            own = seen.held_lease.item.pairing
             is_permitted = (
                 seen.partner and seen.partner.highest_term <= own.term and seen.partner.permitted_until > NOW
             )
@@ -297,7 +307,7 @@ def test_an_interrupted_detach_from_a_partner_that_is_gone_is_reported() -> None
 
 
 def test_a_writer_without_data_learns_that_its_partner_has_detached() -> None:
-    seen = holding("writer", 2, view("detached", 2)).but(mine=None, heard=())
+    seen = holding("writer", 2, view("detached", 2)).but(held_lease=None, peer_reports=())
 
     assert [type(p).__name__ for p in problems(seen.but(server=ABSENT))] == ["PartnerDetached"]
     assert not list(problems(seen))

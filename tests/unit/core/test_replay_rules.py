@@ -18,7 +18,9 @@ BEHIND = replace(
     STANDBY, received_lsn=END, replayed_lsn=END - REPLAY_FIRST_BYTES - 1, streaming=False, upstream=""
 )
 CLAIMED = HeldLease(MINE.item, NOW + 3, was_primary=False)
-claimed = following.but(server=BEHIND, mine=CLAIMED, lease=LeaseSeen(CLAIMED.item, NOW, NOW), heard=())
+claimed = following.but(
+    server=BEHIND, held_lease=CLAIMED, lease=LeaseSeen(CLAIMED.item, NOW, NOW), peer_reports=()
+)
 
 
 def test_who_has_much_to_replay_is_promoted_when_little_is_left() -> None:
@@ -56,4 +58,7 @@ def test_replay_is_waited_for_only_where_the_lease_is_mine() -> None:
 def test_the_old_holder_is_fenced_while_its_wal_is_replayed() -> None:
     unfenced = HeldLease(MINE.item.but(unfenced=(Holder("db1", "i-1", "n1"),)), NOW + 3, was_primary=False)
 
-    assert decide(claimed.but(mine=unfenced, fencing=Fencing("stop-instance", "wait"))).rule == "fence-first"
+    assert (
+        decide(claimed.but(held_lease=unfenced, fencing=Fencing("stop-instance", "wait"))).rule
+        == "fence-first"
+    )

@@ -136,16 +136,16 @@ REST: tuple[dict[str, object], ...] = (
     {"restoring": RESTORING.but(by="db2")},
     {"restoring": RESTORING.but(by="db2"), "unasked_s": 100.0},
     {"restoring": RESTORING.but(by="db2", step="ready", epoch=ITEM.epoch)},
-    {"standing": PromotionStatus.ABANDONED},
-    {"standing": PromotionStatus.UNJUDGED},
+    {"promotion_status": PromotionStatus.ABANDONED},
+    {"promotion_status": PromotionStatus.UNJUDGED},
     {"failed_starts": 3},
     {"gathered": CollectedSeals(SEALS[:1])},
     {"gathered": CollectedSeals(SEALS, NOW - 10)},
     {"bootstrap_token": True},
-    {"bootstrap_token": True, "me": DB1, "others": (DB2,), "heard": (report(DB2, ABSENT),)},
+    {"bootstrap_token": True, "me": DB1, "others": (DB2,), "peer_reports": (report(DB2, ABSENT),)},
     {"adopts": "s1"},
-    {"adopts": "s1", "heard": (report(DB1, ABSENT),)},
-    {"order": SwitchoverRequest(1, "")},
+    {"adopts": "s1", "peer_reports": (report(DB1, ABSENT),)},
+    {"switchover_request": SwitchoverRequest(1, "")},
     {"pause_sent": True},
     {"accepted_loss": ITEM.epoch},
     {"server_before": PRIMARY},
@@ -157,9 +157,9 @@ REST: tuple[dict[str, object], ...] = (
     {"sync": SyncProgress(False, "db2")},
     {"sync": SyncProgress(False, "db2"), "serving_epoch": SYNCHRONOUS.epoch},
     {"fencing": Fencing("stop-instance", "wait")},
-    {"told": PacemakerRequest("stopped", NOW)},
-    {"heard": DB1_KEEPS},
-    {"heard": DB1_KEEPS, "unmoved_s": 100.0},
+    {"pacemaker_request": PacemakerRequest("stopped", NOW)},
+    {"peer_reports": DB1_KEEPS},
+    {"peer_reports": DB1_KEEPS, "unmoved_s": 100.0},
     {"server": BY_SLOT, "unstreamed_s": 100.0},
     {"server": BEHIND},
     ASTRAY,
@@ -189,7 +189,9 @@ def every_snapshot() -> Iterator[Snapshot]:
     for mine in HOLDS:
         leases = (LeaseSeen(mine.item, NOW, NOW),) if mine and mine.valid_until > NOW else LEASES
         for server, lease, heard, rest in itertools.product(SERVERS, leases, HEARD, REST):
-            yield following.but(**{"server": server, "lease": lease, "mine": mine, "heard": heard, **rest})
+            yield following.but(
+                **{"server": server, "lease": lease, "held_lease": mine, "peer_reports": heard, **rest}
+            )
 
 
 @pytest.fixture(scope="module")
@@ -207,7 +209,7 @@ def test_no_snapshot_lets_a_node_write_without_a_lease_it_can_prove(decided: Dec
     fired = set()
     for seen, decision in decided:
         fired.add(decision.rule)
-        proven = seen.mine is not None and seen.now < seen.mine.valid_until
+        proven = seen.held_lease is not None and seen.now < seen.held_lease.valid_until
         if not proven:
             assert not any(isinstance(x, NEEDS_THE_LEASE) for x in decision.actions), (seen, decision)
             if seen.state() is ServerState.PRIMARY:
@@ -223,7 +225,7 @@ def test_no_snapshot_lets_a_node_write_without_a_lease_it_can_prove(decided: Dec
                 continue  # the node that made the system may go on with it before the lease names it
             assert not any(isinstance(x, TOUCHES_DATA) for x in decision.actions), (seen, decision)
 
-        if seen.fencing.on and seen.mine is not None and seen.mine.item.unfenced:
+        if seen.fencing.on and seen.held_lease is not None and seen.held_lease.item.unfenced:
             assert not any(isinstance(x, a.TakeOver) for x in decision.actions), (seen, decision)
         if seen.health.hung and not proven:
             assert not any(isinstance(x, (*TOUCHES_DATA, a.Claim)) for x in decision.actions), (
@@ -246,10 +248,10 @@ def test_nobody_is_let_in_before_the_sync_set_is_in_place(decided: Decided) -> N
     for seen, decision in decided:
         if any(isinstance(x, a.AwaitSyncSet) for x in decision.actions):
             held += 1
-            assert seen.mine is not None
-            assert seen.mine.item.mode != "async", seen
+            assert seen.held_lease is not None
+            assert seen.held_lease.item.mode != "async", seen
             assert not seen.sync.in_place, seen
-            assert seen.serving_epoch != seen.mine.epoch, seen
+            assert seen.serving_epoch != seen.held_lease.epoch, seen
     assert held
 
 
@@ -273,7 +275,7 @@ def test_while_failover_is_paused_nobody_leaves_and_only_three_claim(decided: De
 
 def test_a_pause_takes_nothing_from_what_shuts_a_node_out(decided: Decided) -> None:
     for seen, decision in decided:
-        if isinstance(seen.lease, LeaseSeen) and seen.lease.item.paused and seen.mine is None:
+        if isinstance(seen.lease, LeaseSeen) and seen.lease.item.paused and seen.held_lease is None:
             without = decide(seen.but(lease=replace(seen.lease, item=seen.lease.item.but(paused=""))))
             if {decision.rule, without.rule} & {"fence", "tidy", "woke"}:
                 assert decision.rule == without.rule, seen
@@ -308,7 +310,7 @@ def test_where_commits_are_promised_a_claim_needs_seals_or_a_name_or_a_persons_w
 def test_a_node_whose_promotion_was_abandoned_is_cloned_or_waits(decided: Decided) -> None:
     """N2: it never follows, rewinds, claims or starts."""
     for seen, decision in decided:
-        if seen.standing is PromotionStatus.ABANDONED and not seen.mine:
+        if seen.promotion_status is PromotionStatus.ABANDONED and not seen.held_lease:
             kinds = {type(x) for x in decision.actions}
             assert not kinds & {a.Rewind, a.Follow, a.StartStandby}, seen
             assert not (a.Claim in kinds and seen.state() is ServerState.STANDBY), seen
@@ -328,7 +330,7 @@ def test_no_snapshot_lets_readers_in_where_somebody_might_write(decided: Decided
         if isinstance(until, float):
             granted += 1
             assert seen.state() is ServerState.STANDBY, seen
-            assert seen.mine is None, seen
+            assert seen.held_lease is None, seen
             assert not seen.claiming, seen
             assert isinstance(seen.lease, LeaseSeen), seen
             assert until <= seen.lease.read_at + seen.lease.item.ttl_s - seen.timings.margin_s, seen

@@ -41,7 +41,7 @@ def successor(server: Server = SUCCESSOR, health: Health = ROOMY) -> tuple[PeerR
 
 
 SUCCESSOR_STANDS_BY = successor()
-primary = serving.but(limits=LIMITS, heard=SUCCESSOR_STANDS_BY)
+primary = serving.but(limits=LIMITS, peer_reports=SUCCESSOR_STANDS_BY)
 
 
 def test_a_primary_that_neither_commits_nor_takes_sessions_leaves() -> None:
@@ -66,20 +66,20 @@ def test_a_stuck_primary_stays_while_no_standby_is_idle_and_answers() -> None:
     stuck = primary.but(health=STUCK)
     busy = replace(SUCCESSOR, received_lsn=10 * IDLE_BYTES, replayed_lsn=9 * IDLE_BYTES - 1)
     idle = replace(busy, replayed_lsn=9 * IDLE_BYTES)
-    assert decide(stuck.but(heard=successor(busy))).rule == "serve"
-    assert decide(stuck.but(heard=successor(idle))).rule == "stuck"
-    assert decide(stuck.but(heard=())).rule == "serve"
-    assert decide(stuck.but(heard=successor(replace(SUCCESSOR, upstream="db3")))).rule == "serve"
-    assert decide(stuck.but(heard=successor(health=HUNG))).rule == "serve"
-    assert stuck.mine
-    held = HeldLease(stuck.mine.item, NOW + 99, True)
-    late = stuck.but(now=NOW + stuck.timings.suspect_after_s + 1, mine=held)
+    assert decide(stuck.but(peer_reports=successor(busy))).rule == "serve"
+    assert decide(stuck.but(peer_reports=successor(idle))).rule == "stuck"
+    assert decide(stuck.but(peer_reports=())).rule == "serve"
+    assert decide(stuck.but(peer_reports=successor(replace(SUCCESSOR, upstream="db3")))).rule == "serve"
+    assert decide(stuck.but(peer_reports=successor(health=HUNG))).rule == "serve"
+    assert stuck.held_lease
+    held = HeldLease(stuck.held_lease.item, NOW + 99, True)
+    late = stuck.but(now=NOW + stuck.timings.suspect_after_s + 1, held_lease=held)
     assert decide(late).rule == "serve", "what it said is too old"
 
 
 def test_only_who_was_primary_in_this_epoch_can_be_stuck() -> None:
-    assert primary.mine is not None
-    new = primary.but(health=STUCK, mine=replace(primary.mine, was_primary=False))
+    assert primary.held_lease is not None
+    new = primary.but(health=STUCK, held_lease=replace(primary.held_lease, was_primary=False))
 
     assert decide(new).rule == "serve"
 
@@ -94,13 +94,13 @@ def test_a_primary_whose_storage_hangs_leaves_even_over_a_job() -> None:
 
 
 def test_where_nobody_could_go_on_a_hung_primary_waits_with_its_lease() -> None:
-    assert decide(primary.but(health=HUNG, heard=())).rule == "serve"
-    assert decide(primary.but(health=HUNG, heard=successor(health=HUNG))).rule == "serve"
+    assert decide(primary.but(health=HUNG, peer_reports=())).rule == "serve"
+    assert decide(primary.but(health=HUNG, peer_reports=successor(health=HUNG))).rule == "serve"
 
 
 def test_a_node_whose_storage_hangs_touches_nothing_and_claims_nothing() -> None:
-    free = following.but(lease=EXPIRED, heard=(), now=NOW + 1)
-    stopped = following.but(server=STOPPED, heard=DB1_SERVES)
+    free = following.but(lease=EXPIRED, peer_reports=(), now=NOW + 1)
+    stopped = following.but(server=STOPPED, peer_reports=DB1_SERVES)
 
     assert decide(free).rule == "claim"
     assert decide(free.but(health=HUNG)).rule == "storage-hung"
@@ -109,7 +109,7 @@ def test_a_node_whose_storage_hangs_touches_nothing_and_claims_nothing() -> None
 
 
 def test_a_primary_without_a_lease_is_fenced_on_a_hung_disk_too() -> None:
-    assert decide(primary.but(health=HUNG, mine=None)).rule == "fence"
+    assert decide(primary.but(health=HUNG, held_lease=None)).rule == "fence"
 
 
 def test_a_full_primary_leaves_only_to_a_standby_that_has_room() -> None:
@@ -117,25 +117,25 @@ def test_a_full_primary_leaves_only_to_a_standby_that_has_room() -> None:
     tight = replace(ROOMY, free_bytes=ROOMY.free_bytes - 1)
 
     assert decide(full).actions == (a.LeaveFullDisk(),)
-    assert decide(full.but(heard=successor(health=tight))).rule == "serve"
-    assert decide(full.but(heard=successor(health=replace(ROOMY, full=True)))).rule == "serve"
-    assert decide(full.but(heard=successor(replace(SUCCESSOR, streaming=False)))).rule == "serve"
-    assert decide(full.but(heard=successor(health=Health()))).rule == "serve", (
+    assert decide(full.but(peer_reports=successor(health=tight))).rule == "serve"
+    assert decide(full.but(peer_reports=successor(health=replace(ROOMY, full=True)))).rule == "serve"
+    assert decide(full.but(peer_reports=successor(replace(SUCCESSOR, streaming=False)))).rule == "serve"
+    assert decide(full.but(peer_reports=successor(health=Health()))).rule == "serve", (
         "an older agent measures nothing"
     )
     assert decide(full.but(resting=True)).rule == "serve", "it was tried a moment ago"
 
 
 def test_a_candidate_whose_storage_hangs_is_named_with_its_reason() -> None:
-    others = following.but(others=(DB1,), lease=EXPIRED, health=HUNG, heard=successor())
+    others = following.but(others=(DB1,), lease=EXPIRED, health=HUNG, peer_reports=successor())
 
     assert decide(others).rule == "storage-hung"
-    other_hangs = following.but(lease=EXPIRED, now=NOW + 1, heard=successor(health=HUNG))
+    other_hangs = following.but(lease=EXPIRED, now=NOW + 1, peer_reports=successor(health=HUNG))
     assert decide(other_hangs.but(server=replace(STANDBY, received_lsn=400))).rule == "claim"
 
 
 def test_among_equals_the_one_with_room_claims() -> None:
     both_free = following.but(lease=EXPIRED, now=NOW + 1)
 
-    assert decide(both_free.but(heard=successor())).rule == "not-me", "the name decides last"
-    assert decide(both_free.but(heard=successor(health=replace(ROOMY, full=True)))).rule == "claim"
+    assert decide(both_free.but(peer_reports=successor())).rule == "not-me", "the name decides last"
+    assert decide(both_free.but(peer_reports=successor(health=replace(ROOMY, full=True)))).rule == "claim"

@@ -11,7 +11,7 @@ from failover_agent.core.failover.seals import (
     Seal,
     Sealed,
     counted,
-    counts_as_heard,
+    counts_as_ack,
     eligible_by_seals,
     ends,
     gate_until,
@@ -311,9 +311,9 @@ def test_a_promise_of_k_members_holds_the_gate_open_until_it_ends() -> None:
 
 
 def test_an_answer_counts_as_heard_only_of_who_noted_it_and_was_not_sealed() -> None:
-    noted = NodeReport("b", "z", "i", Unknown("not asked"), 4, holds_lease=False, noted=4)
+    noted = NodeReport("b", "z", "i", Unknown("not asked"), 4, holds_lease=False, acknowledged_epoch=4)
 
-    assert counts_as_heard(noted, 4)
-    assert not counts_as_heard(noted, 5)
-    assert not counts_as_heard(replace(noted, noted=0), 0)
-    assert not counts_as_heard(replace(noted, sealed=(4, 7)), 4)
+    assert counts_as_ack(noted, 4)
+    assert not counts_as_ack(noted, 5)
+    assert not counts_as_ack(replace(noted, acknowledged_epoch=0), 0)
+    assert not counts_as_ack(replace(noted, sealed=(4, 7)), 4)

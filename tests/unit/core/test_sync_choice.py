@@ -9,7 +9,7 @@ import pytest
 
 from failover_agent.core.model import Mode
 from failover_agent.core.replication import sync_choice
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, waits
 from failover_agent.core.replication.sync_choice import Choice, Standby, acknowledgements
 
 LEAVE_AFTER_S = 5.0
@@ -23,13 +23,13 @@ def standby(name: str, az: str = "", *, fit: bool = True, silent_s: float = 0.0)
 
 
 def chosen(
-    *standbys: Standby, mode: Mode = "quorum", present: CommitQuorum = NOBODY, az: str = "az-a"
+    *standbys: Standby, mode: Mode = "quorum", present: CommitQuorum = NO_QUORUM, az: str = "az-a"
 ) -> Choice:
     return choose(mode, az, standbys, present, LEAVE_AFTER_S)
 
 
 def test_async_waits_for_nobody() -> None:
-    assert chosen(standby("b"), standby("c"), mode="async") == Choice(NOBODY, True, ())
+    assert chosen(standby("b"), standby("c"), mode="async") == Choice(NO_QUORUM, True, ())
 
 
 @pytest.mark.parametrize("members", range(1, 7))
@@ -57,7 +57,7 @@ def test_the_set_is_everybody_who_streams() -> None:
     assert chosen(standby("b"), standby("c")).wanted == waits("bc", 1)
     assert chosen(standby("b"), standby("c"), standby("d")).wanted == waits("bcd", 2)
     assert chosen(standby("b"), standby("c", fit=False)).wanted == waits("b", 1)
-    assert chosen(standby("b", fit=False)).wanted == NOBODY
+    assert chosen(standby("b", fit=False)).wanted == NO_QUORUM
 
 
 def test_a_silent_member_stays_for_a_while_and_then_leaves() -> None:
@@ -81,7 +81,7 @@ def test_the_loss_of_the_primarys_zone_leaves_enough_to_seal() -> None:
     for size in range(1, 6):
         for zones in itertools.product(("z1", "z2", "z3"), repeat=size):
             standbys = [standby(f"n{i}", zone) for i, zone in enumerate(zones)]
-            wanted = choose("quorum", "z1", standbys, NOBODY, LEAVE_AFTER_S).wanted
+            wanted = choose("quorum", "z1", standbys, NO_QUORUM, LEAVE_AFTER_S).wanted
             outside = [s.name for s in standbys if s.az != "z1"]
             if outside:
                 left = [name for name in wanted.members if name in outside]
@@ -95,7 +95,7 @@ def test_of_two_near_standbys_the_one_in_the_set_stays() -> None:
     far = [standby("x", "z2"), standby("y", "z3")]
     near = [standby("b", "z1"), standby("c", "z1")]
 
-    fresh = choose("quorum", "z1", [*far, *near], NOBODY, LEAVE_AFTER_S).wanted
+    fresh = choose("quorum", "z1", [*far, *near], NO_QUORUM, LEAVE_AFTER_S).wanted
     kept = choose("quorum", "z1", [*far, *near], waits("cxy", 2), LEAVE_AFTER_S).wanted
     assert (fresh.members, kept.members) == (("b", "x", "y"), ("c", "x", "y"))
 
@@ -112,14 +112,14 @@ def test_strict_lets_nobody_in_before_enough_stream_and_says_for_whom_it_waits()
     alone = chosen(standby("b"), standby("c", silent_s=99), standby("d", silent_s=99), mode="strict")
     enough = chosen(standby("b"), standby("c"), standby("d", silent_s=99), mode="strict")
 
-    assert alone == Choice(NOBODY, enough=False, waiting_for=("c", "d"))
+    assert alone == Choice(NO_QUORUM, enough=False, waiting_for=("c", "d"))
     assert enough == Choice(waits("bc", 2), enough=True, waiting_for=())
 
 
 def test_quorum_goes_on_with_what_can_be_had() -> None:
     gone = chosen(standby("b", silent_s=99), standby("c", silent_s=99), present=waits("bc", 1))
 
-    assert gone == Choice(NOBODY, enough=True, waiting_for=())
+    assert gone == Choice(NO_QUORUM, enough=True, waiting_for=())
 
 
 def test_the_order_in_which_standbys_are_named_does_not_matter() -> None:
@@ -140,7 +140,7 @@ def test_at_most_two_vouch_so_that_nobody_is_counted_twice_and_who_is_in_stays()
         for names in itertools.combinations("bcdef", 2):
             present = waits(names, 1)
             assert sync_choice.choose(mode, "az-a", standbys, present, LEAVE_AFTER_S).wanted == present
-        assert sync_choice.choose(mode, "az-a", standbys, NOBODY, LEAVE_AFTER_S).wanted == waits("bc", 1)
+        assert sync_choice.choose(mode, "az-a", standbys, NO_QUORUM, LEAVE_AFTER_S).wanted == waits("bc", 1)
         gone = [standby("b", silent_s=99), *standbys[1:]]
         found = sync_choice.choose(mode, "az-a", gone, waits("bc", 1), LEAVE_AFTER_S)
         assert found.wanted == waits("cd", 1), "a spare takes its place"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.core.failover.election import Candidate, elect, on_the_line, unfit
+from failover_agent.core.failover.election import Candidate, elect, lsn_on_lease_timeline, unfit
 from failover_agent.core.lease.lease_writes import FORKS_KEPT, claim, release, renewal
 from failover_agent.core.model import Fork, Holder, LeaseItem, Server, ServerState
 
@@ -41,7 +41,7 @@ def test_wal_of_a_timeline_that_no_lease_named_counts_only_up_to_its_beginning()
     abandoned = candidate("db2", 2, 900, (1, 400))
     more = candidate("db3", 1, 450)
 
-    assert on_the_line(abandoned.server, item) == 400  # type: ignore[arg-type]
+    assert lsn_on_lease_timeline(abandoned.server, item) == 400  # type: ignore[arg-type]
     assert elect([abandoned, more], item, LAG).winner == "db3"
     assert elect([abandoned, more], item.but(timeline=2), LAG).winner == "db2"
 

@@ -56,8 +56,8 @@ def snapshots() -> Iterator[Snapshot]:
             lease=Unknown("timed out")
             if how == "silent"
             else LeaseSeen(item, NOW - 99 * (how == "expired"), NOW),
-            mine=HeldLease(item, NOW + 1, was_primary=True) if how == "mine" else None,
-            heard=(heard,),
+            held_lease=HeldLease(item, NOW + 1, was_primary=True) if how == "mine" else None,
+            peer_reports=(heard,),
             upgrading=part,
             server=server,
             postgres_version=version,
@@ -76,9 +76,13 @@ def test_no_node_undoes_switches_or_uses_its_data_unless_the_lease_allows_it() -
             assert item == ITEM, (seen, decision)
         if a.Upgrade("switch") in decision.actions:
             assert item == COMMITTED, (seen, decision)
-            assert seen.mine or not seen.held_back, (seen, decision)
+            assert seen.held_lease or not seen.held_back, (seen, decision)
         if a.Upgrade("commit") in decision.actions:
-            assert (item, bool(seen.mine), part and (part.step, part.failure)) == (BEGUN, True, ("built", ""))
+            assert (item, bool(seen.held_lease), part and (part.step, part.failure)) == (
+                BEGUN,
+                True,
+                ("built", ""),
+            )
         if item == BEGUN or (is_old and (item == COMMITTED or (part and not part.is_over))):
             assert not any(isinstance(x, USES_THE_DATA) for x in decision.actions), (seen, decision)
         if item == COMMITTED:  # every built node may still claim this epoch
@@ -98,7 +102,7 @@ def test_a_standby_leaves_the_first_claim_to_the_primary_which_has_the_logical_s
 ) -> None:
     seen = following.but(
         lease=LeaseSeen(COMMITTED.but(holder=holder), NOW - 99, NOW),
-        heard=(),
+        peer_reports=(),
         upgrading=PRIMARYS.but(step="switching"),
         server=replace(STANDBY, system_identifier="new", streaming=False),
         postgres_version=18,

@@ -121,7 +121,7 @@ class Region:
             items = str(error)
         return tables, interfaces, items
 
-    def look(self) -> tuple[AgentError, ...]:
+    def observe(self) -> tuple[AgentError, ...]:
         """All that the doctor looks at in the cloud; the region must be the same after it."""
         before = self.state()
         found: list[AgentError] = []
@@ -159,7 +159,7 @@ def region(shared: Region) -> Iterator[Region]:
     """Whole before every test, and put back after it."""
     yield shared
     shared.put_back()
-    assert shared.look() == ()
+    assert shared.observe() == ()
 
 
 def only(found: tuple[AgentError, ...], cls: type[AgentError]) -> AgentError:
@@ -170,13 +170,13 @@ def only(found: tuple[AgentError, ...], cls: type[AgentError]) -> AgentError:
 
 
 def test_a_healthy_region_has_no_problem_and_the_roles_permissions_suffice(region: Region) -> None:
-    assert region.look() == ()
+    assert region.observe() == ()
 
 
 def test_an_enabled_source_destination_check_is_reported(region: Region) -> None:
     region.check(True)
 
-    error = only(region.look(), SourceDestCheckOn)
+    error = only(region.observe(), SourceDestCheckOn)
 
     assert region.node.eni in error.object
     assert (error.value, error.expected) == ("on", "off")
@@ -202,7 +202,7 @@ def test_a_missing_permission_is_named_by_its_action(region: Region, action: str
         assert isinstance(answer, Unknown)
         error = answer.cause
     else:
-        error = only(region.look(), RightMissing)
+        error = only(region.observe(), RightMissing)
 
     assert isinstance(error, RightMissing)
     assert error.object == action
@@ -227,7 +227,7 @@ def test_the_agents_own_calls_also_name_a_missing_permission(region: Region) -> 
 def test_a_missing_route_to_the_virtual_ip_is_reported(region: Region) -> None:
     region.ec2.delete_route(RouteTableId=region.lab.table, DestinationCidrBlock=f"{VIP}/32")
 
-    error = only(region.look(), VipRouteMissing)
+    error = only(region.observe(), VipRouteMissing)
 
     assert region.lab.table in error.object
     assert error.value == "there is no such route"
@@ -242,7 +242,7 @@ def test_a_route_to_a_terminated_instance_is_reported_as_a_blackhole(region: Reg
     region.ec2.terminate_instances(InstanceIds=[other])
     region.lab.until_state(other, "terminated")
 
-    assert "blackhole" in only(region.look(), VipRouteMissing).value
+    assert "blackhole" in only(region.observe(), VipRouteMissing).value
 
 
 def test_a_missing_route_table_is_reported(region: Region) -> None:
@@ -277,7 +277,7 @@ def test_a_deleted_table_is_not_taken_for_an_absent_lease(region: Region) -> Non
     assert region.store().read() is None
     region.dynamodb.delete_table(TableName=TABLE)
 
-    assert TABLE in only(region.look(), StoreTableMissing).object
+    assert TABLE in only(region.observe(), StoreTableMissing).object
     for outcome in (
         region.store().write(ITEM, only_if=Absent()),
         region.store().write(ITEM, only_if=Version(7, "t1")),
@@ -292,7 +292,7 @@ def test_a_table_with_another_key_schema_is_reported(region: Region) -> None:
     region.make_table("id")
     region.dynamodb.put_item(TableName=TABLE, Item={"cluster": {"S": CLUSTER}, "id": {"S": "theirs"}})
 
-    error = only(region.look(), StoreSchemaWrong)
+    error = only(region.observe(), StoreSchemaWrong)
 
     assert error.expected == "partition key cluster (S) and sort key item (S)"
     written = region.store().write(ITEM, only_if=Absent())
@@ -311,7 +311,7 @@ def test_an_invalid_lease_item_is_reported_and_not_taken_for_absent(
     assert region.store().read() == ITEM
     region.dynamodb.put_item(TableName=TABLE, Item={**to_attributes(ITEM), **changed})
 
-    error = only(region.look(), cls)
+    error = only(region.observe(), cls)
 
     assert CLUSTER in error.object
     written = region.store().write(ITEM, only_if=Absent())

@@ -67,7 +67,7 @@ def seen(item: LeaseItem) -> LeaseSeen:
     [
         (following.but(lease=None), "lease-missing", LeaseMissing),
         (following.but(lease=Unknown("no answer")), "cut-off", NetworkUnreachable),
-        (following.but(lease=Unknown("no answer"), heard=DB1_SPOKE), "store-silent", StoreUnreachable),
+        (following.but(lease=Unknown("no answer"), peer_reports=DB1_SPOKE), "store-silent", StoreUnreachable),
         (following.but(lease=Unknown("gone", cause=TABLE_GONE)), "store-silent", StoreTableMissing),
         (following.but(lease=seen(ITEM.but(system_identifier="s9"))), "foreign-data", ForeignDataDirectory),
         (following.but(server=Unknown("no answer"), server_before=STANDBY), "blind", PostgresFailed),
@@ -137,7 +137,7 @@ def test_after_the_table_is_deleted_the_primary_stops_at_lease_expiry_and_no_lea
     world.run(world.timings.ttl_s + 1)
 
     assert world.postgres("db1").state is not ServerState.PRIMARY
-    assert not any(node.agent.keeper.mine() for node in world.nodes.values())
+    assert not any(node.agent.keeper.held_lease() for node in world.nodes.values())
     for node in world.nodes.values():
         assert StoreTableMissing in {type(p) for p in node.agent.problems()}
         told = node.agent.cluster()["problems"]

@@ -13,7 +13,7 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.runtime.agent import Agent
-from failover_agent.runtime.commands.command import log_order
+from failover_agent.runtime.commands.command import log_request
 from failover_agent.runtime.primary_changes import PrimaryChanges
 from primacy.common import logfmt
 from primacy.node.monitor.history.changes import Change, read_changes
@@ -34,7 +34,7 @@ class RecordedWorld(World):
         agent.loop.on_decision = PrimaryChanges(
             context.journal,
             self.clock,
-            context.sealer.heard_at,
+            context.sealer.last_contact_at,
             lambda seen, decision, *_: self.saved.append((seen, decision)),
         ).update
         return agent
@@ -61,7 +61,7 @@ class RecordedWorld(World):
     def order_switchover(self, to: str, **arguments: str) -> None:
         """Do what the command does on its own thread, and let the rounds carry it out."""
         agent = self.nodes[self.primary()].agent
-        log_order(agent.context, OperatorRequest("switchover", {"to": to, **arguments}), self.lease().epoch)
+        log_request(agent.context, OperatorRequest("switchover", {"to": to, **arguments}), self.lease().epoch)
         place(agent, "switchover", to=to)
         agent.wake()
         self.run(5)

@@ -69,12 +69,13 @@ def test_every_released_filter_exists():
 
 
 def field_paths(kind, prefix=""):
-    """The name of every field of a dataclass, and of the dataclasses within it."""
+    """The JSON key of every field of a dataclass, and of the dataclasses within it."""
     if dataclasses.is_dataclass(kind):
         hints = typing.get_type_hints(kind)
         for field in dataclasses.fields(kind):
-            yield prefix + field.name
-            yield from field_paths(hints[field.name], f"{prefix}{field.name}.")
+            key = field.metadata.get("alias", field.name)
+            yield prefix + key
+            yield from field_paths(hints[field.name], f"{prefix}{key}.")
     for inner in typing.get_args(kind):
         yield from field_paths(inner, prefix)
 

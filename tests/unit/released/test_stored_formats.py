@@ -127,7 +127,9 @@ def test_an_unfinished_promotion_is_read_and_saved_as_it_was() -> None:
 
 
 def test_the_role_that_pacemaker_assigned_is_kept() -> None:
-    assert started_with("pacemaker").pacemaker.told == PacemakerRequest("standby", FILES["pacemaker"]["at"])
+    assert started_with("pacemaker").pacemaker.last_request == PacemakerRequest(
+        "standby", FILES["pacemaker"]["at"]
+    )
 
 
 def test_a_data_directory_keeps_its_incarnation() -> None:
@@ -143,7 +145,7 @@ def test_a_node_whose_data_differs_stays_marked() -> None:
 
 
 def test_a_restore_keeps_every_field() -> None:
-    assert lost(FILES["restoring"], started_with("restoring").restores.order.plain()) == {}
+    assert lost(FILES["restoring"], started_with("restoring").restores.request.plain()) == {}
 
 
 def test_a_rebuild_request_keeps_every_field() -> None:

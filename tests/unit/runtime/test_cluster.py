@@ -151,7 +151,7 @@ def test_a_standby_too_far_behind_waits_for_the_old_primary() -> None:
 def test_the_holders_validity_is_what_its_gate_shows(world: World) -> None:
     world.run(5)
     node = world.nodes["db1"]
-    mine = node.agent.keeper.mine()
+    mine = node.agent.keeper.held_lease()
     assert mine is not None
     assert node.gate.openings[-1].end == mine.valid_until
     assert mine.valid_until <= valid_until(world.clock.now(), world.timings.ttl_s, world.timings.margin_s)

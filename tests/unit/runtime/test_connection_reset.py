@@ -151,8 +151,8 @@ def test_nothing_is_sent_in_the_name_of_another_address_or_for_what_is_no_connec
 
 
 def test_a_report_names_only_so_many() -> None:
-    many = [Connection(VIP, 5432, "10.0.11.7", port) for port in range(1, 2 * connection_reset.MOST_TOLD)]
+    many = [Connection(VIP, 5432, "10.0.11.7", port) for port in range(1, 2 * connection_reset.MOST_REPORTED)]
 
-    (line,) = connection_reset.told(many)
+    (line,) = connection_reset.encode(many)
 
-    assert len(line.split()) == 3 + connection_reset.MOST_TOLD
+    assert len(line.split()) == 3 + connection_reset.MOST_REPORTED

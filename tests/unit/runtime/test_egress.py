@@ -16,7 +16,7 @@ from failover_agent.core.network.nat import TURN_S, WELL_S
 from failover_agent.errors import NatInstanceDead, NoWayOut
 from failover_agent.journal import Journal
 from failover_agent.runtime.egress.records import RepairRecords
-from failover_agent.runtime.egress.watch import LOOK_S, EgressWatch
+from failover_agent.runtime.egress.watch import POLL_S, EgressWatch
 
 REPAIRED_WITHIN_S = 10.0
 
@@ -90,7 +90,7 @@ class Told:
     def _heard(self, name: str) -> PeerReport:
         report = NodeReport(name, "", "", Unknown("no matter"), 1, False)
         if name not in self._cluster.old:
-            report = replace(report, way_out=self._cluster.watches[name].reported())
+            report = replace(report, egress=self._cluster.watches[name].reported())
         return PeerReport(report, self._cluster.clock.time)
 
 
@@ -129,7 +129,7 @@ def test_a_dead_nat_is_replaced_by_a_neighbours_and_used_again_when_it_is_back(c
 
 def test_an_idle_cluster_hardly_asks_ec2(cluster: Cluster) -> None:
     before = {name: way.looks for name, way in cluster.ways.items()}
-    cluster.run(4 * LOOK_S)
+    cluster.run(4 * POLL_S)
 
     assert all(way.looks - before[name] <= 4 for name, way in cluster.ways.items())
 
@@ -274,11 +274,11 @@ def test_agents_of_the_release_before_are_no_witnesses_and_are_helped_all_the_sa
     cluster.old = {"db1"}
     cluster.run(20)
     cluster.region.nats["a"].forwards = False
-    cluster.run(LOOK_S + 10)
+    cluster.run(POLL_S + 10)
     assert cluster.region.changes == [], "nobody behind it says so, and EC2 shows it well"
 
     cluster.region.dies("a")
-    cluster.run_until(lambda: cluster.region.gets_out("db1"), LOOK_S + 10)
+    cluster.run_until(lambda: cluster.region.gets_out("db1"), POLL_S + 10)
 
 
 def test_the_status_says_who_repaired_what_and_the_problem_what_to_do(cluster: Cluster) -> None:
@@ -303,7 +303,7 @@ def test_the_repair_of_a_table_that_was_deleted_is_no_problem(cluster: Cluster, 
     cluster.region.returns("a")
     shown = cluster.region.shown()
     others = tuple(table for table in shown.tables if table.table_id != "rtb-a")
-    monkeypatch.setattr(NodeEgress, "look", lambda _: replace(shown, tables=others))
+    monkeypatch.setattr(NodeEgress, "observe", lambda _: replace(shown, tables=others))
 
     cluster.run(30)
 

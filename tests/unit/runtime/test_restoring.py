@@ -46,7 +46,7 @@ def pause(world: World, on: bool = True) -> None:
 
 
 def noted(world: World, node: str = "db1") -> Restoring:
-    found = world.nodes[node].agent.context.restores.order
+    found = world.nodes[node].agent.context.restores.request
     assert found is not None
     return found
 
@@ -107,7 +107,7 @@ def test_the_pause_ends_with_the_order_that_began_it(world: World, refused: bool
     back.refuses = PostgresFailed("S3 does not answer", hint="It is a test.") if refused else None
     order(world)
     restores = world.nodes["db1"].agent.context.restores
-    restores.note(noted(world).but(pauses=True))
+    restores.save(noted(world).but(pauses=True))
 
     world.run_until(lambda: noted(world).is_over and world.is_healthy(), 120)
     world.run(3)
@@ -200,7 +200,7 @@ def test_roles_saved_for_going_back_from_an_upgrade_reach_only_that_data(world, 
 
     context = world.nodes[world.primary()].agent.context
     assert world.carried.get(world.primary()) == ("of the new version" if is_for_this_data else None)
-    assert ("before" in context.restores.roles.note) != is_for_this_data
+    assert ("before" in context.restores.roles.saved) != is_for_this_data
 
 
 def test_without_the_last_wal_nothing_is_changed(world: World) -> None:
@@ -220,7 +220,7 @@ def test_it_is_refused_on_a_standby_with_the_name_of_the_primary(world: World) -
 
     assert (answer["ok"], answer["error"]) == (False, "RestoreRefused")
     assert "db1 does" in str(answer["why"])
-    assert world.nodes["db2"].agent.context.restores.order is None
+    assert world.nodes["db2"].agent.context.restores.request is None
     assert world.postgres("db2").state is ServerState.STANDBY
 
 

@@ -111,14 +111,14 @@ def test_it_says_how_far_it_has_replayed_and_changes_nothing(world: World) -> No
     told = give(world.nodes["db1"].agent, "go-back", by="db3", look=True)
 
     assert (told["ok"], told["replayed_until"], told["left_bytes"]) == (True, 1_000.0, 0)
-    assert world.nodes["db3"].agent.context.restores.order is None
+    assert world.nodes["db3"].agent.context.restores.request is None
 
 
 def test_an_answer_that_is_none_is_no_refusal(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of a server that stumbled over the question: it is asked again."""
     late = world.nodes["db3"].agent
-    answer, lost = late.order, [{"ok": False, "why": "BrokenPipeError: [Errno 32] Broken pipe"}] * 3
-    monkeypatch.setattr(late, "order", lambda *a, **k: lost.pop() if lost else answer(*a, **k))
+    answer, lost = late.handle_request, [{"ok": False, "why": "BrokenPipeError: [Errno 32] Broken pipe"}] * 3
+    monkeypatch.setattr(late, "handle_request", lambda *a, **k: lost.pop() if lost else answer(*a, **k))
 
     order(world)
     world.run_until(lambda: is_back(world), 120)
@@ -148,7 +148,7 @@ def test_the_pause_ends_with_the_order_that_began_it_and_a_later_one_stays(
         back_of(world, "db3").lacks = PostgresFailed("nothing was replayed", hint="It is a test.")
     order(world)
     restores = world.nodes["db1"].agent.context.restores
-    restores.note(noted(world).but(pauses=True))
+    restores.save(noted(world).but(pauses=True))
     world.run_until(lambda: noted(world).is_over and world.is_healthy() and not world.lease().paused, 120)
 
     if not refused:

@@ -25,7 +25,7 @@ def world():
 
 def begin(world):
     assert order(world)["ok"]
-    world.nodes["db1"].agent.context.restores.note(noted(world).but(pauses=True))
+    world.nodes["db1"].agent.context.restores.save(noted(world).but(pauses=True))
     assert world.nodes["db1"].pacemaker.maintenance
 
 

@@ -13,7 +13,7 @@ from tests.support.world import World
 
 from failover_agent.core.model import Endpoint, Unknown
 from failover_agent.errors import RouteTableMissing
-from failover_agent.runtime.egress.watch import LOOK_S
+from failover_agent.runtime.egress.watch import POLL_S
 from failover_agent.runtime.routes import CHANGING_S, RECONCILE_S, THROTTLED_CHANGE_S, THROTTLED_READ_S
 from primacy.common.threads import Threads, Work
 
@@ -167,7 +167,7 @@ def test_an_idle_cluster_reads_the_tables_rarely_whatever_its_endpoints() -> Non
     world = with_all_endpoints()
     world.run(120)
 
-    nat_watch = 3 * 3600 / LOOK_S
+    nat_watch = 3 * 3600 / POLL_S
     assert 30 * sum(count(world, "look", name) for name in world.nodes) + nat_watch <= 3178 / 5
 
 

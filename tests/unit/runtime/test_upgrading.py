@@ -247,13 +247,13 @@ def test_a_commit_that_lands_during_an_observation_keeps_the_new_data(
 ) -> None:
     world = cluster()
     observer, before = world.nodes["db1"].agent.observer, world.lease()
-    look = observer.look
+    look = observer.observe
 
     def torn(*args: Any, **named: Any) -> Snapshot:
         seen = look(*args, **named)
         return seen.but(lease=LeaseSeen(before, seen.now, seen.now))
 
-    monkeypatch.setattr(observer, "look", torn)
+    monkeypatch.setattr(observer, "observe", torn)
     order(world)
     ends(world, "done", NEW)
 

@@ -12,7 +12,7 @@ from tests.support.world import World
 from failover_agent.core.failover.election import Candidate, elect, elect_successor
 from failover_agent.core.failover.pacemaker import score
 from failover_agent.core.model import Holder, LeaseItem, Mode, NodeReport, Server, ServerState
-from failover_agent.core.replication.quorum import NOBODY
+from failover_agent.core.replication.quorum import NO_QUORUM
 from failover_agent.core.replication.sync_choice import Standby, choose
 from failover_agent.core.requests import Impossible
 from failover_agent.json_values import decode, encode
@@ -151,7 +151,7 @@ def test_under_pacemaker_a_marked_standby_scores_below_an_equal_one_and_above_on
     assert first is not None
     assert second is not None
 
-    assert score(first) > score(second) > score(first.but(differs=WHY)) > score(second.but(stands_back=True))
+    assert score(first) > score(second) > score(first.but(differs=WHY)) > score(second.but(in_cooldown=True))
 
 
 INTACT, MARKED = Standby("db2", "b", fit=True), Standby("db3", "c", fit=True, differs=True)
@@ -171,4 +171,4 @@ INTACT, MARKED = Standby("db2", "b", fit=True), Standby("db3", "c", fit=True, di
 def test_a_marked_standby_is_synchronous_only_if_the_others_would_protect_commits_less(
     mode: Mode, other: Standby, members: set[str]
 ) -> None:
-    assert set(choose(mode, "a", [other, MARKED], NOBODY, 10).wanted.members) == members
+    assert set(choose(mode, "a", [other, MARKED], NO_QUORUM, 10).wanted.members) == members

@@ -25,7 +25,7 @@ class ServerClock:
     def __init__(self, wall: Callable[[], float] = time.time) -> None:
         self._wall = wall
         self.offset_s = 0.0
-        self.heard_s: float | None = None  # the raw offset, however small; None before any response
+        self.measured_offset_s: float | None = None  # the raw offset, however small; None before any response
 
     def update_offset(self, headers: Mapping[str, str]) -> None:
         try:
@@ -34,7 +34,7 @@ class ServerClock:
             return  # not a response from AWS, so it says nothing about the time
         if theirs.tzinfo is None:
             theirs = theirs.replace(tzinfo=UTC)
-        self.heard_s = offset_s = theirs.timestamp() - self._wall()
+        self.measured_offset_s = offset_s = theirs.timestamp() - self._wall()
         self.offset_s = offset_s if abs(offset_s) > IGNORED_S else 0.0
 
     def serve(self, client: Any) -> None:  # botocore creates its client classes at run time

@@ -74,7 +74,7 @@ class Ec2Egress:
         port = url.port or (443 if url.scheme == "https" else 80)
         socket.create_connection((url.hostname, port), self._timeout_s).close()
 
-    def look(self) -> NatsSeen | Unknown:
+    def observe(self) -> NatsSeen | Unknown:
         tables = self._tables(self._table_ids)
         if isinstance(tables, Unknown):
             return tables

@@ -217,14 +217,14 @@ class IsolateSubnet:
         return {subnet: acl for subnet, (_, acl) in acls.items() if acl != self._acl_id}
 
     def fence(self, instance_id: str) -> Unknown | None:
-        acls = self._acls_of_nobody_else(instance_id)
+        acls = self._exclusive_acls(instance_id)
         if isinstance(acls, Unknown):
             return acls
         return self._put(instance_id, acls, dict.fromkeys(acls, self._acl_id))
 
     def prove(self, instance_id: str) -> None:
         """Verify with dry runs that the instance can be isolated. Raises AgentError."""
-        acls = self._acls_of_nobody_else(instance_id)
+        acls = self._exclusive_acls(instance_id)
         if isinstance(acls, Unknown):
             raise acls.cause or ApiRefused(acls.why, hint="Check that this is a cluster node.")
         for subnet, (association, present) in sorted(acls.items()):
@@ -232,7 +232,7 @@ class IsolateSubnet:
                 ask = functools.partial(_replace_acl, association, acl, DryRun=True)
                 self._ec2.prove(f"{acl} for {subnet}", "ReplaceNetworkAclAssociation", ask)
 
-    def _acls_of_nobody_else(self, instance_id: str) -> dict[str, tuple[str, str]] | Unknown:
+    def _exclusive_acls(self, instance_id: str) -> dict[str, tuple[str, str]] | Unknown:
         """Like `_acls`, but raises FenceRefused if other interfaces would be isolated, too."""
         acls = self._acls(instance_id)
         if isinstance(acls, Unknown) or not acls:

@@ -92,14 +92,14 @@ class DynamoLeaseStore:
         return answer if isinstance(answer, Unknown) else WriteAccepted()
 
     def put_record(self, key: str, value: Mapping[str, str]) -> Unknown | None:
-        attributes = self._note(key, value)
+        attributes = self._record_item(key, value)
         answer = self._ask("PutItem", lambda: self._client.put_item(TableName=self._table, Item=attributes))
         return answer if isinstance(answer, Unknown) else None
 
     def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
-        request: dict[str, Any] = {"TableName": self._table, "Item": self._note(key, value)}
+        request: dict[str, Any] = {"TableName": self._table, "Item": self._record_item(key, value)}
         if before is None:
             request["ConditionExpression"] = "attribute_not_exists(#key)"
             request["ExpressionAttributeNames"] = {"#key": PARTITION_KEY}
@@ -113,14 +113,14 @@ class DynamoLeaseStore:
             return False
         return answer if isinstance(answer, Unknown) else True
 
-    def _note(self, key: str, value: Mapping[str, str]) -> Attributes:
+    def _record_item(self, key: str, value: Mapping[str, str]) -> Attributes:
         if key == LEASE_KEY:
             raise ValueError("the lease cannot be written as an auxiliary item")
         return {**self._key(key), "value": _texts(value)}
 
     def records(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
         found: dict[str, Mapping[str, str]] = {}
-        request = self._notes_request(prefix)
+        request = self._records_request(prefix)
         while True:
             page = self._ask("Query", partial(self._client.query, **request))
             if isinstance(page, Unknown):
@@ -133,7 +133,7 @@ class DynamoLeaseStore:
                 return found
             request = {**request, "ExclusiveStartKey": page["LastEvaluatedKey"]}
 
-    def _notes_request(self, prefix: str) -> dict[str, Any]:
+    def _records_request(self, prefix: str) -> dict[str, Any]:
         condition, names = "#cluster = :cluster", {"#cluster": PARTITION_KEY}
         values = {":cluster": {"S": self._cluster}}
         if prefix:  # DynamoDB refuses an empty string here

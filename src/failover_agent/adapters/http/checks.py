@@ -79,7 +79,7 @@ class Checks:
     """
 
     def __init__(self, report: Callable[[], NodeReport], cluster: Callable[[], object] | None = None) -> None:
-        self._look = report
+        self._get_report = report
         self._cluster = cluster
         self._lock = threading.Lock()
         self._seen: tuple[float, NodeReport] | None = None
@@ -128,5 +128,5 @@ class Checks:
     def _report(self) -> NodeReport:
         with self._lock:
             if self._seen is None or time.monotonic() - self._seen[0] > FRESH_S:
-                self._seen = (time.monotonic(), self._look())
+                self._seen = (time.monotonic(), self._get_report())
             return self._seen[1]

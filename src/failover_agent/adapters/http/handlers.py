@@ -75,11 +75,11 @@ class AgentApi(Protocol):
 
     def grant_rejoin(self, name: str) -> bool: ...
 
-    def vote(self, asked: Seal) -> str: ...
+    def vote(self, request: Seal) -> str: ...
 
-    def seal(self, asked: Seal) -> Sealed: ...
+    def seal(self, request: Seal) -> Sealed: ...
 
-    def promise(self, asked: Promise) -> str: ...
+    def promise(self, request: Promise) -> str: ...
 
     def relay_write(self, asker: str, item: LeaseItem, only_if: Version) -> WriteOutcome: ...
 
@@ -87,9 +87,9 @@ class AgentApi(Protocol):
 
     def relay_point(self, asker: str, change: RouteChange) -> Unknown | None: ...
 
-    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]: ...
+    def handle_request(self, request: OperatorRequest, *, from_member: bool) -> dict[str, object]: ...
 
-    def order_from_partner(self, order: OperatorRequest) -> dict[str, object]: ...
+    def handle_partner_request(self, request: OperatorRequest) -> dict[str, object]: ...
     def may_archive(self, name: str) -> dict[str, object]: ...
 
     def may_restore(self, name: str, segment_bytes: int) -> dict[str, object]: ...
@@ -151,8 +151,8 @@ class App:
             ("GET", bundles.PATH): self._open_bundle,
             ("POST", "/wake"): self._wake,
             ("POST", "/rejoin"): self._rejoin,
-            ("POST", requests.PATH): self._order,
-            ("POST", "/vote"): lambda e: (200, {"why_not": agent.vote(_asked_seal(e))}),
+            ("POST", requests.PATH): self._handle_request,
+            ("POST", "/vote"): lambda e: (200, {"why_not": agent.vote(_requested_seal(e))}),
             ("POST", "/seal"): self._seal,
             ("POST", "/promise"): self._promise,
             ("POST", "/pulse-key"): lambda e: (200, {"key": heartbeat_key(_certified(e))}),
@@ -166,21 +166,21 @@ class App:
         for path, answer in checks.ANSWERS.items():
             self._routes["GET", path] = partial(self._check, answer)
         for kind in requests.WITH_A_PATH:
-            self._routes["POST", f"/{kind}"] = partial(self._order, kind=kind)
+            self._routes["POST", f"/{kind}"] = partial(self._handle_request, kind=kind)
 
     def __call__(self, environ: Mapping[str, Any], start_response: StartResponse) -> Iterable[bytes]:
-        asked = f"{environ.get('REQUEST_METHOD', '')} {environ.get('PATH_INFO', '')}"
+        route = f"{environ.get('REQUEST_METHOD', '')} {environ.get('PATH_INFO', '')}"
         try:
             status, body = self._answer(environ)
-            self._clear_mistake(asked)
+            self._clear_mistake(route)
         except Answer as answer:
             status, body = answer.status, answer.body
         except NotUnderstood as error:
             status, body = 400, {"why": str(error)}
         except AgentError as error:
-            status, body = 409, error.refusal(asked)
+            status, body = 409, error.refusal(route)
         except Exception as error:  # always respond, and keep the server running
-            status, body = 500, {"ok": False, "why": self._mistake(asked, error)}
+            status, body = 500, {"ok": False, "why": self._mistake(route, error)}
         if isinstance(body, io.BufferedReader):
             size = str(os.fstat(body.fileno()).st_size)
             start_response(
@@ -192,21 +192,21 @@ class App:
         start_response(_STATUS[status], [("Content-Type", kind), ("Content-Length", str(len(plain)))])
         return [plain]
 
-    def _mistake(self, asked: str, error: Exception) -> str:
+    def _mistake(self, route: str, error: Exception) -> str:
         """Log an unexpected exception with its source location, and return its description."""
         why = f"{type(error).__name__}: {error}"
         if self._journal is not None:
             place = traceback.extract_tb(error.__traceback__)[-1]
-            self._mistaken.add(asked)
+            self._mistaken.add(route)
             self._journal.problem(
-                f"answering {asked}", f"{why} (a mistake, {Path(place.filename).name}:{place.lineno})"
+                f"answering {route}", f"{why} (a mistake, {Path(place.filename).name}:{place.lineno})"
             )
         return why
 
-    def _clear_mistake(self, asked: str) -> None:
-        if self._journal is not None and asked in self._mistaken:
-            self._mistaken.discard(asked)
-            self._journal.resolved(f"answering {asked}")
+    def _clear_mistake(self, route: str) -> None:
+        if self._journal is not None and route in self._mistaken:
+            self._mistaken.discard(route)
+            self._journal.resolved(f"answering {route}")
 
     def _answer(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         path, method = str(environ.get("PATH_INFO", "")), str(environ.get("REQUEST_METHOD", ""))
@@ -233,7 +233,7 @@ class App:
             return self._tell_passwords(environ)
         arguments = dict(_body(environ))
         try:
-            outcome = self._agent.order_from_partner(
+            outcome = self._agent.handle_partner_request(
                 OperatorRequest(str(arguments.pop("order", "")), arguments)
             )
         except ValueError as error:
@@ -293,20 +293,22 @@ class App:
         return 200, self._agent.may_restore(_parameter(environ, "file"), int(size))
 
     def _seal(self, environ: Mapping[str, Any]) -> tuple[int, object]:
-        return 200, {"sealed": encode(self._agent.seal(_asked_seal(environ)))}
+        return 200, {"sealed": encode(self._agent.seal(_requested_seal(environ)))}
 
-    def _order(self, environ: Mapping[str, Any], kind: str = "") -> tuple[int, object]:
+    def _handle_request(self, environ: Mapping[str, Any], kind: str = "") -> tuple[int, object]:
         """Handle an operator command, issued on this node or forwarded by another."""
         arguments = dict(_body(environ))
-        order = OperatorRequest(kind or str(arguments.pop("order", "")), arguments)
-        if order.kind != "turn" and self._may_give_turns(environ):
-            raise Answer(403, {"why": f"only root and this generation's members may order {order.kind!r}"})
+        request = OperatorRequest(kind or str(arguments.pop("order", "")), arguments)
+        if request.kind != "turn" and self._may_give_turns(environ):
+            raise Answer(403, {"why": f"only root and this generation's members may order {request.kind!r}"})
         try:
-            outcome = self._agent.order(order, from_member=environ.get("wsgi.url_scheme") == "https")
+            outcome = self._agent.handle_request(
+                request, from_member=environ.get("wsgi.url_scheme") == "https"
+            )
         except requests.LocalOnly as error:
             raise Answer(403, {"why": "this command must be issued on the node itself"}) from error
         except requests.Impossible as error:
-            raise Answer(400, error.error.refusal(order.kind)) from error
+            raise Answer(400, error.error.refusal(request.kind)) from error
         except ValueError as error:
             raise Answer(400, {"why": str(error)}) from error
         return (200 if outcome.get("ok") else 409), outcome
@@ -318,10 +320,10 @@ class App:
         return name
 
     def _promise(self, environ: Mapping[str, Any]) -> tuple[int, object]:
-        asker, asked = _certified(environ), decode(Promise, _body(environ))
-        if asked.holder.name != asker:
-            raise Answer(403, {"why": f"{asker} cannot ask on behalf of {asked.holder.name}"})
-        return 200, {"why_not": self._agent.promise(asked)}
+        asker, request = _certified(environ), decode(Promise, _body(environ))
+        if request.holder.name != asker:
+            raise Answer(403, {"why": f"{asker} cannot ask on behalf of {request.holder.name}"})
+        return 200, {"why_not": self._agent.promise(request)}
 
     def _tell_passwords(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         _certified(environ)
@@ -378,7 +380,7 @@ def _body(environ: Mapping[str, Any]) -> Mapping[str, Any]:
     return plain
 
 
-def _asked_seal(environ: Mapping[str, Any]) -> Seal:
+def _requested_seal(environ: Mapping[str, Any]) -> Seal:
     return decode(Seal, _body(environ))
 
 

@@ -24,9 +24,11 @@ AGENT = "agent"
 class AgentIdentities:
     """Remembers, also across restarts, which members have a certificate for their agent alone."""
 
-    def __init__(self, members: Iterable[str] = (), notes: StateFiles | None = None) -> None:
-        self._notes = notes
-        self._upgraded = {name for name in members if notes and notes.load(_key(name)) is not None}
+    def __init__(self, members: Iterable[str] = (), state_files: StateFiles | None = None) -> None:
+        self._state_files = state_files
+        self._upgraded = {
+            name for name in members if state_files and state_files.load(_key(name)) is not None
+        }
 
     def accepts(self, name: str, unit: str) -> bool:
         """True if a certificate with this organizational unit may act as the agent of `name`."""
@@ -42,9 +44,9 @@ class AgentIdentities:
             threading.Thread(target=self._save, args=(name,), daemon=True).start()  # a vote must not wait
 
     def _save(self, name: str) -> None:
-        if self._notes is not None:
+        if self._state_files is not None:
             with contextlib.suppress(FileNotWritten):  # the next process learns it from its first request
-                self._notes.save(_key(name), {})
+                self._state_files.save(_key(name), {})
 
 
 def _key(name: str) -> str:

@@ -47,7 +47,7 @@ class _Collector:
             ("primacy_epoch", "Highest epoch that this node has seen", report.epoch),
             ("primacy_paused", "1 while an operator has paused automatic failover", report.paused),
             ("primacy_reaches_ec2", "1 if this node can reach the EC2 API", report.reaches_ec2),
-            ("primacy_way_out_open", "1 if VPC egress works; -1 if unknown", _EGRESS[report.way_out]),
+            ("primacy_way_out_open", "1 if VPC egress works; -1 if unknown", _EGRESS[report.egress]),
             ("primacy_postgres_answers", "1 if PostgreSQL's state is known", isinstance(server, Server)),
         ]
         if isinstance(server, Server):

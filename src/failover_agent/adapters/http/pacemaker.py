@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import parse_qs
 
 PATH = "/pacemaker/"
-ASKED = (
+OPERATIONS = (
     "start",
     "stop",
     "promote",
@@ -28,7 +28,7 @@ Answers = Callable[[str, str], tuple[int, str]]  # takes the action and the node
 
 
 def routes(answers: Answers) -> dict[tuple[str, str], Callable[[Mapping[str, Any]], tuple[int, object]]]:
-    return {("POST", PATH + what): _answer(answers, what) for what in ASKED}
+    return {("POST", PATH + what): _answer(answers, what) for what in OPERATIONS}
 
 
 def _answer(answers: Answers, what: str) -> Callable[[Mapping[str, Any]], tuple[int, object]]:

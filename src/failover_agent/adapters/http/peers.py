@@ -20,7 +20,7 @@ from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.http import relay_json
 from failover_agent.adapters.http.identity import AGENT, AgentConnection, AgentIdentities
 from failover_agent.core import requests
-from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
+from failover_agent.core.failover.seals import Seal, Sealed, counts_as_ack
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
@@ -103,7 +103,7 @@ class HttpPeers:
         self._answer_s = _TRIES * request_timeout_s
         self._bounded = TimeoutPool("peer")
         self._lock = threading.Lock()
-        self._heard: dict[str, PeerReport] = {}
+        self._last_reports: dict[str, PeerReport] = {}
         self._why: dict[str, str] = {member.name: "not asked yet" for member in others}
         self._refusing: set[str] = set()
         self._epoch: Callable[[], int] = lambda: 0
@@ -143,7 +143,7 @@ class HttpPeers:
             return {name: self._current(name, now) for name in self._clients}
 
     def _current(self, name: str, now: float) -> PeerReport | Unknown:
-        last_report = self._heard.get(name)
+        last_report = self._last_reports.get(name)
         if last_report is not None and now - last_report.at <= self._ask_s + self._answer_s:
             return last_report
         return Unknown(f"{name}: {self._why[name]}")
@@ -153,13 +153,15 @@ class HttpPeers:
             return frozenset(self._refusing)
 
     def ask(self, name: str) -> PeerReport | Unknown:
-        return self._note(name, self._get(name, lambda call: self._bounded.call(call, self._timeout_s)))
+        return self._record_answer(
+            name, self._get(name, lambda call: self._bounded.call(call, self._timeout_s))
+        )
 
-    def _note(self, name: str, answer: PeerReport | Unknown) -> PeerReport | Unknown:
+    def _record_answer(self, name: str, answer: PeerReport | Unknown) -> PeerReport | Unknown:
         with self._lock:
             (self._refusing.add if isinstance(answer, NotListening) else self._refusing.discard)(name)
             if isinstance(answer, PeerReport):
-                self._heard[name] = answer
+                self._last_reports[name] = answer
             else:
                 self._why[name] = answer.why
         return answer
@@ -228,12 +230,12 @@ class HttpPeers:
         return None if answer.get("done") is True else Unknown(str(answer.get("why", answer)))
 
     def forward(
-        self, name: str, order: OperatorRequest, within_s: float, *, again: bool
+        self, name: str, request: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
-        answer = self._post(name, requests.PATH, order.plain(), within_s, again=again)
-        own = order.path_of_its_own()
+        answer = self._post(name, requests.PATH, request.plain(), within_s, again=again)
+        own = request.path_of_its_own()
         if own and not isinstance(answer, Unknown) and answer.get("why") == f"no POST {requests.PATH}":
-            return self._post(name, own, order.words, within_s, again=again)  # an agent of a42a8e5
+            return self._post(name, own, request.words, within_s, again=again)  # an agent of a42a8e5
         return answer
 
     def stream(self, name: str, path: str, silent_s: float) -> BaseHTTPResponse:
@@ -260,7 +262,7 @@ class HttpPeers:
         ask_now = self._ask_now[name]
         while not self._stopped:
             ask_now.clear()
-            answer = self._note(name, self._get(name, lambda call: call()))
+            answer = self._record_answer(name, self._get(name, lambda call: call()))
             ask_now.wait(min(self._ask_s, self._retry_s) if isinstance(answer, Unknown) else self._ask_s)
 
     def _get(
@@ -282,7 +284,7 @@ class HttpPeers:
             return silence(_why_silent(error))
         if report.name != name:
             return Unknown(f"its address answers as {report.name}")
-        if counts_as_heard(report, holds):
+        if counts_as_ack(report, holds):
             self._on_ack(report, sent_at)
         return PeerReport(report, self._clock.now())
 

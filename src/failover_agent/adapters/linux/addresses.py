@@ -22,7 +22,7 @@ from primacy.common import programs, sockets
 INTERFACE = "primacy-vip"
 LOOPBACK = "lo"
 IP_TIMEOUT_S = 3.0
-LOOK_AGAIN_S = 10.0  # even without a notification from the kernel
+RECHECK_S = 10.0  # even without a notification from the kernel
 RELOAD_S = 60.0  # the forwarding table, in case `nft flush ruleset` removed it
 
 _HINT = "The agent must run as root; check `ip address`."
@@ -108,7 +108,7 @@ class DummyAddresses:
             except OSError as error:
                 raise VipNotBound(f"cannot watch for address changes: {error}", hint=_HINT) from error
             now = time.monotonic()
-            if changed or self._found is None or now - self._found_at >= LOOK_AGAIN_S:
+            if changed or self._found is None or now - self._found_at >= RECHECK_S:
                 self._found = None  # stays None if listing fails
                 self._found, self._found_at = self._list(), now
             return self._found

@@ -31,7 +31,7 @@ from primacy.common import programs, sockets
 NFT_TIMEOUT_S = 5.0
 # If opening took longer, the element would outlive its deadline, so it is written again (L5: gate latency).
 LATENCY_S = 0.1
-LOOK_AGAIN_AFTER_S = 30.0  # the kernel reports every change; this is the fallback
+RECHECK_S = 30.0  # the kernel reports every change; this is the fallback
 
 _HINT_RELOAD = "Run `nft -f /etc/failover-agent/gate.nft`, and check `nft list table inet failover_gate`."
 _HINT_INSTALL = "Check that nftables is installed. If it is, this host stalled for too long."
@@ -59,7 +59,7 @@ class NftGate:
         self._kernel = kernel or GateKernel()
         self._ours: set[int] = {self._kernel.port_id}
         self._as_written: str | None = None  # the table in nft's own spelling
-        self._looked_at = -LOOK_AGAIN_AFTER_S
+        self._checked_at = -RECHECK_S
         self._whole = False
         self._destroys: bool | None = None  # a property of the kernel: asked once
 
@@ -131,20 +131,20 @@ class NftGate:
         """True if the table is as written. Without a change event, nft runs only every LOOK_AGAIN_AFTER_S."""
         with self._lock:
             now = self._clock.now()
-            if self._whole and now - self._looked_at < LOOK_AGAIN_AFTER_S:
+            if self._whole and now - self._checked_at < RECHECK_S:
                 return True
             if self._as_written is None:
                 self._as_written = _spelled_by_nft(table_text(self._plan))
             listed = _nft("-sn", "list", "table", *TABLE.split())
             self._whole = listed.ok and _without_opening(listed.out) == self._as_written
-            self._looked_at = now
+            self._checked_at = now
             return self._whole
 
     def restore(self) -> None:
         with self._lock:
             self._load(table_text(self._plan))
             self._whole = True
-            self._looked_at = self._clock.now()
+            self._checked_at = self._clock.now()
 
     def watch(self, disturbed: Callable[[], None]) -> None:
         # Apply members and addresses added since the previous run. Reloading would close the gate briefly.

@@ -24,16 +24,16 @@ class UnitPooler:
         self._clock = clock
         self._units = tuple(units)
         self._main: tuple[int, str] | None = None  # process ID and start time
-        self._look_at = 0.0
+        self._next_check_at = 0.0
 
     def is_healthy(self) -> bool | None:
         now = self._clock.now()
-        if now < self._look_at:
+        if now < self._next_check_at:
             return None
         if not self._main_lives():
             there, pid = self._ask()
             if not there:
-                self._look_at = now + ABSENT_S
+                self._next_check_at = now + ABSENT_S
                 return None
             self._main = (pid, _began(pid)) if pid else None
         try:

@@ -16,7 +16,7 @@ STATUS = ("crm_mon", "--one-shot", "--output-as", "xml")
 NOTHING_FOUND = 105  # cibadmin's exit status
 
 
-def look() -> PacemakerSeen | Unknown:
+def observe() -> PacemakerSeen | Unknown:
     """Return Pacemaker's state, or Unknown if it is not installed or not running."""
     shown = _run(STATUS)
     if isinstance(shown, Unknown):

@@ -72,7 +72,7 @@ class LocalPostgres:
         return interrupted.is_half_rewound(self._plan)
 
     def observe(self, *, fresh: bool = False) -> Server | Unknown:
-        return self._observer.look(fresh=fresh)
+        return self._observer.observe(fresh=fresh)
 
     def start_standby(self, upstream: str) -> None:
         self._sealing.refuse_if_cut(upstream)
@@ -148,12 +148,12 @@ class LocalPostgres:
     def archive_all(self, timeout_s: float) -> tuple[str, int]:
         return self._in_place_restore.archive_all(timeout_s)
 
-    def restore(self, order: Restoring, named: int, progress: Progress) -> None:
+    def restore(self, request: Restoring, named: int, progress: Progress) -> None:
         self._observer.seen_timeline.forget()
-        self._in_place_restore.restore(order, named, progress)
+        self._in_place_restore.restore(request, named, progress)
 
-    def replay(self, order: Restoring, progress: Progress) -> None:
-        self._in_place_restore.replay(order, progress)
+    def replay(self, request: Restoring, progress: Progress) -> None:
+        self._in_place_restore.replay(request, progress)
 
     def current_roles(self) -> Mapping[str, object]:
         return after_restore.current(self._sql)
@@ -170,13 +170,13 @@ class LocalPostgres:
         abandoned_data.discard(self._plan, upstream, half_restored)
 
     def sync(self) -> SyncSeen | Unknown:
-        return self._synchronous.look()
+        return self._synchronous.observe()
 
     def set_sync(self, wait: CommitQuorum) -> int:
         return self._synchronous.wait_for(wait)
 
     def block_peer(self, name: str) -> Position:
-        seen = self._observer.look()
+        seen = self._observer.observe()
         position = self._sealing.seal(name, seen.timeline if isinstance(seen, Server) else 0)
         if isinstance(seen, Unknown):
             # The control file may name an older timeline, and a repeated request gets the first answer.
@@ -193,7 +193,7 @@ class LocalPostgres:
         self._sealing.unblock_peer()
 
     def slots(self) -> SlotsSeen | Unknown:
-        return self._slots.look()
+        return self._slots.observe()
 
     def change_slots(self, changes: Sequence[Change]) -> None:
         self._slots.change(changes)

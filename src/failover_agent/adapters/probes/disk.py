@@ -77,11 +77,11 @@ class DiskProbe:
             self._keeper = None
         if answered[0]:
             with contextlib.suppress(OSError):
-                self._look_for_wal()
+                self._detect_wal_volume()
                 self._measure()
                 self._keep_ballast()
 
-    def _look_for_wal(self) -> None:
+    def _detect_wal_volume(self) -> None:
         """Detect a separate WAL volume, once the data directory exists. It does not move afterwards."""
         if self._wal_looked_for or not (self._data_dir / "pg_wal").is_dir():
             return

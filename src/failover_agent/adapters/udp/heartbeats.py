@@ -51,9 +51,9 @@ class UdpHeartbeats:
         self._ask_otherwise = ask_otherwise
         self._secret = os.urandom(32)  # new for each run, so that recorded packets cannot be replayed
         self._keys: dict[str, bytes] = {}
-        self._heard_at: dict[str, float] = {}  # or the time of the first heartbeat
+        self._last_contact_at: dict[str, float] = {}  # or the time of the first heartbeat
         self._answered_at: dict[str, float] = {}
-        self._asked_at: dict[str, float] = {}
+        self._key_requested_at: dict[str, float] = {}
         self._newest: dict[str, tuple[int, float]] = {}  # epoch and time of each sender's last heartbeat
         self._stopped = threading.Event()
         self._here: socket.socket | None = None
@@ -136,7 +136,7 @@ class UdpHeartbeats:
             self._reply(here, sender, sent)
         elif (came := packets.read_answer(self._keys, packet)) is not None:
             answer, epoch, sent_at = came
-            self._heard_at[answer.name] = self._answered_at[answer.name] = self._clock.now()
+            self._last_contact_at[answer.name] = self._answered_at[answer.name] = self._clock.now()
             self._answered(answer, epoch, sent_at)
 
     def send(self) -> None:
@@ -152,21 +152,21 @@ class UdpHeartbeats:
             return
         sent = SentHeartbeat(self._me, now, heartbeat)
         for name, address in self._others.items():
-            key, silent_s = self._keys.get(name), now - self._heard_at.get(name, now)
+            key, silent_s = self._keys.get(name), now - self._last_contact_at.get(name, now)
             if key is None or silent_s > SILENT_S:
                 self._renew_key(name, now)
             if MISSED * self._pulse_s < silent_s <= 2 * SILENT_S:  # later, the decision rounds poll faster
                 self._ask_otherwise(name)
             if key is not None:
-                self._heard_at.setdefault(name, now)
+                self._last_contact_at.setdefault(name, now)
                 with contextlib.suppress(OSError):  # no route or a full queue: same as a lost packet
                     here.sendto(packets.heartbeat_packet(key, sent), (address, self._address[1]))
 
     def _renew_key(self, name: str, now: float) -> None:
         """Fetch a member's key in the background: it may be dead, or too old to support heartbeats."""
-        if now - self._asked_at.get(name, -ASK_AGAIN_S) < ASK_AGAIN_S:
+        if now - self._key_requested_at.get(name, -ASK_AGAIN_S) < ASK_AGAIN_S:
             return
-        self._asked_at[name] = now
+        self._key_requested_at[name] = now
 
         def ask() -> None:
             if (key := self._ask_key(name)) is not None:

@@ -43,7 +43,7 @@ def read_heartbeat(secret: bytes, packet: bytes) -> SentHeartbeat | None:
 
 def answer_packet(key: bytes, to: SentHeartbeat, answer: HeartbeatAnswer) -> bytes:
     """Build a reply. It echoes the heartbeat's send time, so that the sender needs no state."""
-    values = (answer.noted, *answer.sealed, f"{answer.suspects_after_s:g}")
+    values = (answer.acknowledged_epoch, *answer.sealed, f"{answer.suspects_after_s:g}")
     return _sealed(key, _ANSWER, answer.name, f"{to.sent_at:.6f}", to.heartbeat.epoch, *values)
 
 
@@ -52,8 +52,10 @@ def read_answer(keys: dict[str, bytes], packet: bytes) -> tuple[HeartbeatAnswer,
     parts = _parts(packet, _ANSWER, 8)
     if parts is None or parts[1] not in keys or not _is_sealed(keys[parts[1]], packet):
         return None
-    _kind, name, sent_at, epoch, noted, sealed_epoch, sealed_version, patience_s = parts
-    answer = HeartbeatAnswer(name, int(noted), (int(sealed_epoch), int(sealed_version)), float(patience_s))
+    _kind, name, sent_at, epoch, acknowledged_epoch, sealed_epoch, sealed_version, patience_s = parts
+    answer = HeartbeatAnswer(
+        name, int(acknowledged_epoch), (int(sealed_epoch), int(sealed_version)), float(patience_s)
+    )
     return answer, int(epoch), float(sent_at)
 
 

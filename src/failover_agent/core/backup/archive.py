@@ -77,18 +77,20 @@ def unarchived(standby: Server, last_archived: str) -> Unarchived:
     return Unarchived(last_archived, (*line.ends, (line.timeline, standby.received_lsn)))
 
 
-def why_not_archive(mine: HeldLease | None, name: str) -> str:
+def why_not_archive(held_lease: HeldLease | None, name: str) -> str:
     """Return why the file may not be archived; empty if it may. `mine` is the lease while it is valid."""
     if not (_SEGMENT.fullmatch(name) or _PART_OF_ONE.fullmatch(name) or _HISTORY.fullmatch(name)):
         return f"{name!r} is not a WAL file"
-    return "" if mine is not None and _HISTORY.fullmatch(name) else why_not_back_up(mine)
+    return "" if held_lease is not None and _HISTORY.fullmatch(name) else why_not_back_up(held_lease)
 
 
-def why_not_back_up(mine: HeldLease | None) -> str:
+def why_not_back_up(held_lease: HeldLease | None) -> str:
     """Return why a backup may not run here; empty if it may. Backups run only on the primary."""
-    if mine is None:
+    if held_lease is None:
         return "this node does not hold the lease"
-    return "" if mine.was_primary else f"this node was not seen as primary in epoch {mine.epoch} yet"
+    return (
+        "" if held_lease.was_primary else f"this node was not seen as primary in epoch {held_lease.epoch} yet"
+    )
 
 
 def why_not_restore(line: TimelineHistory | None, name: str, segment_bytes: int) -> str:

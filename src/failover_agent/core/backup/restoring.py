@@ -36,7 +36,7 @@ Step = Literal[
     "ordered", "waits", "handed", "files", "replay", "ready", "failed", "done", "refused", "given up"
 ]
 OVER = ("done", "refused", "given up", "handed")
-CARRY_OVER = "carry-over"  # the state file with the roles from before a restore
+ROLES_STATE_FILE = "carry-over"  # the state file with the roles from before a restore
 
 
 @dataclass(frozen=True, slots=True)

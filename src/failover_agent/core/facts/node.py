@@ -19,21 +19,21 @@ REPLAY_STILL_S = 30.0  # replay stalled this long: promotion may unblock it, wai
 
 
 def slept_longer_than_the_lease(s: Snapshot) -> bool:
-    return s.slept_s > max(s.timings.ttl_s, s.mine.item.ttl_s if s.mine else 0.0)  # longer by L8
+    return s.slept_s > max(s.timings.ttl_s, s.held_lease.item.ttl_s if s.held_lease else 0.0)  # longer by L8
 
 
-def the_lease_is_mine(s: Snapshot) -> bool:
+def i_hold_the_lease(s: Snapshot) -> bool:
     """True if this node holds a lease that makes it the primary. A standby leader's does not."""
-    return s.mine is not None and s.now < s.mine.valid_until and not s.mine.item.follows
+    return s.held_lease is not None and s.now < s.held_lease.valid_until and not s.held_lease.item.follows
 
 
-def i_lead(s: Snapshot) -> bool:
+def i_am_the_standby_leader(s: Snapshot) -> bool:
     """True if this node holds the lease of a standby cluster."""
-    return s.mine is not None and s.now < s.mine.valid_until and s.mine.item.follows
+    return s.held_lease is not None and s.now < s.held_lease.valid_until and s.held_lease.item.follows
 
 
-def the_lease_is_not_mine(s: Snapshot) -> bool:
-    return not the_lease_is_mine(s)
+def i_do_not_hold_the_lease(s: Snapshot) -> bool:
+    return not i_hold_the_lease(s)
 
 
 def i_might_be_writing(s: Snapshot) -> bool:
@@ -84,19 +84,19 @@ def nothing_runs_here(s: Snapshot) -> bool:
     return i_am_stopped(s) or i_have_no_data(s)
 
 
-def nobody_is_served_here(s: Snapshot) -> bool:
+def i_am_stopped_or_a_standby(s: Snapshot) -> bool:
     return i_am_stopped(s) or i_am_a_standby(s)
 
 
 def i_was_primary_in_this_epoch(s: Snapshot) -> bool:
-    return s.mine is not None and s.mine.was_primary
+    return s.held_lease is not None and s.held_lease.was_primary
 
 
 def a_job_runs(s: Snapshot) -> bool:
     return s.job != ""
 
 
-def i_rest_after_a_failure(s: Snapshot) -> bool:
+def i_back_off_after_a_failure(s: Snapshot) -> bool:
     return s.resting
 
 
@@ -118,7 +118,7 @@ def there_is_no_lease_item(s: Snapshot) -> bool:
     return s.lease is None
 
 
-def the_store_is_silent(s: Snapshot) -> bool:
+def the_store_is_unreachable(s: Snapshot) -> bool:
     return isinstance(s.lease, Unknown)
 
 
@@ -153,20 +153,20 @@ def the_token_names_other_data(s: Snapshot) -> bool:
 
 def initdb_is_not_done(s: Snapshot) -> bool:
     """True if the lease item has no system identifier yet."""
-    item = s.mine.item if s.mine else s.item()
+    item = s.held_lease.item if s.held_lease else s.item()
     return item is not None and not item.system_identifier
 
 
-def the_lease_does_not_name_my_line(s: Snapshot) -> bool:
+def the_lease_lacks_my_timeline(s: Snapshot) -> bool:
     """True if the lease lacks this server's identifier or timeline, so that LSNs are not comparable."""
-    if s.mine is None or not isinstance(s.server, Server):
+    if s.held_lease is None or not isinstance(s.server, Server):
         return False
-    return not s.mine.item.system_identifier or s.mine.item.timeline < s.server.timeline
+    return not s.held_lease.item.system_identifier or s.held_lease.item.timeline < s.server.timeline
 
 
 def the_sync_set_is_awaited(s: Snapshot) -> bool:
     """True if the gate has yet to open (in this epoch, or since a restart) and awaits the sync set (S2)."""
-    if s.mine is None or s.mine.item.mode == "async" or s.serving_epoch == s.mine.epoch:
+    if s.held_lease is None or s.held_lease.item.mode == "async" or s.serving_epoch == s.held_lease.epoch:
         return False
     return not s.sync.in_place
 
@@ -179,7 +179,7 @@ def i_can_help_fill_the_sync_set(s: Snapshot) -> bool:
     item = s.item()
     if item is None or item.mode != "quorum" or item.sync.k or not isinstance(s.server, Server):
         return False
-    if s.mine is not None:
+    if s.held_lease is not None:
         return s.serving_epoch == item.epoch and item.timeline > 1
     return s.server.state is not ServerState.ABSENT and s.server.timeline < item.timeline
 
@@ -201,7 +201,7 @@ def a_claim_would_be_early(s: Snapshot) -> bool:
     return s.may_claim_early and not the_lease_is_free_for_me(s)
 
 
-def nobody_lives_by_the_lease(s: Snapshot) -> bool:
+def no_agent_holds_the_lease(s: Snapshot) -> bool:
     """True if the lease is expired, released to any node, or held by a previous run of this agent."""
     if not isinstance(s.lease, LeaseSeen):
         return False
@@ -211,7 +211,7 @@ def nobody_lives_by_the_lease(s: Snapshot) -> bool:
     return is_free(s.lease, s.me.name, s.now)
 
 
-def it_was_offered_to_me(s: Snapshot) -> bool:
+def the_lease_was_offered_to_me(s: Snapshot) -> bool:
     item = s.item()
     return item is not None and item.holder is None and item.offered_to == s.me.name
 
@@ -222,9 +222,9 @@ def an_old_holder_is_not_fenced(s: Snapshot) -> bool:
 
 def not_fenced(s: Snapshot) -> list[str]:
     """Return the instances to fence before promotion. No response from EC2 does not count as fenced."""
-    if s.mine is None:
+    if s.held_lease is None:
         return []
-    return [h.instance_id for h in waited_for(s.fencing, s.mine.item, s.fences, s.now)]
+    return [h.instance_id for h in waited_for(s.fencing, s.held_lease.item, s.fences, s.now)]
 
 
 def i_do_not_stream(s: Snapshot) -> bool:
@@ -248,7 +248,7 @@ def unreplayed(s: Snapshot) -> int:
     return s.server.received_lsn - s.server.replayed_lsn if isinstance(s.server, Server) else 0
 
 
-def my_replay_goes_on(s: Snapshot) -> bool:
+def my_replay_advances(s: Snapshot) -> bool:
     """True if replay advances at full speed. Paused or delayed replay continues only on promotion."""
     free = isinstance(s.server, Server) and not s.server.held and not s.server.replay_waits
     return free and s.replay_still_s < REPLAY_STILL_S
@@ -260,15 +260,15 @@ def a_rewind_was_interrupted(s: Snapshot) -> bool:
 
 
 def my_promotion_was_abandoned(s: Snapshot) -> bool:
-    return s.standing is PromotionStatus.ABANDONED
+    return s.promotion_status is PromotionStatus.ABANDONED
 
 
 def my_promotion_is_unjudged(s: Snapshot) -> bool:
-    return s.standing is PromotionStatus.UNJUDGED
+    return s.promotion_status is PromotionStatus.UNJUDGED
 
 
-def a_switchover_was_ordered(s: Snapshot) -> bool:
-    return s.order is not None
+def a_switchover_was_requested(s: Snapshot) -> bool:
+    return s.switchover_request is not None
 
 
 def i_serve_or_did_when_last_seen(s: Snapshot) -> bool:
@@ -277,7 +277,7 @@ def i_serve_or_did_when_last_seen(s: Snapshot) -> bool:
     return s.server_before is not None and s.server_before.state is ServerState.PRIMARY
 
 
-def nothing_moves_here(s: Snapshot) -> bool:
+def my_server_is_stuck(s: Snapshot) -> bool:
     """True if there was no client commit and no new session for `stuck_after_s` (N4)."""
     return is_stuck(s.health, s.limits)
 
@@ -290,5 +290,5 @@ def my_disk_is_full(s: Snapshot) -> bool:
     return s.health.full
 
 
-def i_do_not_rest(s: Snapshot) -> bool:
+def i_do_not_back_off(s: Snapshot) -> bool:
     return not s.resting

@@ -9,12 +9,12 @@ from collections.abc import Iterator
 
 from failover_agent.core.facts import node as f
 from failover_agent.core.failover.election import Candidate
-from failover_agent.core.lease.promises import anybody_may_claim
+from failover_agent.core.lease.promises import any_node_may_claim
 from failover_agent.core.lease.suspicion import free_since
 from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
 from failover_agent.core.monitoring.liveness import IDLE_BYTES, has_room
 from failover_agent.core.regions.partner import is_qualified
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way, is_behind
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method, is_behind
 from failover_agent.core.snapshot import Snapshot
 
 CONNECT_S = 5.0  # how long a running standby may take to stream before its WAL is doubted
@@ -23,12 +23,12 @@ STARTING_WAIT_S = 30.0  # how long an election waits for a node that is replayin
 READY_WAIT_S = 5.0  # and for a stopped node, which starts as soon as it sees the lease free
 
 
-def nobody_answers(s: Snapshot) -> bool:
+def no_peer_answers(s: Snapshot) -> bool:
     """True if no other member responds. If DynamoDB does not either, the fault is probably local."""
     return bool(s.others) and not any(s.fresh())
 
 
-def everybody_has_no_data(s: Snapshot) -> bool:
+def all_members_are_empty(s: Snapshot) -> bool:
     """True if every member reports that it is empty. An unreachable node may have data (L6)."""
     return not missing_for_bootstrap(s)
 
@@ -52,7 +52,7 @@ def _says_it_is_empty(report: NodeReport | None) -> bool:
     return isinstance(server, Server) and server.state is ServerState.ABSENT
 
 
-def somebody_has_data(s: Snapshot) -> bool:
+def any_node_has_data(s: Snapshot) -> bool:
     servers = [s.server, *(r.server for r in s.fresh())]
     return any(isinstance(x, Server) and x.state is not ServerState.ABSENT for x in servers)
 
@@ -69,7 +69,7 @@ def who_is_bound_by_a_promise(s: Snapshot) -> list[str]:
     return here + [r.name for r in s.fresh() if r.promised == epoch > 0]
 
 
-def unheard(s: Snapshot) -> list[str]:
+def unanswered(s: Snapshot) -> list[str]:
     """Return the members worth a short wait: unreachable, not the failed holder, not yet asked again."""
     assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
     suspected_at = s.lease.token_seen_at + s.lease.item.suspect_after_s
@@ -85,7 +85,7 @@ def outdated(s: Snapshot) -> list[str]:
     """
     if not f.a_claim_would_be_early(s):
         return []
-    old = (h.report.name for h in s.heard if s.now - h.at > s.timings.ask_s + s.timings.poll_s)
+    old = (h.report.name for h in s.peer_reports if s.now - h.at > s.timings.ask_s + s.timings.poll_s)
     return [name for name in old if name != _last_holder(s)]
 
 
@@ -113,9 +113,9 @@ def not_started_yet(s: Snapshot) -> list[str]:
     assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
     if s.now >= free_since(s.lease, s.me.name) + READY_WAIT_S:
         return []
-    mine = s.server.received_lsn if isinstance(s.server, Server) else 0
+    own_lsn = s.server.received_lsn if isinstance(s.server, Server) else 0
     gone = s.lease.item.last_holder
-    return [r.name for r in s.fresh() if r.name != gone and _may_start_with_more(r, mine)]
+    return [r.name for r in s.fresh() if r.name != gone and _may_start_with_more(r, own_lsn)]
 
 
 def _may_start_with_more(r: NodeReport, than: int) -> bool:
@@ -147,7 +147,7 @@ def myself(s: Snapshot) -> Candidate:
         s.reaches_ec2,
         hung=health.hung,
         full=health.full,
-        stands_back=s.stands_back,
+        in_cooldown=s.in_cooldown,
         differs=bool(s.differs),
     )
 
@@ -168,12 +168,12 @@ def candidate_of(r: NodeReport) -> Candidate:
         r.az,
         r.server,
         r.priority,
-        r.nofailover and not r.stands_back,
+        r.nofailover and not r.in_cooldown,
         r.reaches_ec2,
         r.reads_store,
         r.health.hung,
         r.health.full,
-        r.stands_back,
+        r.in_cooldown,
         None if r.differs is None else bool(r.differs),
     )
 
@@ -185,7 +185,7 @@ def serving_holder(s: Snapshot) -> NodeReport | None:
     may reuse its number (N2). In a standby cluster this is the standby leader, and for that the partner's
     primary.
     """
-    if f.i_lead(s):
+    if f.i_am_the_standby_leader(s):
         return _partners_holder(s)
     holder = _last_holder(s)
     report = s.report_of(holder) if holder and holder != s.me.name else None
@@ -199,13 +199,13 @@ def serving_holder(s: Snapshot) -> NodeReport | None:
 
 def _partners_holder(s: Snapshot) -> NodeReport | None:
     """Return the writer's primary, or its standby leader if that has WAL which a switchover left for us."""
-    own, view = s.mine.item.pairing if s.mine else None, s.partner
+    own, view = s.held_lease.item.pairing if s.held_lease else None, s.partner
     if own is None or own.state != "standby" or view is None or view.cluster != own.partner:
         return None
     lease, theirs, report = view.lease, view.pairing, view.holder
     if lease is None or theirs is None or report is None or not isinstance(report.server, Server):
         return None
-    if s.mine is not None and lease.system_identifier != s.mine.item.system_identifier:
+    if s.held_lease is not None and lease.system_identifier != s.held_lease.item.system_identifier:
         return None  # the partner has changed its major version (X8)
     if theirs.handed_at is not None and theirs.term == own.term + 1:
         return report if _may_follow_standby(s, report) else None
@@ -220,15 +220,15 @@ def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
     A standby that streams from the writer is current. One that is merely behind this node catches up.
     A copy waits until the leader's gate is open, because opening it destroys every connection (G7).
     """
-    mine, theirs = s.server, leader.server
+    local, theirs = s.server, leader.server
     if not isinstance(theirs, Server) or theirs.state is not ServerState.STANDBY:
         return False
-    if not isinstance(mine, Server) or mine.state is ServerState.ABSENT:
+    if not isinstance(local, Server) or local.state is ServerState.ABSENT:
         return leader.reads_open
-    if mine.state is not ServerState.STARTING and not f.a_rewind_was_interrupted(s):
-        if choose_way(mine, mine.received_lsn, theirs) is RejoinMethod.FOLLOW:
+    if local.state is not ServerState.STARTING and not f.a_rewind_was_interrupted(s):
+        if choose_rejoin_method(local, local.received_lsn, theirs) is RejoinMethod.FOLLOW:
             return True
-        if is_behind(theirs, mine):
+        if is_behind(theirs, local):
             return False
     return leader.reads_open and theirs.streaming and is_qualified(theirs.upstream)
 
@@ -252,25 +252,25 @@ def my_wal_has_diverged(s: Snapshot) -> bool:
         return False  # the end of its WAL is known only after replay
     if s.server.state is ServerState.STANDBY and s.unstreamed_s < CONNECT_S:
         return False  # just started: its timeline is the control file's until WAL arrives
-    return choose_way(s.server, s.server.received_lsn, holder.server) is RejoinMethod.REWIND
+    return choose_rejoin_method(s.server, s.server.received_lsn, holder.server) is RejoinMethod.REWIND
 
 
-def i_follow_somebody_else(s: Snapshot) -> bool:
+def i_follow_the_wrong_node(s: Snapshot) -> bool:
     holder = serving_holder(s)
     return holder is not None and isinstance(s.server, Server) and s.server.upstream != holder.name
 
 
-def i_start_for_somebody_else(s: Snapshot) -> bool:
+def i_start_with_the_wrong_upstream(s: Snapshot) -> bool:
     """True if a standby is starting with the wrong upstream, or none. If it lacks WAL, it waits forever."""
     starts = isinstance(s.server, Server) and s.server.state is ServerState.STARTING
-    return starts and not f.i_might_be_writing(s) and i_follow_somebody_else(s)
+    return starts and not f.i_might_be_writing(s) and i_follow_the_wrong_node(s)
 
 
 def i_wait_for_the_wrong_primary(s: Snapshot) -> bool:
-    return i_start_for_somebody_else(s) and s.waiting_for_wrong_primary_s >= WRONG_PRIMARY_S
+    return i_start_with_the_wrong_upstream(s) and s.waiting_for_wrong_primary_s >= WRONG_PRIMARY_S
 
 
-def my_copy_can_never_be_whole(s: Snapshot) -> bool:
+def my_copy_can_never_be_consistent(s: Snapshot) -> bool:
     """True if local WAL ends before the consistency point, and the primary's timeline forked before it.
 
     This happens if the source of a rewind dies before it has sent the remaining WAL. PostgreSQL then exits at
@@ -282,10 +282,13 @@ def my_copy_can_never_be_whole(s: Snapshot) -> bool:
     assert isinstance(s.server, Server), "it is seen as stopped"
     assert isinstance(holder.server, Server), "it is seen as primary"
     broken_off = 0 < s.server.received_lsn < s.server.whole_from
-    return broken_off and choose_way(s.server, s.server.whole_from, holder.server) is RejoinMethod.REWIND
+    return (
+        broken_off
+        and choose_rejoin_method(s.server, s.server.whole_from, holder.server) is RejoinMethod.REWIND
+    )
 
 
-def a_person_accepted_the_loss(s: Snapshot) -> bool:
+def an_operator_accepted_the_loss(s: Snapshot) -> bool:
     accepted = isinstance(s.lease, LeaseSeen) and s.accepted_loss == s.lease.item.epoch > 0
     return accepted and not s.me.replica and not who_is_bound_by_a_promise(s)
 
@@ -304,7 +307,7 @@ def a_successor_answers(s: Snapshot) -> bool:
     return any(successors(s))
 
 
-def somebody_may_replace_me(s: Snapshot) -> bool:
+def another_node_may_take_over(s: Snapshot) -> bool:
     """True if another node could take over. A stopped node counts: it starts once the lease is released.
 
     Otherwise the last working node would release the lease and leave the cluster without a primary.
@@ -331,6 +334,6 @@ def successors(s: Snapshot) -> Iterator[NodeReport]:
 
 
 def _may_take_over(s: Snapshot, r: NodeReport) -> bool:
-    item = s.mine.item if s.mine is not None else s.item()
-    named = item is None or anybody_may_claim(item) or r.name in item.may_claim
-    return named and r.reads_store and not r.health.hung and (r.stands_back or not r.nofailover)
+    item = s.held_lease.item if s.held_lease is not None else s.item()
+    named = item is None or any_node_may_claim(item) or r.name in item.may_claim
+    return named and r.reads_store and not r.health.hung and (r.in_cooldown or not r.nofailover)

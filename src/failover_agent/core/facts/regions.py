@@ -18,7 +18,9 @@ STALLED_S = 120.0  # longer than a standby waits before it clones for lack of WA
 
 def held_pairing(s: Snapshot) -> Pairing | None:
     """Return the pairing in the lease, while this node holds that."""
-    return s.mine.item.pairing if s.mine is not None and s.now < s.mine.valid_until else None
+    return (
+        s.held_lease.item.pairing if s.held_lease is not None and s.now < s.held_lease.valid_until else None
+    )
 
 
 def _state(s: Snapshot) -> str:
@@ -39,7 +41,7 @@ def we_are_detaching(s: Snapshot) -> bool:
 
 def later_term(s: Snapshot) -> int:
     own = held_pairing(s)
-    return terms.term_to_note(own, s.partner) if own and s.partner else 0
+    return terms.term_to_record(own, s.partner) if own and s.partner else 0
 
 
 def a_later_term_has_begun(s: Snapshot) -> bool:
@@ -66,12 +68,12 @@ def the_pair_has_ended(s: Snapshot) -> bool:
     return witness is not None and witness.ended and witness.term == term
 
 
-def a_region_switchover_was_ordered(s: Snapshot) -> bool:
-    return s.partner is not None and s.partner.order == "switchover" and s.serving_epoch != 0
+def a_region_switchover_was_requested(s: Snapshot) -> bool:
+    return s.partner is not None and s.partner.requested_step == "switchover" and s.serving_epoch != 0
 
 
-def a_detach_was_ordered(s: Snapshot) -> bool:
-    return s.partner is not None and s.partner.order == "detach"
+def a_detach_was_requested(s: Snapshot) -> bool:
+    return s.partner is not None and s.partner.requested_step == "detach"
 
 
 def i_could_be_promoted(s: Snapshot) -> bool:
@@ -105,7 +107,7 @@ def better_leader(s: Snapshot) -> str:
     That is any healthy one if this node's data is unusable. If it gets no WAL, it is one that has more or,
     after a while, one that reaches the partner: the fault may be on this node's path alone.
     """
-    assert s.mine is not None, "asked only of the standby leader"
+    assert s.held_lease is not None, "asked only of the standby leader"
     is_gone = f.i_have_no_data(s) or f.a_rewind_was_interrupted(s) or f.my_promotion_was_abandoned(s)
     fails = f.my_control_file_is_damaged(s) or f.starts_keep_failing(s) or f.my_data_is_foreign(s)
     standbys = list(o.successors(s))
@@ -114,7 +116,7 @@ def better_leader(s: Snapshot) -> str:
         is_stalled = s.unmoved_s >= STALLED_S and _state(s) == "standby" and the_partner_writes(s)
         others = (r for r in standbys if (gets_none and _has_more(s, r)) or (is_stalled and r.hears_partner))
         standbys = [] if s.job else list(others)
-    return elect(map(o.candidate_of, standbys), s.mine.item, s.lag_limit_bytes).winner
+    return elect(map(o.candidate_of, standbys), s.held_lease.item, s.lag_limit_bytes).winner
 
 
 def _has_more(s: Snapshot, r: NodeReport) -> bool:
@@ -134,7 +136,7 @@ def the_partner_writes(s: Snapshot) -> bool:
     return s.partner is not None and s.partner.pairing is not None and s.partner.pairing.state == "writer"
 
 
-def the_partner_is_silent(s: Snapshot) -> bool:
+def the_partner_is_unreachable(s: Snapshot) -> bool:
     return s.partner is not None and s.partner.silent_s > FRESH_S
 
 

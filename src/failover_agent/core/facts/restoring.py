@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
-from failover_agent.core.failover.pausing import failover_is_paused, it_was_mine
+from failover_agent.core.failover.pausing import failover_is_paused, i_held_it_last
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.snapshot import Snapshot
 
@@ -19,11 +19,11 @@ def i_have_to_restore(s: Snapshot) -> bool:
     """True unless the data is ready for promotion in a new epoch. If PostgreSQL exits, it starts over."""
     if s.restoring is None or s.restoring.is_over:
         return False
-    is_promoted_next = s.mine is not None and s.mine.epoch > s.restoring.epoch
+    is_promoted_next = s.held_lease is not None and s.held_lease.epoch > s.restoring.epoch
     return s.restoring.step != "ready" or not is_promoted_next or f.nothing_runs_here(s)
 
 
-def a_person_gave_it_up(s: Snapshot) -> bool:
+def the_restore_was_canceled(s: Snapshot) -> bool:
     """True if failover was resumed before the data was ready: by an operator, or after a failure."""
     return s.restoring is not None and s.restoring.can_be_given_up and not failover_is_paused(s)
 
@@ -34,15 +34,15 @@ def the_restore_failed(s: Snapshot) -> bool:
 
 def _with_the_old_data(s: Snapshot) -> set[str]:
     """Return the standbys with every commit from before the restore. No client has connected since."""
-    order = s.restoring
-    if order is None or not order.can_be_given_up or not order.left_lsn:
+    restoring = s.restoring
+    if restoring is None or not restoring.can_be_given_up or not restoring.left_lsn:
         return set()
     return {
         report.name
         for report in s.fresh()
         if isinstance(report.server, Server)
-        and (report.server.state, report.server.timeline) == (ServerState.STANDBY, order.left_timeline)
-        and report.server.received_lsn >= order.left_lsn
+        and (report.server.state, report.server.timeline) == (ServerState.STANDBY, restoring.left_timeline)
+        and report.server.received_lsn >= restoring.left_lsn
         and not report.nofailover
     }
 
@@ -54,22 +54,22 @@ def a_standby_has_the_old_data(s: Snapshot) -> bool:
 
 def locked_out_standbys(s: Snapshot) -> tuple[str, ...]:
     """Return the standbys with the old data that may not claim: a new epoch emptied the sync set (S2)."""
-    if s.mine is None or s.mine.item.mode == "async" or s.mine.item.sync.members:
+    if s.held_lease is None or s.held_lease.item.mode == "async" or s.held_lease.item.sync.members:
         return ()
-    return tuple(sorted(_with_the_old_data(s) - set(s.mine.item.may_claim)))
+    return tuple(sorted(_with_the_old_data(s) - set(s.held_lease.item.may_claim)))
 
 
 def a_standby_is_locked_out(s: Snapshot) -> bool:
     return bool(locked_out_standbys(s))
 
 
-def i_may_go_on(s: Snapshot) -> bool:
+def i_may_continue(s: Snapshot) -> bool:
     """True if the lease is free and was ours last, or was offered to this node because its data is ready."""
     item = s.item()
-    if s.claiming or item is None or a_person_gave_it_up(s) or f.i_am_bound_by_a_promise(s):
+    if s.claiming or item is None or the_restore_was_canceled(s) or f.i_am_bound_by_a_promise(s):
         return False
-    given = s.restoring is not None and s.restoring.step == "ready" and f.it_was_offered_to_me(s)
-    return f.the_lease_is_free_for_me(s) and (it_was_mine(s, item) or given)
+    given = s.restoring is not None and s.restoring.step == "ready" and f.the_lease_was_offered_to_me(s)
+    return f.the_lease_is_free_for_me(s) and (i_held_it_last(s, item) or given)
 
 
 def i_get_ready_for_the_primary(s: Snapshot) -> bool:
@@ -85,8 +85,8 @@ def my_data_is_not_ready(s: Snapshot) -> bool:
 def the_primary_asks_no_more(s: Snapshot) -> bool:
     """True if the primary stopped asking, unless this node has had the lease: then only it can continue."""
     item = s.item()
-    return s.unasked_s > UNASKED_S and item is not None and not it_was_mine(s, item)
+    return s.unasked_s > UNASKED_S and item is not None and not i_held_it_last(s, item)
 
 
-def nobody_else_serves(s: Snapshot) -> bool:
+def no_other_node_serves(s: Snapshot) -> bool:
     return not o.another_node_serves(s)

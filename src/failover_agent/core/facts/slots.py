@@ -15,7 +15,7 @@ WAL_GONE_S = 60.0  # an archive's next segment may take this long, and so may a 
 def the_primary_has_my_slot(s: Snapshot) -> bool:
     """True if the primary reports our slot as inactive. A stale walsender on it would block us."""
     holder = serving_holder(s)
-    if holder is None or not isinstance(s.server, Server) or holder.leads or s.mine is not None:
+    if holder is None or not isinstance(s.server, Server) or holder.leads or s.held_lease is not None:
         return False  # in a standby cluster the agents advance the slots, and no node streams through one
     if not s.server.streaming and not delayed_first(s.replay_delay_min, s.server):
         return False

@@ -16,7 +16,7 @@ SWITCH_S = 60.0  # for the holder to restart its agent, and again to start the n
 
 def lease_item(s: Snapshot) -> LeaseItem | None:
     """Prefer the holder's own copy: a resent write may have landed since `s.lease` was taken."""
-    return s.mine.item if s.mine is not None else s.item()
+    return s.held_lease.item if s.held_lease is not None else s.item()
 
 
 def plan(s: Snapshot) -> LeaseUpgrade | None:
@@ -24,19 +24,19 @@ def plan(s: Snapshot) -> LeaseUpgrade | None:
     return item.upgrade if item else None
 
 
-def it_is_under_way(s: Snapshot) -> bool:
+def an_upgrade_is_under_way(s: Snapshot) -> bool:
     item = lease_item(s)
     return item is not None and item.is_upgrading
 
 
-def it_is_committed(s: Snapshot) -> bool:
-    return plan(s) is not None and not it_is_under_way(s)
+def the_upgrade_is_committed(s: Snapshot) -> bool:
+    return plan(s) is not None and not an_upgrade_is_under_way(s)
 
 
 def _my_part(s: Snapshot) -> Upgrading | None:
     """Return this node's part in the upgrade that is under way, unless it has failed."""
     part = s.upgrading
-    return part if part and it_is_under_way(s) and part.plan == plan(s) and not part.failure else None
+    return part if part and an_upgrade_is_under_way(s) and part.plan == plan(s) and not part.failure else None
 
 
 def part_of(s: Snapshot, name: str) -> Upgrading | None:
@@ -59,11 +59,11 @@ def my_part_is_open(s: Snapshot) -> bool:
     return part is not None and not part.is_over and s.postgres_version < part.plan.to_version
 
 
-def it_was_ordered_here(s: Snapshot) -> bool:
+def an_upgrade_was_requested_here(s: Snapshot) -> bool:
     part = s.upgrading
-    if part is None or s.mine is None:
+    if part is None or s.held_lease is None:
         return False
-    return part.step == "ordered" and not part.failure and part.plan.epoch == s.mine.epoch
+    return part.step == "ordered" and not part.failure and part.plan.epoch == s.held_lease.epoch
 
 
 def the_lease_lacks_my_attempt(s: Snapshot) -> bool:
@@ -74,29 +74,29 @@ def the_lease_lacks_my_attempt(s: Snapshot) -> bool:
     return item.system_identifier == part.plan.from_identifier and item.upgrade != part.plan
 
 
-def i_cannot_go_on(s: Snapshot) -> bool:
+def i_cannot_continue(s: Snapshot) -> bool:
     part = _my_part(s)
     return part is None or part.is_over
 
 
-def nobody_can_go_on(s: Snapshot) -> bool:
-    return f.nobody_lives_by_the_lease(s) and not f.i_am_bound_by_a_promise(s) and not s.me.replica
+def no_node_can_continue(s: Snapshot) -> bool:
+    return f.no_agent_holds_the_lease(s) and not f.i_am_bound_by_a_promise(s) and not s.me.replica
 
 
 def awaited(s: Snapshot) -> list[str]:
     """Return the standbys that have not yet reported what the primary needs from them."""
-    mine = _my_part(s)
-    if mine is None or mine.by != s.me.name:
+    own_part = _my_part(s)
+    if own_part is None or own_part.by != s.me.name:
         return []
-    built = dict.fromkeys(mine.links, ("built", mine.identifier))
-    wanted = built | dict.fromkeys(mine.keeps, ("stopped", ""))
+    built = dict.fromkeys(own_part.links, ("built", own_part.identifier))
+    wanted = built | dict.fromkeys(own_part.keeps, ("stopped", ""))
     parts = {name: part_of(s, name) for name in sorted(wanted)}
     return [n for n, p in parts.items() if not p or p.failure or (p.step, p.identifier) != wanted[n]]
 
 
 def every_node_is_built(s: Snapshot) -> bool:
-    mine = _my_part(s)
-    return mine is not None and mine.step == "built" and not awaited(s)
+    own_part = _my_part(s)
+    return own_part is not None and own_part.step == "built" and not awaited(s)
 
 
 def i_have_to_stop(s: Snapshot) -> bool:
@@ -111,22 +111,27 @@ def i_have_to_stop(s: Snapshot) -> bool:
 
 
 def i_have_to_link(s: Snapshot) -> bool:
-    mine, primary = _my_part(s), primarys_part(s)
-    if mine is None or primary is None:
+    own_part, primary = _my_part(s), primarys_part(s)
+    if own_part is None or primary is None:
         return False
-    return mine.step == "stopped" and s.me.name in mine.links and primary.step == "built"
+    return own_part.step == "stopped" and s.me.name in own_part.links and primary.step == "built"
 
 
 def why_give_up(s: Snapshot, lasted_s: float) -> str:
     """Return why this node's part has failed; empty if it has not. `lasted_s`: since the order."""
     part = s.upgrading
-    if part is None or not part.can_fail or part.failure or (it_is_committed(s) and part.plan == plan(s)):
+    if (
+        part is None
+        or not part.can_fail
+        or part.failure
+        or (the_upgrade_is_committed(s) and part.plan == plan(s))
+    ):
         return ""
     if part.by != s.me.name:
         return f"{part.by} did not complete it" if the_lease_lacks_my_attempt(s) else ""
-    if s.mine is None or s.mine.epoch != part.plan.epoch:
+    if s.held_lease is None or s.held_lease.epoch != part.plan.epoch:
         return f"{s.me.name} lost the lease"
-    if m.it_takes_my_role(s):
+    if m.pacemaker_demotes_me(s):
         return f"Pacemaker demoted {s.me.name}"
     if s.restoring is not None and not s.restoring.is_over:
         return "an in-place restore was requested"
@@ -135,12 +140,12 @@ def why_give_up(s: Snapshot, lasted_s: float) -> str:
     return _why_not_the_standbys(s, part)
 
 
-def _why_not_the_standbys(s: Snapshot, mine: Upgrading) -> str:
+def _why_not_the_standbys(s: Snapshot, own_part: Upgrading) -> str:
     for name in awaited(s):
         theirs = part_of(s, name)
         if theirs is not None and theirs.failure:
             return f"{name}: {theirs.failure}"
-        if mine.step == "built" and s.upgrade_step_s > SILENT_S and s.report_of(name) is None:
+        if own_part.step == "built" and s.upgrade_step_s > SILENT_S and s.report_of(name) is None:
             return f"the agent of {name} does not answer"
     return ""
 
@@ -151,7 +156,7 @@ def _why_not_the_standbys(s: Snapshot, mine: Upgrading) -> str:
 def i_run_the_old_version(s: Snapshot) -> bool:
     """True if the upgrade is committed, and this agent's configuration still names an earlier version."""
     committed = plan(s)
-    return committed is not None and it_is_committed(s) and s.postgres_version < committed.to_version
+    return committed is not None and the_upgrade_is_committed(s) and s.postgres_version < committed.to_version
 
 
 def i_am_held_back(s: Snapshot) -> bool:
@@ -164,7 +169,7 @@ def no_epoch_has_begun_since(s: Snapshot) -> bool:
     return (
         item is not None
         and item.upgrade is not None
-        and it_is_committed(s)
+        and the_upgrade_is_committed(s)
         and item.upgrade.epoch == item.epoch
     )
 
@@ -185,4 +190,4 @@ def the_primary_may_yet_claim(s: Snapshot) -> bool:
 def i_may_start_the_new_version(s: Snapshot) -> bool:
     if not f.i_am_stopped(s) or f.my_data_is_foreign(s) or f.my_storage_hangs(s):
         return False
-    return not (s.resting or f.starts_keep_failing(s) or m.it_has_me_stopped(s))
+    return not (s.resting or f.starts_keep_failing(s) or m.pacemaker_stops_me(s))

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
 from failover_agent.core.failover import claiming, pausing
-from failover_agent.core.failover.election import on_the_line
+from failover_agent.core.failover.election import lsn_on_lease_timeline
 from failover_agent.core.model import LeaseSeen, Server, ServerState
 from failover_agent.core.replication.lsn import show
 from failover_agent.core.snapshot import Snapshot
@@ -30,7 +30,7 @@ class Loss:
     def bytes(self) -> int:
         return max(0, self.lease_lsn - self.lsn)
 
-    def told(self) -> dict[str, str]:
+    def as_record(self) -> dict[str, str]:
         return {
             "epoch": str(self.epoch),
             "bytes": str(self.bytes),
@@ -43,7 +43,7 @@ class Loss:
 
 def refusal(s: Snapshot) -> str:
     """Return why not even an operator can make this node primary now; empty if one can."""
-    if s.mine is not None:
+    if s.held_lease is not None:
         return f"{s.me.name} holds the lease"
     if not isinstance(s.lease, LeaseSeen):
         return getattr(s.lease, "why", "") or "there is no lease item"
@@ -69,7 +69,7 @@ def loss(s: Snapshot) -> Loss:
     assert isinstance(s.lease, LeaseSeen)
     assert isinstance(s.server, Server)
     item, server = s.lease.item, s.server
-    return Loss(item.epoch, item.timeline, item.lsn, server.timeline, on_the_line(server, item))
+    return Loss(item.epoch, item.timeline, item.lsn, server.timeline, lsn_on_lease_timeline(server, item))
 
 
 def waits_for(s: Snapshot) -> str:

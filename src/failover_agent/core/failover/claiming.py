@@ -17,7 +17,14 @@ import math
 
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
-from failover_agent.core.failover.election import Candidate, Verdict, elect, on_the_line, preference, unfit
+from failover_agent.core.failover.election import (
+    Candidate,
+    Verdict,
+    elect,
+    lsn_on_lease_timeline,
+    preference,
+    unfit,
+)
 from failover_agent.core.failover.seals import Sealed, counted, eligible_by_seals, why_not_claim
 from failover_agent.core.lease.suspicion import is_expired, is_suspected, suspects_after_s
 from failover_agent.core.model import LeaseItem, LeaseSeen, Server
@@ -38,8 +45,8 @@ def the_holder_is_suspected(s: Snapshot) -> bool:
     if not isinstance(s.lease, LeaseSeen) or not is_suspected(s.lease, s.timings):
         return False
     holder, patience_s = s.lease.item.last_holder, suspects_after_s(s.lease.item, s.timings)
-    told = (h for h in s.heard if h.report.name == holder and h.report.holds_lease)
-    return all(s.now - h.at >= patience_s for h in told)
+    holder_reports = (h for h in s.peer_reports if h.report.name == holder and h.report.holds_lease)
+    return all(s.now - h.at >= patience_s for h in holder_reports)
 
 
 def i_may_seal(s: Snapshot) -> bool:
@@ -60,7 +67,7 @@ def seals_are_missing(s: Snapshot) -> bool:
     """True while a claim needs more seals. Sealed members stay sealed, so asking again is harmless."""
     if not isinstance(s.lease, LeaseSeen) or not seals_decide(s) or not i_may_seal(s):
         return False
-    if f.it_was_offered_to_me(s) and not is_expired(s.lease, s.now):
+    if f.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now):
         return False
     return len(counted(s.lease.item, s.gathered.seals)) < seals_needed(s.lease.item.sync)
 
@@ -76,11 +83,11 @@ def why_not(s: Snapshot) -> str:
     """
     assert isinstance(s.lease, LeaseSeen), "requires a lease that was read"
     item = s.lease.item
-    if f.it_was_offered_to_me(s) and not is_expired(s.lease, s.now):
+    if f.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now):
         return unfit(o.myself(s), item, s.lag_limit_bytes)
     if seals_decide(s):
         return _why_not_by_seals(s, item)
-    waits = [*o.unheard(s), *o.outdated(s), *o.not_started_yet(s), *o.still_starting(s)]
+    waits = [*o.unanswered(s), *o.outdated(s), *o.not_started_yet(s), *o.still_starting(s)]
     chosen = verdict(s)
     return "" if chosen.winner == s.me.name and not waits else "another node ranks higher, or might"
 
@@ -89,12 +96,12 @@ def verdict(s: Snapshot) -> Verdict:
     """Run the election among this node and the reachable nodes that may claim (P2)."""
     assert isinstance(s.lease, LeaseSeen), "requires a lease that was read"
     item = s.lease.item
-    everybody = [o.myself(s), *(o.candidate_of(r) for r in s.fresh())]
+    all_nodes = [o.myself(s), *(o.candidate_of(r) for r in s.fresh())]
     # An older agent's claim leaves a single name, which must not exclude all other nodes.
-    named = [c for c in everybody if len(item.may_claim) < 2 or c.name in item.may_claim]
+    named = [c for c in all_nodes if len(item.may_claim) < 2 or c.name in item.may_claim]
     named = [c for c in named if _may_stand_in_my_way(s, c, item)]
     chosen = elect(named, item, s.lag_limit_bytes, o.last_holders_az(s))
-    others = [c.name for c in everybody if c not in named]
+    others = [c.name for c in all_nodes if c not in named]
     kept_out = ((n, why_not_claim(item, n, ()) or "failover is paused") for n in others)
     return Verdict(chosen.winner, (*chosen.why_not, *kept_out))
 
@@ -105,7 +112,7 @@ def _may_stand_in_my_way(s: Snapshot, other: Candidate, item: LeaseItem) -> bool
         return True
     if not isinstance(other.server, Server) or not isinstance(s.server, Server):
         return False
-    return on_the_line(other.server, item) > on_the_line(s.server, item)
+    return lsn_on_lease_timeline(other.server, item) > lsn_on_lease_timeline(s.server, item)
 
 
 def _why_not_by_seals(s: Snapshot, item: LeaseItem) -> str:
@@ -137,12 +144,12 @@ def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
     if of.name != s.me.name and report is None:
         return (False, False, *ahead, True)
     candidate = o.candidate_of(report) if report is not None else o.myself(s)
-    last = (bool(candidate.differs), candidate.stands_back)
+    last = (bool(candidate.differs), candidate.in_cooldown)
     return (*last, *ahead, False, *preference(candidate, o.last_holders_az(s))[:-1])
 
 
 def _why_not_intact(s: Snapshot, item: LeaseItem) -> str:
     """Check that the last holder still has the WAL that the lease records; its disk may have changed."""
     assert isinstance(s.server, Server), "checked by unfit"
-    has = on_the_line(s.server, item)
+    has = lsn_on_lease_timeline(s.server, item)
     return "" if has >= item.lsn else f"it held the lease at {show(item.lsn)} but has only {show(has)}"

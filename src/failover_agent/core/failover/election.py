@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
-from failover_agent.core.lease.promises import anybody_may_claim
+from failover_agent.core.lease.promises import any_node_may_claim
 from failover_agent.core.model import LeaseItem, Server, ServerState, Unknown
 from failover_agent.core.replication.lsn import show
 
@@ -27,7 +27,7 @@ class Candidate:
     reads_store: bool = True
     hung: bool = False  # its storage is hung
     full: bool = False
-    stands_back: bool = False  # in cooldown: it has just released the lease after a failure
+    in_cooldown: bool = False  # in cooldown: it has just released the lease after a failure
     differs: bool | None = False  # its data does (S12); None: its agent is too old to know of such marks
 
 
@@ -40,7 +40,7 @@ class Verdict:
 def unfit(candidate: Candidate, lease: LeaseItem, lag_limit_bytes: float) -> str:
     """Return why this node is ineligible regardless of the others; empty if it is eligible."""
     server = candidate.server
-    if not anybody_may_claim(lease) and candidate.name not in lease.may_claim:
+    if not any_node_may_claim(lease) and candidate.name not in lease.may_claim:
         return f"only {', '.join(lease.may_claim)} may claim"  # P2
     if isinstance(server, Unknown):
         return f"its PostgreSQL does not answer ({server.why})"
@@ -60,7 +60,7 @@ def unfit(candidate: Candidate, lease: LeaseItem, lag_limit_bytes: float) -> str
         return "its WAL position is unknown"
     if why := _off_the_line(server, lease):
         return why
-    lag = lease.lsn - on_the_line(server, lease)
+    lag = lease.lsn - lsn_on_lease_timeline(server, lease)
     gets_the_rest = lease.pairing is not None and lease.pairing.state == "standby"  # from the partner
     if lag > lag_limit_bytes and not gets_the_rest:
         return f"it lags by {lag} bytes; the limit is {lag_limit_bytes}"
@@ -85,7 +85,7 @@ def _off_the_line(server: Server, lease: LeaseItem) -> str:
     return ""
 
 
-def on_the_line(server: Server, lease: LeaseItem) -> int:
+def lsn_on_lease_timeline(server: Server, lease: LeaseItem) -> int:
     """Return how much of its WAL counts. No commit was acknowledged on an unpublished timeline."""
     if server.timeline <= lease.timeline:
         return server.received_lsn
@@ -97,9 +97,9 @@ def elect(
     candidates: Iterable[Candidate], lease: LeaseItem, lag_limit_bytes: int, prefer_az: str = ""
 ) -> Verdict:
     """Choose among `candidates`; `prefer_az` is the last holder's, which is close to the clients."""
-    everybody = sorted(candidates, key=lambda c: c.name)
-    reasons = {c.name: unfit(c, lease, lag_limit_bytes) for c in everybody}
-    fit = [c for c in everybody if not reasons[c.name]]
+    all_nodes = sorted(candidates, key=lambda c: c.name)
+    reasons = {c.name: unfit(c, lease, lag_limit_bytes) for c in all_nodes}
+    fit = [c for c in all_nodes if not reasons[c.name]]
     if any(c.differs is None for c in fit):  # it ranks without marks, and two nodes could wait for each other
         fit = [replace(c, differs=False) for c in fit]
     fit.sort(key=lambda c: _rank(c, lease, prefer_az))
@@ -121,7 +121,12 @@ def elect_successor(candidates: Collection[Candidate], lease: LeaseItem, lag_lim
 def _rank(c: Candidate, lease: LeaseItem, prefer_az: str) -> tuple[object, ...]:
     """Return the sort key: not in cooldown, most WAL received, data not known to differ, `preference`."""
     assert isinstance(c.server, Server), "only fit candidates are ranked"
-    return (c.stands_back, -on_the_line(c.server, lease), bool(c.differs), *preference(c, prefer_az))
+    return (
+        c.in_cooldown,
+        -lsn_on_lease_timeline(c.server, lease),
+        bool(c.differs),
+        *preference(c, prefer_az),
+    )
 
 
 def preference(c: Candidate, prefer_az: str) -> tuple[bool, bool, int, bool, int, str]:
@@ -133,9 +138,9 @@ def preference(c: Candidate, prefer_az: str) -> tuple[bool, bool, int, bool, int
 def _behind(other: Candidate, best: Candidate, lease: LeaseItem) -> str:
     assert isinstance(other.server, Server)
     assert isinstance(best.server, Server)
-    if other.stands_back and not best.stands_back:
+    if other.in_cooldown and not best.in_cooldown:
         return f"it is in cooldown after releasing the lease, so {best.name} goes first"
-    most, less = on_the_line(best.server, lease), on_the_line(other.server, lease)
+    most, less = lsn_on_lease_timeline(best.server, lease), lsn_on_lease_timeline(other.server, lease)
     if less < most:
         return f"{best.name} has received {show(most)}, it has {show(less)}"
     if other.differs and not best.differs:

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import NodeReport, Server, ServerState
-from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
+from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import LogicalSlotsAtRisk
 
@@ -24,16 +24,16 @@ def logical_slots_at_risk(s: Snapshot) -> Lost:
         return {}  # logical slots stay in the region that writes
     if s.me.replica:
         return {}  # it is never promoted, and the other nodes report on themselves
-    told = {r.name: r.kept for r in s.fresh() if _is_standby(r)}
-    if s.mine is not None:
+    retained = {r.name: r.kept for r in s.fresh() if _is_standby(r)}
+    if s.held_lease is not None:
         primary = s.kept
     else:
         holder = serving_holder(s)
-        primary = holder.kept if holder else NOTHING_TOLD
-        told[s.me.name] = s.kept
+        primary = holder.kept if holder else NOTHING_RETAINED
+        retained[s.me.name] = s.kept
     return {
         name: lost
-        for name, kept in told.items()
+        for name, kept in retained.items()
         if kept.oldest_wal and (lost := lost_by_promotion(primary, kept))
     }
 

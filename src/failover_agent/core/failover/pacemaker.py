@@ -12,14 +12,14 @@ import math
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
 from failover_agent.core.facts import restoring
-from failover_agent.core.failover.election import on_the_line, unfit
-from failover_agent.core.failover.pausing import it_was_mine
+from failover_agent.core.failover.election import lsn_on_lease_timeline, unfit
+from failover_agent.core.failover.pausing import i_held_it_last
 from failover_agent.core.lease.suspicion import free_since, is_expired, is_free
 from failover_agent.core.model import LeaseItem, LeaseSeen, NodeReport, Role, Server, ServerState
 from failover_agent.core.replication.lsn import show
 from failover_agent.core.snapshot import Snapshot
 
-HEARD_S = 30.0  # Pacemaker monitors each node several times within this, unless disabled or down
+MONITORED_WITHIN_S = 30.0  # Pacemaker monitors each node several times within this, unless disabled or down
 FOLLOWED_S = 5.0  # a standby still counts as following after a streaming gap this long
 
 NEVER = -1_000_000  # Pacemaker's -INFINITY
@@ -33,34 +33,36 @@ def pacemaker_decides(s: Snapshot) -> bool:
     """True if the lease says, or last said, that Pacemaker decides. `told` is cleared when it does not."""
     if s.me.replica:
         return False  # it is no node of Pacemaker's (S11)
-    item = s.mine.item if s.mine is not None else s.item()
-    return item.stack == "pacemaker" if item is not None else s.told is not None
+    item = s.held_lease.item if s.held_lease is not None else s.item()
+    return item.stack == "pacemaker" if item is not None else s.pacemaker_request is not None
 
 
-def i_may_claim_as_far_as_it_goes(s: Snapshot) -> bool:
+def pacemaker_lets_me_claim(s: Snapshot) -> bool:
     """True if Pacemaker promoted this node and still confirms it, or this node held the lease last (D2).
 
     The second case also holds in maintenance mode: a restart in place does not move the primary.
     """
     if not pacemaker_decides(s):
         return True
-    if s.told is None or s.told.role != "primary":
+    if s.pacemaker_request is None or s.pacemaker_request.role != "primary":
         return False
     item = s.item()
-    return s.now - s.told.at <= HEARD_S or (item is not None and item.last_holder == s.me.name)
+    return s.now - s.pacemaker_request.at <= MONITORED_WITHIN_S or (
+        item is not None and item.last_holder == s.me.name
+    )
 
 
-def it_has_not_promoted_me(s: Snapshot) -> bool:
-    return not i_may_claim_as_far_as_it_goes(s)
+def pacemaker_has_not_promoted_me(s: Snapshot) -> bool:
+    return not pacemaker_lets_me_claim(s)
 
 
-def it_takes_my_role(s: Snapshot) -> bool:
+def pacemaker_demotes_me(s: Snapshot) -> bool:
     """True if Pacemaker explicitly demoted this node. Its silence leaves the primary in place."""
-    return pacemaker_decides(s) and s.told is not None and s.told.role != "primary"
+    return pacemaker_decides(s) and s.pacemaker_request is not None and s.pacemaker_request.role != "primary"
 
 
-def it_has_me_stopped(s: Snapshot) -> bool:
-    return pacemaker_decides(s) and s.told is not None and s.told.role == "stopped"
+def pacemaker_stops_me(s: Snapshot) -> bool:
+    return pacemaker_decides(s) and s.pacemaker_request is not None and s.pacemaker_request.role == "stopped"
 
 
 def score(s: Snapshot) -> int:
@@ -68,11 +70,11 @@ def score(s: Snapshot) -> int:
 
     It must not track WAL positions: every change makes Pacemaker replan, so under load it never promotes.
     """
-    if f.the_lease_is_mine(s):
+    if f.i_hold_the_lease(s):
         return HOLDS
     if why_not(s):
         return NEVER
-    if o.a_person_accepted_the_loss(s):
+    if o.an_operator_accepted_the_loss(s):
         return ACCEPTED
     if _is_offered(s):
         return OFFERED
@@ -94,7 +96,7 @@ def why_not(s: Snapshot) -> str:
         return f"it is busy: {s.job}"
     if s.half_rewound:
         return "a rewind was interrupted there"
-    if o.a_person_accepted_the_loss(s):
+    if o.an_operator_accepted_the_loss(s):
         return "" if f.i_am_a_standby(s) else "its PostgreSQL is not a standby"
     by_seals = item.mode != "async"
     if why := unfit(o.myself(s), item, math.inf if by_seals else s.lag_limit_bytes):
@@ -111,12 +113,15 @@ def _why_not_known_whole(s: Snapshot, item: LeaseItem) -> str:
     and would promote db2, losing all that db1 acknowledged since, although the lag is within the limit.
     """
     assert isinstance(s.server, Server), "checked by unfit"
-    if s.followed == item.epoch or on_the_line(s.server, item) >= item.lsn:
+    if s.followed == item.epoch or lsn_on_lease_timeline(s.server, item) >= item.lsn:
         return ""
     silent = [m.name for m in s.others if not _tells_its_position(s.report_of(m.name))]
     if not silent:
         return ""
-    has, wrote = show(on_the_line(s.server, item)), f"{item.last_holder} had written up to {show(item.lsn)}"
+    has, wrote = (
+        show(lsn_on_lease_timeline(s.server, item)),
+        f"{item.last_holder} had written up to {show(item.lsn)}",
+    )
     return f"{wrote}, it has {has}; waiting for {', '.join(silent)}"
 
 
@@ -127,21 +132,23 @@ def _tells_its_position(report: NodeReport | None) -> bool:
 
 
 def _is_offered(s: Snapshot) -> bool:
-    return f.it_was_offered_to_me(s) and isinstance(s.lease, LeaseSeen) and not is_expired(s.lease, s.now)
+    return (
+        f.the_lease_was_offered_to_me(s) and isinstance(s.lease, LeaseSeen) and not is_expired(s.lease, s.now)
+    )
 
 
 def _lets_others_go_first(s: Snapshot) -> bool:
     """True in cooldown, or while there is no primary and another standby has more WAL."""
-    if s.stands_back:
+    if s.in_cooldown:
         return True
     item = s.item()
     if item is None or o.another_node_serves(s) or not isinstance(s.server, Server):
         return False
-    mine = on_the_line(s.server, item)
+    own_lsn = lsn_on_lease_timeline(s.server, item)
     return any(
         isinstance(r.server, Server)
         and r.server.state is ServerState.STANDBY
-        and on_the_line(r.server, item) > mine
+        and lsn_on_lease_timeline(r.server, item) > own_lsn
         for r in s.fresh()
     )
 
@@ -157,7 +164,7 @@ def _may_go_on(s: Snapshot) -> bool:
 
 def is_stranded(s: Snapshot) -> bool:
     """True if every node has had time to claim the free lease, and none could."""
-    if not isinstance(s.lease, LeaseSeen) or f.the_lease_is_mine(s):
+    if not isinstance(s.lease, LeaseSeen) or f.i_hold_the_lease(s):
         return False
     return is_free(s.lease, s.me.name, s.now) and s.now >= free_since(s.lease, s.me.name) + STRANDED_S
 
@@ -174,7 +181,7 @@ def follows(s: Snapshot) -> int | None:
 
 def ocf_role(s: Snapshot) -> Role:
     """Return the current role, for a newly started Pacemaker to adopt."""
-    if f.the_lease_is_mine(s) or _restores_here(s):
+    if f.i_hold_the_lease(s) or _restores_here(s):
         return "primary"
     return "standby" if f.i_am_a_standby(s) else "stopped"
 
@@ -182,9 +189,11 @@ def ocf_role(s: Snapshot) -> Role:
 def _restores_here(s: Snapshot) -> bool:
     """True between two leases of an in-place restore, which only this node can continue (B1)."""
     item = s.item()
-    return restoring.i_am_half_restored(s) and item is not None and bool(item.paused) and it_was_mine(s, item)
+    return (
+        restoring.i_am_half_restored(s) and item is not None and bool(item.paused) and i_held_it_last(s, item)
+    )
 
 
 def another_holds_the_lease(s: Snapshot) -> bool:
     """True if another node reports that it holds the lease, so this one cannot be primary (D2)."""
-    return f.the_lease_is_not_mine(s) and any(r.holds_lease for r in s.fresh())
+    return f.i_do_not_hold_the_lease(s) and any(r.holds_lease for r in s.fresh())

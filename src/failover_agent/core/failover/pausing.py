@@ -32,10 +32,10 @@ def a_pause_lets_me_claim(s: Snapshot) -> bool:
     item = s.item()
     if item is None:
         return False
-    return not item.paused or f.it_was_offered_to_me(s) or it_was_mine(s, item)
+    return not item.paused or f.the_lease_was_offered_to_me(s) or i_held_it_last(s, item)
 
 
-def it_was_mine(s: Snapshot, item: LeaseItem) -> bool:
+def i_held_it_last(s: Snapshot, item: LeaseItem) -> bool:
     """True if this node held the lease last, by name and instance ID (L2): a replacement does not count."""
     if item.holder is None:
         return item.released_by == s.me.name

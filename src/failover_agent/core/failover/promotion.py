@@ -47,7 +47,7 @@ class PromotionStatus(Enum):
     UNJUDGED = "unjudged"  # the history that decides cannot be read, or is not written yet
 
 
-def standing(
+def promotion_status(
     own: OwnPromotion | None,
     me: str,
     timeline: int,
@@ -79,7 +79,7 @@ def standing(
     return PromotionStatus.IN_LINE if follows or lease_epoch in history else PromotionStatus.UNJUDGED
 
 
-def to_note(promotion: Promotion) -> dict[str, str]:
+def to_record(promotion: Promotion) -> dict[str, str]:
     began = promotion.began
     return {
         "node": promotion.node,
@@ -89,16 +89,16 @@ def to_note(promotion: Promotion) -> dict[str, str]:
     }
 
 
-def from_notes(notes: Mapping[str, Mapping[str, str]] | Unknown) -> dict[int, Promotion] | Unknown:
+def from_records(records: Mapping[str, Mapping[str, str]] | Unknown) -> dict[int, Promotion] | Unknown:
     """Parse the history's entries, by epoch. It is unknown if one of them is unreadable."""
-    if isinstance(notes, Unknown):
-        return notes
+    if isinstance(records, Unknown):
+        return records
     history = {}
-    for key, note in notes.items():
+    for key, record in records.items():
         try:
             epoch = int(key.removeprefix(HISTORY))
-            began = TimelineStart(int(note["timeline"]), int(note["fork"]), note["digest"])
-            history[epoch] = Promotion(epoch, note["node"], began)
+            began = TimelineStart(int(record["timeline"]), int(record["fork"]), record["digest"])
+            history[epoch] = Promotion(epoch, record["node"], began)
         except (KeyError, ValueError) as error:
             return Unknown(f"{key} of the history cannot be read: {error!r}")
     return history

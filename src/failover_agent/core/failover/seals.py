@@ -48,7 +48,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from failover_agent.core.lease.heartbeats import HeartbeatAnswer
-from failover_agent.core.lease.promises import anybody_may_claim
+from failover_agent.core.lease.promises import any_node_may_claim
 from failover_agent.core.lease.suspicion import is_expired, suspects_after_s
 from failover_agent.core.model import LeaseItem, LeaseSeen, NodeReport, Server, SyncSet, Timings
 from failover_agent.core.replication.lsn import show
@@ -111,26 +111,26 @@ def ends(seal: Seal, item: LeaseItem) -> bool:
 
 
 def why_not_seal(
-    seen: LeaseSeen, now: float, holder_heard_at: float | None, own: Timings, asked: Seal
+    seen: LeaseSeen, now: float, holder_contact_at: float | None, own: Timings, request: Seal
 ) -> str:
     """Vote on a seal, without side effects (F1): return the reason to refuse, or "" to agree.
 
-    `holder_heard_at` is the last direct contact with the holder, `seen` shows its lease renewals, and `own`
+    `holder_contact_at` is the last direct contact with the holder, `seen` shows its lease renewals, and `own`
     are this member's timings.
     """
     item = seen.item
-    if (item.cluster, item.epoch, item.sync.version) != (asked.cluster, asked.epoch, asked.version):
+    if (item.cluster, item.epoch, item.sync.version) != (request.cluster, request.epoch, request.version):
         return (
             f"the lease is at epoch {item.epoch} version {item.sync.version},"
-            f" but the request is for epoch {asked.epoch} version {asked.version}"
+            f" but the request is for epoch {request.epoch} version {request.version}"
         )
-    if not item.last_holder or item.last_holder != asked.against:
-        return f"the lease is {_whose(item)}, but the seal would be against {asked.against or 'no node'}"
+    if not item.last_holder or item.last_holder != request.against:
+        return f"the lease is {_whose(item)}, but the seal would be against {request.against or 'no node'}"
     if is_expired(seen, now):
         return ""  # even if its agent still answers: a holder without DynamoDB must not block failover
     if item.holder is None:
         return f"the lease is offered to {item.offered_to}" if item.offered_to else ""
-    return _why_not_suspected(seen, now, holder_heard_at, suspects_after_s(item, own))
+    return _why_not_suspected(seen, now, holder_contact_at, suspects_after_s(item, own))
 
 
 def _whose(item: LeaseItem) -> str:
@@ -140,18 +140,18 @@ def _whose(item: LeaseItem) -> str:
 
 
 def _why_not_suspected(
-    seen: LeaseSeen, now: float, holder_heard_at: float | None, suspect_after_s: float
+    seen: LeaseSeen, now: float, holder_contact_at: float | None, suspect_after_s: float
 ) -> str:
     name = seen.item.last_holder
-    if holder_heard_at is not None and now - holder_heard_at < suspect_after_s:
-        return f"{name} answered {now - holder_heard_at:.1f} s ago"
+    if holder_contact_at is not None and now - holder_contact_at < suspect_after_s:
+        return f"{name} answered {now - holder_contact_at:.1f} s ago"
     if seen.read_at - seen.token_seen_at < suspect_after_s:
         return f"{name} renewed its lease {seen.read_at - seen.token_seen_at:.1f} s before the last read"
     return ""
 
 
 def may_claim_early(
-    seen: LeaseSeen, me: str, now: float, holder_heard_at: float | None, own: Timings
+    seen: LeaseSeen, me: str, now: float, holder_contact_at: float | None, own: Timings
 ) -> bool:
     """True if the holder's gate is closed by now, although its lease in async mode has not expired (F7).
 
@@ -160,7 +160,7 @@ def may_claim_early(
     item = seen.item
     if item.mode != "async" or item.holder is None or me not in item.early_claimants:
         return False
-    return not _why_not_suspected(seen, now, holder_heard_at, suspects_after_s(item, own))
+    return not _why_not_suspected(seen, now, holder_contact_at, suspects_after_s(item, own))
 
 
 def sealed_members(reports: Iterable[NodeReport], epoch: int, version: int) -> tuple[str, ...]:
@@ -222,7 +222,7 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
     In async mode, lag_limit_bytes decides instead (S9). A node that is in `may_claim` but not in S is the
     last holder, which has everything it acknowledged. All other nodes need seals (S1).
     """
-    if anybody_may_claim(item):
+    if any_node_may_claim(item):
         return ""
     if me not in item.may_claim:
         return f"only {', '.join(item.may_claim)} may claim" if item.may_claim else "no node may claim"
@@ -235,8 +235,8 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
         return "it is not sealed itself"
     if me in (a.name for a in eligible_by_seals(item, seals.values())):
         return ""
-    best, mine = max(seals.values(), key=lambda a: a.position), seals[me]
-    return f"{best.name} has received {show(best.lsn)}, it has {show(mine.lsn)}"
+    best, own_seal = max(seals.values(), key=lambda a: a.position), seals[me]
+    return f"{best.name} has received {show(best.lsn)}, it has {show(own_seal.lsn)}"
 
 
 def _too_few(item: LeaseItem, seals: dict[str, Sealed]) -> str:
@@ -261,12 +261,12 @@ class HeartbeatAck(NamedTuple):
         return self.sent_at - max(0.0, suspect_after_s - self.patience_s)
 
 
-def counts_as_heard(report: NodeReport | HeartbeatAnswer, epoch: int) -> bool:
+def counts_as_ack(report: NodeReport | HeartbeatAnswer, epoch: int) -> bool:
     """True if the member recorded the holder of `epoch` while unsealed, and so will not seal soon (F6).
 
     The epoch matters: a member whose seal was ended by another node's claim is unsealed too.
     """
-    return report.noted == epoch > 0 and report.sealed == (0, 0)
+    return report.acknowledged_epoch == epoch > 0 and report.sealed == (0, 0)
 
 
 def unchallenged_until(
@@ -291,15 +291,15 @@ def unchallenged_until(
         return valid_until
     suspect_after_s = item.suspect_after_s or timings.suspect_after_s
     margin_s = gate_margin_s(suspect_after_s)
-    reach_s, nobody = suspect_after_s - margin_s, HeartbeatAck(-math.inf, math.inf)
-    heard = [
+    reach_s, no_ack = suspect_after_s - margin_s, HeartbeatAck(-math.inf, math.inf)
+    acks = [
         max(
-            answered.get(m, nobody).as_early_as(suspect_after_s),
+            answered.get(m, no_ack).as_early_as(suspect_after_s),
             promised.get(m, -math.inf) - reach_s,
         )
         for m in members
     ]
-    return gate_until(valid_until, beat_sent, heard, k, suspect_after_s, margin_s)
+    return gate_until(valid_until, beat_sent, acks, k, suspect_after_s, margin_s)
 
 
 def gate_until(
@@ -315,6 +315,6 @@ def gate_until(
     The lease alone is not enough: after an early claim, sessions that wait for no standby (S8) would still
     be served here. `answered`: for each member of S that heard us, when we *sent* what it heard.
     """
-    heard = sorted(answered, reverse=True)
-    by_members = heard[k - 1] if 0 < k <= len(heard) else last_renewal_sent
+    acks = sorted(answered, reverse=True)
+    by_members = acks[k - 1] if 0 < k <= len(acks) else last_renewal_sent
     return min(valid_until, max(last_renewal_sent, by_members) + suspect_after_s - margin_s)

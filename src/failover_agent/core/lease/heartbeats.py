@@ -28,7 +28,7 @@ class HeartbeatAnswer:
     """A member's answer. The fields are those of `NodeReport`."""
 
     name: str
-    noted: int
+    acknowledged_epoch: int
     sealed: tuple[int, int]
     suspects_after_s: float
 

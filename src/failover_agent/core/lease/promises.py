@@ -75,41 +75,41 @@ class MemberSyncState:
 # The member's side
 
 
-def why_not_promise(asked: Promise, me: MemberSyncState, given: ActivePromise | None) -> str:
+def why_not_promise(request: Promise, me: MemberSyncState, given: ActivePromise | None) -> str:
     """Return why this member refuses to promise, or "" if it promises."""
-    if asked.cluster != me.cluster:
+    if request.cluster != me.cluster:
         return f"it belongs to cluster {me.cluster}"
     if me.holds:
         return "it holds the lease itself"
     if me.claiming:
         return "a claim of its own is under way"
-    if me.sealed >= (asked.epoch, asked.version):
+    if me.sealed >= (request.epoch, request.version):
         return f"it is sealed for epoch {me.sealed[0]} version {me.sealed[1]}"
-    if me.epoch > asked.epoch:
+    if me.epoch > request.epoch:
         return f"the lease is at epoch {me.epoch}"
-    if asked.early and me.fresh and me.epoch != asked.epoch:
+    if request.early and me.fresh and me.epoch != request.epoch:
         # It may have claimed early, served, and then lost power (case 5 above).
         return "its agent started less than one ttl ago and has not read the lease since"
-    if given is not None and given.promise.epoch > asked.epoch:
+    if given is not None and given.promise.epoch > request.epoch:
         return f"it was asked for epoch {given.promise.epoch} already"
-    return _why_not_this_holder(asked, me.item)
+    return _why_not_this_holder(request, me.item)
 
 
-def _why_not_this_holder(asked: Promise, item: LeaseItem | None) -> str:
+def _why_not_this_holder(request: Promise, item: LeaseItem | None) -> str:
     """Check the holder against the last read of its epoch. In an outage, having no such read is normal."""
-    if item is None or item.epoch != asked.epoch:
+    if item is None or item.epoch != request.epoch:
         return ""
     if item.holder is None:
         return f"epoch {item.epoch} was released"
-    if (item.holder.name, item.holder.instance_id) != (asked.holder.name, asked.holder.instance_id):
+    if (item.holder.name, item.holder.instance_id) != (request.holder.name, request.holder.instance_id):
         return f"epoch {item.epoch} is held by {item.holder.name} of {item.holder.instance_id}"
     return ""
 
 
-def give(asked: Promise, received_at: float, before: ActivePromise | None) -> ActivePromise:
+def give(request: Promise, received_at: float, before: ActivePromise | None) -> ActivePromise:
     """Start a promise at the receipt of the request (P1). It never shortens an earlier one."""
-    until = received_at + asked.ttl_s * (1 + CLOCK_RATE_ERROR)
-    return ActivePromise(asked, max(until, before.until) if before is not None else until)
+    until = received_at + request.ttl_s * (1 + CLOCK_RATE_ERROR)
+    return ActivePromise(request, max(until, before.until) if before is not None else until)
 
 
 def binds(given: ActivePromise | None, now: float) -> bool:
@@ -131,7 +131,7 @@ def is_fresh_start(began: float, now: float, ttl_s: float, item: LeaseItem | Non
 # The holder's side
 
 
-def anybody_may_claim(item: LeaseItem) -> bool:
+def any_node_may_claim(item: LeaseItem) -> bool:
     """True if the item does not restrict which nodes may claim.
 
     In async mode a single name, which an older agent's claim leaves, excludes no node (P2). In the other
@@ -140,20 +140,20 @@ def anybody_may_claim(item: LeaseItem) -> bool:
     return item.mode == "async" and len(item.may_claim) < 2
 
 
-def to_ask(standing: LeaseItem, under_way: LeaseItem, me: str) -> tuple[str, ...]:
+def to_ask(accepted: LeaseItem, under_way: LeaseItem, me: str) -> tuple[str, ...]:
     """Return the nodes whose promises the holder needs (P2); empty if promises cannot keep it running.
 
     DynamoDB may hold either item, so both lists count. With no node to ask there is no failsafe: an isolated
     holder must not run forever.
     """
-    if anybody_may_claim(standing) or anybody_may_claim(under_way):
+    if any_node_may_claim(accepted) or any_node_may_claim(under_way):
         return ()
-    return tuple(sorted({*standing.may_claim, *under_way.may_claim} - {me}))
+    return tuple(sorted({*accepted.may_claim, *under_way.may_claim} - {me}))
 
 
-def promised_until(asked_at: float, ttl_s: float, margin_s: float) -> float:
+def promised_until(sent_at: float, ttl_s: float, margin_s: float) -> float:
     """Return the time (exclusive) until which the holder may rely on a promise that it requested (P1)."""
-    return asked_at + ttl_s - margin_s
+    return sent_at + ttl_s - margin_s
 
 
 def extended_until(promised: Mapping[str, float], names: Iterable[str]) -> float | None:

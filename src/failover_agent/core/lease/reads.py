@@ -9,7 +9,7 @@ from __future__ import annotations
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import LeaseSeen, Server, Timings, Unknown
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method
 from failover_agent.core.snapshot import Snapshot
 
 
@@ -19,7 +19,12 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
     A standby starts serving readers once it streams from the holder, and continues for the rest of that
     epoch: reads survive the primary's death, and end with its successor's epoch.
     """
-    if f.slept_longer_than_the_lease(s) or (s.mine is not None and not f.i_lead(s)) or s.claiming or s.job:
+    if (
+        f.slept_longer_than_the_lease(s)
+        or (s.held_lease is not None and not f.i_am_the_standby_leader(s))
+        or s.claiming
+        or s.job
+    ):
         return None
     if f.a_rewind_was_interrupted(s):
         return None
@@ -34,9 +39,16 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
     if (own := s.lease.item.pairing) and s.lease.item.follows and not own.streamed:
         return None  # it may have commits that a takeover lost (X3)
     is_new = s.reading_epoch != s.lease.item.epoch
-    if s.lease.item.follows and is_new and not f.i_lead(s) and _has_left_the_leader(s, s.server):
+    if (
+        s.lease.item.follows
+        and is_new
+        and not f.i_am_the_standby_leader(s)
+        and _has_left_the_leader(s, s.server)
+    ):
         return None  # its receiver may still be failing on its former upstream, and call that streaming
-    if f.my_data_is_foreign(s) or not (f.i_lead(s) or _follows(s.server, s.lease, s.reading_epoch)):
+    if f.my_data_is_foreign(s) or not (
+        f.i_am_the_standby_leader(s) or _follows(s.server, s.lease, s.reading_epoch)
+    ):
         return None
     # read_at is the receipt, at most a request timeout after the sending, which the margin covers (L5).
     # During a change of profile, this node's margin can be as long as the holder's whole TTL.
@@ -52,7 +64,7 @@ def _has_left_the_leader(s: Snapshot, server: Server) -> bool:
     leader = serving_holder(s)
     if leader is None or not isinstance(leader.server, Server):
         return True
-    return choose_way(server, server.received_lsn, leader.server) is RejoinMethod.REWIND
+    return choose_rejoin_method(server, server.received_lsn, leader.server) is RejoinMethod.REWIND
 
 
 def _follows(server: Server, lease: LeaseSeen, reading_epoch: int) -> bool:

@@ -87,7 +87,7 @@ def _no_table(about: str, value: str) -> RouteTableMissing:
     )
 
 
-LED_TO = {
+TARGETS = {
     "primary": "the interface of the lease holder",
     "reader": "the interface of a standby, or of the primary if no standby is healthy",
     "pool": "the interface of a node whose pooler is healthy",
@@ -113,7 +113,7 @@ def route(
         VipRouteMissing.about(
             f"route {destination} of endpoint {name} in {table.id}",
             value=value,
-            expected=f"{LED_TO[leads_to]}{', one of ' + members if members else ''}",
+            expected=f"{TARGETS[leads_to]}{', one of ' + members if members else ''}",
             hint="The primary repairs it within seconds. If the error persists, run `failoverctl doctor` and"
             " `journalctl -u failover-agent | grep routing` on the primary.",
         ),

@@ -37,7 +37,7 @@ from failover_agent.errors import (
 )
 
 HERE = "of this node"
-NOBODY_AFTER_S = 10.0  # an automatic failover has completed by then
+NO_PRIMARY_AFTER_S = 10.0  # an automatic failover has completed by then
 
 
 def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
@@ -45,7 +45,7 @@ def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
     at_risk = logical_loss.errors(logical_loss.logical_slots_at_risk(s))
     here = (*_of_the_data(s), *_of_the_sync_set(s), *_alarms(s))
     here = (*here, *_of_the_archive(s.archiving), *regions.problems(s), *_of_differing_data(s))
-    return (*_of_the_lease(s, cluster), *_of_nobody(s), *pausing.problem(s), *here, *at_risk)
+    return (*_of_the_lease(s, cluster), *_of_no_primary(s), *pausing.problem(s), *here, *at_risk)
 
 
 def _of_differing_data(s: Snapshot) -> tuple[AgentError, ...]:
@@ -80,11 +80,11 @@ def _of_the_archive(archiving: Archiving | None) -> tuple[AgentError, ...]:
     )
 
 
-def _of_nobody(s: Snapshot) -> tuple[AgentError, ...]:
+def _of_no_primary(s: Snapshot) -> tuple[AgentError, ...]:
     """Report why no node claims a free lease. A pause is reported separately."""
     if not isinstance(s.lease, LeaseSeen) or s.lease.item.paused:
         return ()
-    if s.now < expires_at(s.lease) + NOBODY_AFTER_S or other_facts.serving_holder(s):
+    if s.now < expires_at(s.lease) + NO_PRIMARY_AFTER_S or other_facts.serving_holder(s):
         return ()
     decision = decide(s)
     if decision.rule not in ("campaign", "not-me", "not-promoted"):
@@ -112,7 +112,7 @@ def _alarms(s: Snapshot) -> tuple[AgentError, ...]:
 
 
 def _of_the_lease(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
-    if other_facts.nobody_answers(s) and (
+    if other_facts.no_peer_answers(s) and (
         facts.my_read_has_no_answer(s) or facts.my_renewal_has_no_answer(s)
     ):
         return (_unreachable(s),)
@@ -120,7 +120,7 @@ def _of_the_lease(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
         return (s.lease.cause or _store_silent(s.lease),)
     item = s.item()
     if item is None:
-        fresh = s.bootstrap_token and not other_facts.somebody_has_data(s)
+        fresh = s.bootstrap_token and not other_facts.any_node_has_data(s)
         return diagnostics.lease_present(cluster, None, fresh)
     return diagnostics.holder_is_ours(item, (s.me, *s.others))
 
@@ -146,18 +146,18 @@ def _of_the_data(s: Snapshot) -> tuple[AgentError, ...]:
     return tuple(found)
 
 
-def _restores(order: Restoring) -> AgentError:
-    if order.step == "failed":
+def _restores(restoring: Restoring) -> AgentError:
+    if restoring.step == "failed":
         return RestoreFailed.about(
-            f"restore to {order.until}",
-            value=order.why,
+            f"restore to {restoring.until}",
+            value=restoring.why,
             expected="a running primary",
             hint="Unless a standby takes over, restore the old data on this node: "
-            + forward_command(order.left, order.left_timeline),
+            + forward_command(restoring.left, restoring.left_timeline),
         )
     return RestoreUnderWay.about(
         "the cluster's data",
-        value=f"being restored to {order.until}, step `{order.step}`",
+        value=f"being restored to {restoring.until}, step `{restoring.step}`",
         expected="a completed restore and a running primary",
         hint=RestoreUnderWay.remedy,
     )
@@ -174,11 +174,11 @@ def _replay_held(why: str) -> ReplayHeld:
 
 def _of_the_sync_set(s: Snapshot) -> tuple[AgentError, ...]:
     """Report commits that wait for standbys. Only the lease holder knows of them."""
-    if s.mine is None or s.mine.item.mode == "async" or not facts.i_am_primary(s):
+    if s.held_lease is None or s.held_lease.item.mode == "async" or not facts.i_am_primary(s):
         return ()
     if facts.the_sync_set_is_awaited(s):
-        return (_sync_set_awaited(s.mine.item, s.sync.waiting_for),)
-    return (_commits_hang(s.mine.item, s.sync),) if s.sync.away else ()
+        return (_sync_set_awaited(s.held_lease.item, s.sync.waiting_for),)
+    return (_commits_hang(s.held_lease.item, s.sync),) if s.sync.away else ()
 
 
 def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
@@ -191,12 +191,14 @@ def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
 
 
 def _commits_hang(item: LeaseItem, sync: SyncProgress) -> CommitsWait:
-    told = f"; {sync.waiting} sessions waiting, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
+    waiting = (
+        f"; {sync.waiting} sessions waiting, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
+    )
     leaves = "; commits stop waiting for it within leave_after_s" if item.mode == "quorum" else ""
     less = "async" if item.mode == "quorum" else "quorum"
     return CommitsWait.about(
         f"commits, which wait for any {item.sync.k} of {', '.join(item.sync.members)}",
-        value=f"blocked: {', '.join(sync.away)} not streaming{told}",
+        value=f"blocked: {', '.join(sync.away)} not streaming{waiting}",
         expected=f"{item.sync.k} streaming",
         hint=f"Bring one back{leaves}. To commit without a standby, run `failoverctl config --mode {less}`.",
     )

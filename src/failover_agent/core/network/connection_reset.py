@@ -11,7 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple
 
-MOST_TOLD = 4000  # connections to one address in one report: 24 kB
+MOST_REPORTED = 4000  # connections to one address in one report: 24 kB
 # Seconds after the address has moved. A route takes effect later than EC2 reports.
 AFTER_S = (0.0, 0.15, 0.35, 0.7, 1.1, 1.5, 2.0, 4.0, 8.0)
 
@@ -31,13 +31,13 @@ class SynCopies(NamedTuple):
     vips: tuple[str, ...]
 
 
-def told(connections: Iterable[Connection]) -> tuple[str, ...]:
+def encode(connections: Iterable[Connection]) -> tuple[str, ...]:
     """Return one line per client host and listener: `172.16.52.1 5432 10.0.11.7 40112 40114`."""
     ports: defaultdict[tuple[str, int, str], list[int]] = defaultdict(list)
     counts: Counter[str] = Counter()
     for one in connections:
         counts[one.vip] += 1
-        if counts[one.vip] <= MOST_TOLD:
+        if counts[one.vip] <= MOST_REPORTED:
             ports[one.vip, one.port, one.client].append(one.client_port)
     return tuple(" ".join(map(str, (*ends, *sorted(ports[ends])))) for ends in sorted(ports))
 
@@ -48,7 +48,7 @@ def understood(lines: Iterable[str], vips: frozenset[str]) -> tuple[Connection, 
     for words in map(str.split, lines):
         if len(words) > 3 and words[0] in vips and all(map(_is_port, (words[1], *words[3:]))):
             found += [Connection(words[0], int(words[1]), words[2], int(port)) for port in words[3:]]
-    return tuple(found[: MOST_TOLD * len(vips)])
+    return tuple(found[: MOST_REPORTED * len(vips)])
 
 
 def _is_port(word: str) -> bool:

@@ -16,15 +16,15 @@ def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
         return []
     rows: list[dict[str, object]] = []
     for table in sorted(shown.tables, key=lambda t: (t.az, t.table_id)):
-        told = [way for way in map(seen.ways.get, table.nodes) if isinstance(way, bool)]
-        nat, repair = nat_at(shown, table.leads_to), _standing(seen).get(table.table_id)
+        egress_reports = [way for way in map(seen.ways.get, table.nodes) if isinstance(way, bool)]
+        nat, repair = nat_at(shown, table.leads_to), _active_repairs(seen).get(table.table_id)
         rows.append(
             {
                 "az": table.az,
                 "table": table.table_id,
                 "leads_to": nat.name if nat else table.leads_to,
                 "nodes": list(table.nodes),
-                "open": any(told) if told else None,
+                "open": any(egress_reports) if egress_reports else None,
                 "belongs_to": repair.home_name if repair else "",
                 "repaired_by": repair.by if repair else "",
                 "repaired_at": _time(repair) if repair else "",
@@ -35,23 +35,23 @@ def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
 
 def problems(seen: Seen, shown: NatsSeen | Unknown) -> tuple[AgentError, ...]:
     """Return errors that name the failed NAT instances, the repairs made, and what to do."""
-    told = {name: way for name, way in seen.ways.items() if isinstance(way, bool)}
-    if told and not any(told.values()):
-        return (_nobody_gets_out(tuple(sorted(told))),)
-    standing = _standing(seen)
+    egress_reports = {name: way for name, way in seen.ways.items() if isinstance(way, bool)}
+    if egress_reports and not any(egress_reports.values()):
+        return (_no_node_has_egress(tuple(sorted(egress_reports))),)
+    active = _active_repairs(seen)
     by_home: dict[str, list[Repair]] = {}
-    for repair in standing.values():
+    for repair in active.values():
         by_home.setdefault(repair.home_name, []).append(repair)
     given_up = tuple(_given_up(name, repairs) for name, repairs in sorted(by_home.items()))
     if isinstance(shown, Unknown):
         return given_up
     now = replace(seen, tables=shown.tables, nats=shown.nats)
-    led_to = {table.leads_to for table in shown.tables if table.table_id not in standing}
-    dead = [nat for nat in shown.nats if nat.interface_id in led_to and is_dead(now, nat) is True]
+    targets = {table.leads_to for table in shown.tables if table.table_id not in active}
+    dead = [nat for nat in shown.nats if nat.interface_id in targets and is_dead(now, nat) is True]
     return (*given_up, *(_dead(nat, nodes_behind(now, nat)) for nat in dead if nat.name not in by_home))
 
 
-def _standing(seen: Seen) -> dict[str, Repair]:
+def _active_repairs(seen: Seen) -> dict[str, Repair]:
     """Return the repairs still in effect. A record remains for a while after its route is restored."""
     if isinstance(seen.repairs, Unknown):
         return {}
@@ -85,7 +85,7 @@ def _dead(nat: Nat, behind: tuple[str, ...]) -> NatInstanceDead:
     )
 
 
-def _nobody_gets_out(nodes: tuple[str, ...]) -> NoWayOut:
+def _no_node_has_egress(nodes: tuple[str, ...]) -> NoWayOut:
     return NoWayOut.about(
         "egress of every zone",
         value=f"closed: {', '.join(nodes)} cannot reach EC2",

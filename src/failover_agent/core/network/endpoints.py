@@ -29,7 +29,7 @@ NO_TARGET = "wanted: no node"  # the reason given for a route that stays because
 class Fitness:
     """The holder's record of one node as a target for one kind of endpoint."""
 
-    heard_at: float  # when it last answered anything
+    last_contact_at: float  # when it last answered anything
     fit_at: float = NEVER  # when it was last known to be fit
     since: float = NEVER  # fit since then, with no gap longer than the tolerated one
     why_not: str = ""  # as it was last heard
@@ -60,8 +60,8 @@ class Moment:
     def is_fit(self, fitness: Fitness) -> bool:
         return self.now - fitness.fit_at <= self.patience_s
 
-    def is_heard(self, fitness: Fitness) -> bool:
-        return self.now - fitness.heard_at <= self.patience_s
+    def is_in_contact(self, fitness: Fitness) -> bool:
+        return self.now - fitness.last_contact_at <= self.patience_s
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,18 +75,21 @@ def patience_s(timings: Timings) -> float:
     return timings.shortest_suspect_after_s + timings.ask_s
 
 
-def remember(before: Fitness, why_not: str | Unknown, heard_at: float, patience_s: float) -> Fitness:
+def remember(before: Fitness, why_not: str | Unknown, last_contact_at: float, patience_s: float) -> Fitness:
     """Update a node's record with a response from `heard_at`. Unknown: it could not tell its state."""
     # The same response may be passed again after only the node's host was heard.
-    latest, answered_at = max(before.heard_at, heard_at), max(before.answered_at, heard_at)
-    heard = replace(before, heard_at=latest, answered_at=answered_at)
+    latest, answered_at = (
+        max(before.last_contact_at, last_contact_at),
+        max(before.answered_at, last_contact_at),
+    )
+    updated = replace(before, last_contact_at=latest, answered_at=answered_at)
     if isinstance(why_not, Unknown):
-        return heard
+        return updated
     if why_not:
-        return replace(heard, why_not=why_not)
-    goes_on = heard_at - before.fit_at <= patience_s
-    since = before.since if goes_on else heard_at
-    return Fitness(latest, max(before.fit_at, heard_at), since, answered_at=answered_at)
+        return replace(updated, why_not=why_not)
+    continues = last_contact_at - before.fit_at <= patience_s
+    since = before.since if continues else last_contact_at
+    return Fitness(latest, max(before.fit_at, last_contact_at), since, answered_at=answered_at)
 
 
 def excuse(before: Fitness, now: float, patience_s: float, timings: Timings) -> Fitness:
@@ -96,12 +99,12 @@ def excuse(before: Fitness, now: float, patience_s: float, timings: Timings) -> 
     """
     is_fit = now - before.fit_at <= patience_s
     is_open = now - before.answered_at <= open_without_agent_s(timings) - patience_s
-    return replace(before, heard_at=now, fit_at=now) if is_fit and is_open else before
+    return replace(before, last_contact_at=now, fit_at=now) if is_fit and is_open else before
 
 
 def why_not(kind: LeadsTo, report: NodeReport, lag_bytes: int, lag_limit_bytes: int) -> str | Unknown:
     """Return why a node cannot serve this kind of endpoint; empty if it can; Unknown if undecided."""
-    if report.carries is None or not report.interface_id:
+    if report.bound_vips is None or not report.interface_id:
         return "its agent cannot bind this virtual IP, or not yet"
     if report.drained:
         return "it is drained"
@@ -142,8 +145,8 @@ def choose(
     allowed = [c for c in candidates if _may_serve(endpoint, c)]
 
     def rank(c: Candidate) -> tuple[bool, int, bool]:
-        order = endpoint.nodes.index(c.name) if c.name in endpoint.nodes else 0
-        return _is_last_resort(endpoint, c), order, c.az != az
+        preference = endpoint.nodes.index(c.name) if c.name in endpoint.nodes else 0
+        return _is_last_resort(endpoint, c), preference, c.az != az
 
     able = [c for c in allowed if c.has_address and _can(endpoint, c, moment)]
     serving = next((c for c in allowed if c.name == leads_to), None)
@@ -179,7 +182,7 @@ def _can(endpoint: Endpoint, c: Candidate, moment: Moment) -> bool:
 
 
 def _turns_to_a_new_primary(c: Candidate, moment: Moment) -> bool:
-    return moment.now < moment.settles_until and c.has_address and moment.is_heard(c.fitness)
+    return moment.now < moment.settles_until and c.has_address and moment.is_in_contact(c.fitness)
 
 
 def _what(endpoint: Endpoint, chosen: Candidate, az: str) -> str:
@@ -194,7 +197,7 @@ def _reasons(candidates: Iterable[Candidate], moment: Moment) -> str:
 
 
 def _why_not(c: Candidate, moment: Moment) -> str:
-    if not moment.is_heard(c.fitness):
+    if not moment.is_in_contact(c.fitness):
         return "it does not answer"
     if not moment.is_fit(c.fitness):
         return c.fitness.why_not or "not known to be healthy yet"
@@ -204,7 +207,7 @@ def _why_not(c: Candidate, moment: Moment) -> str:
 
 
 def address_holders(
-    endpoint: Endpoint, candidates: Collection[Candidate], led_to: Collection[str], moment: Moment
+    endpoint: Endpoint, candidates: Collection[Candidate], targets: Collection[str], moment: Moment
 ) -> tuple[str, ...]:
     """Return the nodes that must bind the address: current targets, and those that could be next."""
 
@@ -212,7 +215,7 @@ def address_holders(
         fits = moment.is_fit(c.fitness) or _turns_to_a_new_primary(c, moment)
         return fits and _may_serve(endpoint, c) and not c.is_primary
 
-    return tuple(sorted(c.name for c in candidates if c.name in led_to or could_be_next(c)))
+    return tuple(sorted(c.name for c in candidates if c.name in targets or could_be_next(c)))
 
 
 def lag_of(server: Server | Unknown, primary_ends: Mapping[float, int], at: float) -> int:

@@ -42,21 +42,21 @@ def why_no_sessions(kind: LeadsTo, report: NodeReport) -> str:
 
 def excuse(before: Fitness, now: float, patience_s: float) -> Fitness:
     """Update the record when the host is up but its agent is not. Its kernel forwards, or its gate resets."""
-    return replace(before, heard_at=now, fit_at=now) if now - before.fit_at <= patience_s else before
+    return replace(before, last_contact_at=now, fit_at=now) if now - before.fit_at <= patience_s else before
 
 
 def keeps_sessions(fitness: Fitness, moment: Moment) -> bool:
     """True unless the node has failed. One that has yet to report to a restarted holder has not."""
-    return moment.is_fit(fitness) or (moment.is_heard(fitness) and not fitness.why_not)
+    return moment.is_fit(fitness) or (moment.is_in_contact(fitness) and not fitness.why_not)
 
 
-def failed(told: Sequence[EndpointRoutes], nodes: Collection[str]) -> dict[tuple[str, str], int]:
+def failed(plans: Sequence[EndpointRoutes], nodes: Collection[str]) -> dict[tuple[str, str], int]:
     """Count the routes to each node whose sessions must end, by address and node."""
     return {
-        (led.vip, node): sum(zone.node == node for zone in led.zones)
-        for led in told
+        (plan.vip, node): sum(zone.node == node for zone in plan.zones)
+        for plan in plans
         for node in sorted(nodes)
-        if node not in led.keep_sessions
+        if node not in plan.keep_sessions
     }
 
 
@@ -69,26 +69,26 @@ def newly_left(
 
 
 def plan(
-    told: Sequence[EndpointRoutes], endpoints: Sequence[Endpoint], me: Member, addresses: Mapping[str, str]
+    plans: Sequence[EndpointRoutes], endpoints: Sequence[Endpoint], me: Member, addresses: Mapping[str, str]
 ) -> tuple[Forwarding, ...]:
     """Return what node `me` does with the holder's report. `addresses` are the members', by name."""
     ports = {endpoint.vip: endpoint.port for endpoint in endpoints}
     return tuple(
         Forwarding(
-            led.vip,
-            ports[led.vip],
+            plan.vip,
+            ports[plan.vip],
             number,
             me.address,
-            tuple(sorted(addresses[name] for name in led.keep_sessions if name in addresses)),
-            addresses.get(_target(led, me), ""),
+            tuple(sorted(addresses[name] for name in plan.keep_sessions if name in addresses)),
+            addresses.get(_target(plan, me), ""),
         )
-        for number, led in enumerate(told, 1)
-        if led.vip in ports
+        for number, plan in enumerate(plans, 1)
+        if plan.vip in ports
     )
 
 
-def _target(led: EndpointRoutes, me: Member) -> str:
+def _target(plan: EndpointRoutes, me: Member) -> str:
     """Return the node that serves this host's own clients: itself if it can, else that of its zone."""
-    routed = [zone.node for zone in sorted(led.zones, key=lambda zone: zone.az != me.az)]
-    wanted = [name for name in (me.name, *routed, *led.carriers) if name in led.carriers]
-    return next((name for name in wanted if name in led.keep_sessions), wanted[0] if wanted else "")
+    routed = [zone.node for zone in sorted(plan.zones, key=lambda zone: zone.az != me.az)]
+    wanted = [name for name in (me.name, *routed, *plan.vip_holders) if name in plan.vip_holders]
+    return next((name for name in wanted if name in plan.keep_sessions), wanted[0] if wanted else "")

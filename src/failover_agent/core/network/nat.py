@@ -63,7 +63,7 @@ class Repair:
     home: str  # the original interface
     home_name: str  # that NAT instance's name, which a replacement keeps
     to: str  # the target of the last recorded change
-    led_to: tuple[str, ...]  # every other interface that agents chose: a change may apply late
+    earlier_targets: tuple[str, ...]  # every other interface that agents chose: a change may apply late
     by: str
     at: int = 0  # Unix time on the recording node; for operators
     times: int = 1  # how often the table had to be rerouted
@@ -80,7 +80,7 @@ class Seen:
     tables: tuple[Table, ...] | Unknown
     nats: tuple[Nat, ...]
     repairs: Mapping[str, Repair] | Unknown  # by table
-    noted_at: Mapping[str, float] = field(default_factory=dict)  # when each table's record last changed
+    changed_at: Mapping[str, float] = field(default_factory=dict)  # when each table's record last changed
     well_since: Mapping[str, float] = field(default_factory=dict)  # by interface: continuously healthy since
 
 
@@ -125,28 +125,28 @@ def decide(seen: Seen) -> Intention:
         return Leave(f"the route tables are not known: {seen.tables.why}")
     if isinstance(seen.repairs, Unknown):
         return Leave(f"the other nodes' repairs are not known: {seen.repairs.why}")
-    mine = my_nat(seen)
-    if mine is None:
+    own_nat = my_nat(seen)
+    if own_nat is None:
         return Leave("this node does not use one of this cluster's NAT instances")
     others = [table for table in seen.tables if seen.me not in table.nodes]
     for table in sorted(others, key=lambda t: t.table_id):
-        if not _is_somebodys_turn(seen, table) and (wish := _of_table(seen, table, seen.repairs, mine)):
-            return wish
+        if not _is_being_changed(seen, table) and (action := _of_table(seen, table, seen.repairs, own_nat)):
+            return action
     return Leave("no table points to a NAT instance that is known to be dead")
 
 
-def _of_table(seen: Seen, table: Table, repairs: Mapping[str, Repair], mine: Nat) -> Intention | None:
+def _of_table(seen: Seen, table: Table, repairs: Mapping[str, Repair], own_nat: Nat) -> Intention | None:
     repair = repairs.get(table.table_id)
     nat = nat_at(seen, table.leads_to)
     if nat is None:  # a custom route, whatever it was before
         return Forget(repair, "an operator changed its default route") if repair else None
     if is_dead(seen, nat) is True:
-        return _reroute(seen, table, nat, mine, repair)
+        return _reroute(seen, table, nat, own_nat, repair)
     return _lead_back(seen, table, repair) if repair else None
 
 
-def _reroute(seen: Seen, table: Table, dead: Nat, mine: Nat, before: Repair | None) -> ReplaceRoute:
-    to = mine.interface_id
+def _reroute(seen: Seen, table: Table, dead: Nat, own_nat: Nat, before: Repair | None) -> ReplaceRoute:
+    to = own_nat.interface_id
     if before is None:
         repair = Repair(table.table_id, dead.interface_id, dead.name, to, (to,), seen.me)
     else:
@@ -156,11 +156,11 @@ def _reroute(seen: Seen, table: Table, dead: Nat, mine: Nat, before: Repair | No
             before,
             home=dead.interface_id if at_home else before.home,
             to=to,
-            led_to=(*(interface for interface in before.led_to if interface != to), to),
+            earlier_targets=(*(interface for interface in before.earlier_targets if interface != to), to),
             by=seen.me,
             times=before.times + died_again,
         )
-    why = f"{dead.name} is dead, {mine.name} is not"
+    why = f"{dead.name} is dead, {own_nat.name} is not"
     return ReplaceRoute(table.table_id, dead.interface_id, to, repair, before, why)
 
 
@@ -170,14 +170,14 @@ def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
         return None
     well_s = seen.now - seen.well_since.get(home.interface_id, seen.now)
     # This node may have missed the failure: another one can repair it between two observations.
-    well_s = min(well_s, seen.now - seen.noted_at.get(table.table_id, seen.now))
+    well_s = min(well_s, seen.now - seen.changed_at.get(table.table_id, seen.now))
     if table.leads_to == home.interface_id:
         return (
             Forget(repair, f"it points to {home.name} again, which is healthy")
             if well_s >= FORGET_S
             else None
         )
-    if table.leads_to not in repair.led_to:
+    if table.leads_to not in repair.earlier_targets:
         return Forget(repair, "an operator pointed it elsewhere")
     if well_s < well_for_s(repair.times):
         return None
@@ -186,10 +186,10 @@ def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
     return ReplaceRoute(table.table_id, table.leads_to, home.interface_id, back, repair, why)
 
 
-def _is_somebodys_turn(seen: Seen, table: Table) -> bool:
+def _is_being_changed(seen: Seen, table: Table) -> bool:
     """True if a change of this table was recorded recently and may be in progress (W3)."""
-    noted_at = seen.noted_at.get(table.table_id)
-    return noted_at is not None and seen.now < noted_at + TURN_S
+    changed_at = seen.changed_at.get(table.table_id)
+    return changed_at is not None and seen.now < changed_at + TURN_S
 
 
 # Facts
@@ -201,10 +201,10 @@ def is_dead(seen: Seen, nat: Nat) -> bool | Unknown:
     The caller reaches EC2, so a node that does not has an egress problem. An instance that forwards is alive
     whatever its status checks say; a running one that does not forward is dead.
     """
-    told = [way for way in map(seen.ways.get, nodes_behind(seen, nat)) if isinstance(way, bool)]
-    if any(told):
+    egress_reports = [way for way in map(seen.ways.get, nodes_behind(seen, nat)) if isinstance(way, bool)]
+    if any(egress_reports):
         return False
-    if told or not nat.running or nat.checks_fail:
+    if egress_reports or not nat.running or nat.checks_fail:
         return True
     return Unknown("no node behind it reports whether it forwards")
 
@@ -229,17 +229,19 @@ def home_of(seen: Seen, repair: Repair) -> Nat | None:
     return named[0] if named else nat_at(seen, repair.home)
 
 
-def noted_at(before: Seen, repairs: Mapping[str, Repair], now: float) -> dict[str, float]:
+def changed_at(before: Seen, repairs: Mapping[str, Repair], now: float) -> dict[str, float]:
     """Return the new `Seen.noted_at`. An unchanged record keeps its time."""
     old = {} if isinstance(before.repairs, Unknown) else before.repairs
-    return {t: before.noted_at.get(t, now) if old.get(t) == repair else now for t, repair in repairs.items()}
+    return {
+        t: before.changed_at.get(t, now) if old.get(t) == repair else now for t, repair in repairs.items()
+    }
 
 
 def with_the_gone(seen: NatsSeen, known: tuple[Nat, ...]) -> NatsSeen:
     """Add the terminated NAT instances that tables still point to, which EC2 no longer shows."""
     shown = {nat.interface_id for nat in seen.nats}
-    led_to = {table.leads_to for table in seen.tables} - shown
-    gone = tuple(replace(nat, running=False) for nat in known if nat.interface_id in led_to)
+    targets = {table.leads_to for table in seen.tables} - shown
+    gone = tuple(replace(nat, running=False) for nat in known if nat.interface_id in targets)
     return replace(seen, nats=(*seen.nats, *gone))
 
 

@@ -57,10 +57,10 @@ def judge(before: Verdict, report: NodeReport, seen: Snapshot | None, now: float
 def _standbys(before: Mapping[str, float], seen: Snapshot, now: float) -> dict[str, float]:
     """Return the standbys that take readers. One whose agent restarts counts for GRACE_S more."""
     found = {name: at for name, at in before.items() if now - at <= GRACE_S}
-    for heard in seen.heard:
-        report = heard.report
+    for peer in seen.peer_reports:
+        report = peer.report
         if report.no_reader == "" and not report.holds_lease:
-            found[report.name] = heard.at
+            found[report.name] = peer.at
         elif report.no_reader is not None:
             found.pop(report.name, None)
     return found

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from failover_agent.core.model import NodeReport, Pairing, Server, Unknown
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way, is_behind
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method, is_behind
 
 SLOT_OWNER = "partner"  # in place of a member's name: all nodes of the partner share one slot
 FRESH_S = 5.0  # how long the report of the partner's holder counts
@@ -33,7 +33,7 @@ def with_verified_stream(server: Server | Unknown, source: NodeReport | None) ->
         return server
     if source is None or not isinstance(theirs := source.server, Server):
         return replace(server, streaming=False)
-    follows = choose_way(server, server.received_lsn, theirs) is RejoinMethod.FOLLOW or is_behind(
+    follows = choose_rejoin_method(server, server.received_lsn, theirs) is RejoinMethod.FOLLOW or is_behind(
         theirs, server
     )
     return replace(server, streaming=follows and server.received_lsn >= source.kept.oldest_wal)
@@ -93,7 +93,8 @@ class PartnerView:
     taken_term: int = 0  # the highest that a takeover began, rather than a switchover
     permitted_until: float = -math.inf  # to write, in a term that is at least `highest_term` (X1)
     waited_s: float = 0.0  # since this holder's lease has said "taking over" (X2)
-    order: str = ""  # the step of an operator's `region` command that waits for the loop
+    # the step of an operator's `region` command that waits for the loop
+    requested_step: str = field(default="", metadata={"alias": "order"})
 
     @property
     def pairing(self) -> Pairing | None:

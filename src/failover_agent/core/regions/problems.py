@@ -39,7 +39,7 @@ def problems(s: Snapshot) -> Iterator[AgentError]:
     has_ended = x.the_pair_has_ended(s) or view.shows_end(item.pairing.term)
     if terms.is_detaching_alone(item.pairing, view) and not terms.partner_has_left(view):
         yield _about(DetachIncomplete, f"term {item.pairing.term}", "no cluster writes in it", "a writer")
-    elif has_ended and (item.follows or not o.somebody_has_data(s)):  # a writer with data detaches too
+    elif has_ended and (item.follows or not o.any_node_has_data(s)):  # a writer with data detaches too
         yield _about(PartnerDetached, partner, "detached", "a writer to follow")
 
 

@@ -20,7 +20,7 @@ def _of_node(r: NodeReport) -> Obstacle | None:
     held = r.server.held if isinstance(r.server, Server) else ""
     found = (
         (r.paused, "has paused failover", "run `failoverctl resume`"),
-        (r.nofailover and not r.stands_back, "is marked nofailover", OTHER_LEADER),
+        (r.nofailover and not r.in_cooldown, "is marked nofailover", OTHER_LEADER),
         (r.health.full, "has a full data volume", "free space: `failoverctl explain disk-full`"),
         (r.health.hung, "has hung storage", "see `failoverctl explain storage-hung`"),
         (r.drained, "is drained, and about to stop", "run `failoverctl undrain` on that node"),
@@ -32,7 +32,7 @@ def _of_node(r: NodeReport) -> Obstacle | None:
 
 def of_standbys(s: Snapshot, most_members: int) -> Obstacle | None:
     """Return what this holder's cluster lacks for strict mode, whose gate waits for the sync set (S2)."""
-    item = s.mine.item if s.mine else None
+    item = s.held_lease.item if s.held_lease else None
     if item is None or item.pairing is None or (item.pairing.mode if item.follows else item.mode) != "strict":
         return None
     missing = [member.name for member in s.others if not _would_acknowledge(s, s.report_of(member.name))]
@@ -47,7 +47,7 @@ def of_standbys(s: Snapshot, most_members: int) -> Obstacle | None:
 
 
 def _would_acknowledge(s: Snapshot, r: NodeReport | None) -> bool:
-    if r is None or not isinstance(r.server, Server) or (r.nofailover and not r.stands_back):
+    if r is None or not isinstance(r.server, Server) or (r.nofailover and not r.in_cooldown):
         return False
     end = s.server.received_lsn if isinstance(s.server, Server) else 0
     follows = r.server.streaming and r.server.upstream == s.me.name

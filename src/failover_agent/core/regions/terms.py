@@ -65,7 +65,7 @@ def partner_has_left(view: PartnerView) -> bool:
     return theirs is not None and not theirs.is_attached and view.silent_s <= FRESH_S
 
 
-def term_to_note(own: Pairing, view: PartnerView) -> int:
+def term_to_record(own: Pairing, view: PartnerView) -> int:
     """Return the later term that this cluster's lease must name, or 0.
 
     A term that a switchover has handed to this cluster is left out: it begins only with all the WAL.

@@ -18,11 +18,11 @@ class Blocked:
     flushed: tuple[int, ...]
 
 
-def observe(before: Blocked | None, looked: SyncSeen, now: float) -> Blocked | None:
+def observe(before: Blocked | None, observed: SyncSeen, now: float) -> Blocked | None:
     """Update the record. A member that disconnects has made no progress either."""
-    if not looked.waiting:
+    if not observed.waiting:
         return None
-    flushed = tuple(looked.flushed.get(name, 0) for name in looked.shown.members)
+    flushed = tuple(observed.flushed.get(name, 0) for name in observed.shown.members)
     if before is None or len(flushed) != len(before.flushed):
         return Blocked(now, flushed)
     moved = any(lsn > earlier for lsn, earlier in zip(flushed, before.flushed, strict=True))

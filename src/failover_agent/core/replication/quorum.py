@@ -41,7 +41,7 @@ class CommitQuorum:
     k: int = 0
 
 
-NOBODY = CommitQuorum()
+NO_QUORUM = CommitQuorum()
 
 
 def waits(members: Iterable[str], k: int) -> CommitQuorum:
@@ -92,7 +92,11 @@ def at_start(written: CommitQuorum | Unknown, counted_on: Iterable[SyncSet]) -> 
     permit it; otherwise the item's own quorum is used. None means that they contradict each other.
     """
     versions = tuple(counted_on)
-    candidates = [*([written] if isinstance(written, CommitQuorum) else []), *map(of_item, versions), NOBODY]
+    candidates = [
+        *([written] if isinstance(written, CommitQuorum) else []),
+        *map(of_item, versions),
+        NO_QUORUM,
+    ]
     return next((w for w in candidates if all(permits(sync, w) for sync in versions)), None)
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
-from failover_agent.core.failover.pacemaker import it_has_me_stopped
+from failover_agent.core.failover.pacemaker import pacemaker_stops_me
 from failover_agent.core.model import LeaseItem, NodeReport, Server
 from failover_agent.core.snapshot import Snapshot
 
@@ -27,8 +27,10 @@ class Obstacle:
 def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
     """Return what keeps this node from being rebuilt now, or None."""
     me, item, holder = s.me.name, s.item(), o.serving_holder(s)
-    holds = s.mine is not None or s.claiming or (item and item.last_holder == me)
-    if f.i_am_primary(s) or (holds and not f.i_lead(s)):  # a standby leader copies the partner's primary
+    holds = s.held_lease is not None or s.claiming or (item and item.last_holder == me)
+    if f.i_am_primary(s) or (
+        holds and not f.i_am_the_standby_leader(s)
+    ):  # a standby leader copies the partner's primary
         return Obstacle(
             f"{me} is the primary, or the last node that held the lease",
             f"Make another node the primary (`failoverctl switchover`), {_AGAIN}",
@@ -55,7 +57,7 @@ def _on_this_node(s: Snapshot) -> Obstacle | None:
             f"the agent of {me} cannot tell PostgreSQL's state, so it cannot rule out a primary there",
             f"Run `failoverctl doctor` on {me}, and check that the data volume is mounted, {_AGAIN}",
         )
-    if it_has_me_stopped(s):
+    if pacemaker_stops_me(s):
         return Obstacle(
             f"Pacemaker keeps PostgreSQL stopped on {me}",
             f"Bring the node and the resource online (`crm_mon -1` shows both), {_AGAIN}",

@@ -17,15 +17,15 @@ class RejoinMethod(Enum):
     REWIND = "rewind"
 
 
-def choose_way(mine: Server, my_end: int, primary: Server) -> RejoinMethod:
+def choose_rejoin_method(local: Server, my_end: int, primary: Server) -> RejoinMethod:
     """Return what this node must do to follow `primary`. `my_end`: the end of its WAL; 0 if unknown.
 
     If in doubt, rewind: pg_rewind checks for itself and does nothing if nothing has diverged.
     """
-    if not my_end or not mine.timeline or not primary.timeline:
+    if not my_end or not local.timeline or not primary.timeline:
         return RejoinMethod.REWIND
-    shared_timeline, shared_until = last_shared(mine, primary)
-    if shared_timeline != mine.timeline:
+    shared_timeline, shared_until = last_shared(local, primary)
+    if shared_timeline != local.timeline:
         return RejoinMethod.REWIND
     if shared_timeline == primary.timeline:
         return RejoinMethod.FOLLOW  # the reported position is stale, so it is not an upper bound
@@ -34,14 +34,14 @@ def choose_way(mine: Server, my_end: int, primary: Server) -> RejoinMethod:
 
 def is_behind(one: Server, other: Server) -> bool:
     """True if `other` has all the WAL of `one`, and more."""
-    follows = choose_way(one, one.received_lsn, other) is RejoinMethod.FOLLOW
+    follows = choose_rejoin_method(one, one.received_lsn, other) is RejoinMethod.FOLLOW
     return follows and one.received_lsn < other.received_lsn
 
 
-def last_shared(mine: Server, primary: Server) -> tuple[int, int]:
+def last_shared(local: Server, primary: Server) -> tuple[int, int]:
     """Return the last common timeline and where the first of the two left it; (0, 0) if there is none."""
     shared = (0, 0)
-    for ours, theirs in zip(_line(mine, primary), _line(primary, mine), strict=False):
+    for ours, theirs in zip(_line(local, primary), _line(primary, local), strict=False):
         if ours.timeline != theirs.timeline:
             break
         ends = [fork.lsn for fork in (ours, theirs) if fork.lsn]

@@ -60,7 +60,7 @@ class RetainedWal:
         return next((s for s in self.slots if s.name == wanted and not s.logical and not s.lost), None)
 
 
-NOTHING_TOLD = RetainedWal()
+NOTHING_RETAINED = RetainedWal()
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,7 +31,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from failover_agent.core.model import Mode
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, waits
 
 MOST_MEMBERS = 2
 
@@ -74,21 +74,21 @@ def choose(
     leaves even if k is still met (S6), because the next failover would otherwise need its seal. A drained
     standby leaves at once (S10), unless strict mode could not commit without it.
     """
-    everybody = sorted(standbys, key=lambda s: s.name)
+    all_standbys = sorted(standbys, key=lambda s: s.name)
     if mode == "async":
-        return Choice(NOBODY, enough=True, waiting_for=())
+        return Choice(NO_QUORUM, enough=True, waiting_for=())
     usable = [
         s
-        for s in everybody
+        for s in all_standbys
         if (s.fit and s.silent_s == 0) or (s.name in present.members and s.fit and s.silent_s < leave_after_s)
     ]
-    needed = least_acknowledgements(len(everybody), most) if mode == "strict" else 1
+    needed = least_acknowledgements(len(all_standbys), most) if mode == "strict" else 1
     chosen = _spread(az, _intact_first(az, [s for s in usable if not s.drained], needed), present, most)
     if mode == "quorum":
         return Choice(waits(chosen, acknowledgements(len(chosen))), enough=True, waiting_for=())
-    if len(chosen) < least_acknowledgements(len(everybody), most):
+    if len(chosen) < least_acknowledgements(len(all_standbys), most):
         chosen = _spread(az, usable, present, most)
-    return _strict(everybody, chosen, present, most)
+    return _strict(all_standbys, chosen, present, most)
 
 
 def least_acknowledgements(standbys: int, most: int = MOST_MEMBERS) -> int:
@@ -108,9 +108,9 @@ def _intact_first(az: str, usable: list[Standby], needed: int) -> list[Standby]:
 
 def _spread(az: str, usable: list[Standby], present: CommitQuorum, most: int) -> list[str]:
     """Pick as many members as allowed, at most k - 1 in the primary's zone, current members first."""
-    in_order = sorted(usable, key=lambda s: (s.name not in present.members, s.name))
-    elsewhere = [s.name for s in in_order if s.az != az][:most]
-    near = [s.name for s in in_order if s.az == az][:most]
+    ranked = sorted(usable, key=lambda s: (s.name not in present.members, s.name))
+    elsewhere = [s.name for s in ranked if s.az != az][:most]
+    near = [s.name for s in ranked if s.az == az][:most]
     if not elsewhere:
         return near
     for count in range(min(len(near), most - len(elsewhere)), 0, -1):
@@ -119,12 +119,12 @@ def _spread(az: str, usable: list[Standby], present: CommitQuorum, most: int) ->
     return elsewhere
 
 
-def _strict(everybody: list[Standby], chosen: list[str], present: CommitQuorum, most: int) -> Choice:
+def _strict(all_standbys: list[Standby], chosen: list[str], present: CommitQuorum, most: int) -> Choice:
     """Keep k at or above `least_acknowledgements`, even if commits then block."""
-    least = least_acknowledgements(len(everybody), most)
-    waiting_for = tuple(s.name for s in everybody if s.name not in chosen)
+    least = least_acknowledgements(len(all_standbys), most)
+    waiting_for = tuple(s.name for s in all_standbys if s.name not in chosen)
     if len(chosen) >= least:
         return Choice(waits(chosen, max(least, acknowledgements(len(chosen)))), True, ())
     if present.k >= least:
         return Choice(present, enough=True, waiting_for=waiting_for)
-    return Choice(NOBODY, enough=False, waiting_for=waiting_for)
+    return Choice(NO_QUORUM, enough=False, waiting_for=waiting_for)

@@ -4,7 +4,7 @@ Every decision about a node's role is made in this package, without I/O. `core/f
 standbys. Rules are tried in order and the first match wins, so each may assume that none above matched.
 
 Invariant: a node that might be writing without a valid lease never reaches a rule below `fence`, and only
-rules that require `the_lease_is_mine` promote, start a primary or serve.
+rules that require `i_hold_the_lease` promote, start a primary or serve.
 tests/unit/core/test_rules_exhaustive.py checks this exhaustively.
 """
 

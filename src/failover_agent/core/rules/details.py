@@ -62,8 +62,8 @@ def which_wal(s: Snapshot) -> str:
 
 
 def epoch(s: Snapshot) -> int:
-    assert s.mine is not None, "asked only under the_lease_is_mine"
-    return s.mine.epoch
+    assert s.held_lease is not None, "asked only under i_hold_the_lease"
+    return s.held_lease.epoch
 
 
 def claim(s: Snapshot) -> tuple[Action, ...]:
@@ -84,8 +84,8 @@ def why_not_promoted(s: Snapshot) -> str:
 
 
 def switch_over(s: Snapshot) -> tuple[Action, ...]:
-    assert s.order is not None, "asked only under a_switchover_was_ordered"
-    return (SwitchOver(s.order),)
+    assert s.switchover_request is not None, "asked only under a_switchover_was_requested"
+    return (SwitchOver(s.switchover_request),)
 
 
 def who_is_missing(s: Snapshot) -> str:
@@ -108,9 +108,9 @@ def who_is_not_sealed(s: Snapshot) -> str:
     assert isinstance(s.lease, LeaseSeen), "asked only where seals are missing"
     item, reasons = s.lease.item, dict(s.gathered.why_not)
     silent = {m: "it does not answer" for m in item.sync.members if m != s.me.name and not s.report_of(m)}
-    told = "; ".join(f"{name}: {why}" for name, why in sorted((silent | reasons).items()))
+    details = "; ".join(f"{name}: {why}" for name, why in sorted((silent | reasons).items()))
     missing = why_not_claim(item, s.me.name, s.gathered.seals)
-    return f"{missing} ({told})" if told else missing
+    return f"{missing} ({details})" if details else missing
 
 
 def who_is_not_fenced(s: Snapshot) -> str:
@@ -121,7 +121,7 @@ def why_not_me(s: Snapshot) -> str:
     if c.seals_decide(s):
         return c.why_not(s)
     chosen = c.verdict(s)
-    waits = [f"waiting briefly for {name}" for name in o.unheard(s)]
+    waits = [f"waiting briefly for {name}" for name in o.unanswered(s)]
     waits += [
         f"waiting up to {o.STARTING_WAIT_S:g} s for {name}, which is replaying its WAL"
         for name in o.still_starting(s)

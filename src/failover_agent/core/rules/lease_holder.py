@@ -1,6 +1,6 @@
 """Rules for the lease holder: from initdb to serving clients, and when to step down.
 
-Each requires `the_lease_is_mine` itself: only such rules may promote, start a primary or serve.
+Each requires `i_hold_the_lease` itself: only such rules may promote, start a primary or serve.
 """
 
 from __future__ import annotations
@@ -29,33 +29,33 @@ from failover_agent.core.snapshot import (
 LEASE_HOLDER = (
     Rule(
         "step-down",
-        when=(f.the_lease_is_mine, m.it_takes_my_role),
+        when=(f.i_hold_the_lease, m.pacemaker_demotes_me),
         then=do(StepDown()),
         because="Pacemaker is demoting this node: stopping PostgreSQL and releasing the lease",
     ),
     Rule(
         "rest-holding",
-        when=(f.the_lease_is_mine, f.nothing_runs_here, f.i_rest_after_a_failure),
+        when=(f.i_hold_the_lease, f.nothing_runs_here, f.i_back_off_after_a_failure),
         because="this node holds the lease and a job has just failed; retrying shortly",
         do="Read the preceding `event=trouble` in `journalctl -u failover-agent`.",
     ),
     Rule(
         "init",
-        when=(f.the_lease_is_mine, f.i_may_bootstrap, f.initdb_is_not_done),
+        when=(f.i_hold_the_lease, f.i_may_bootstrap, f.initdb_is_not_done),
         then=do(Init()),
         because="this node holds the first lease of a new cluster and no node has data: running initdb",
     ),
     # Keep the lease during a pause: the operator may put the directory back, and a release is final.
     Rule(
         "data-awaited",
-        when=(f.the_lease_is_mine, f.i_have_no_data, u.failover_is_paused),
+        when=(f.i_hold_the_lease, f.i_have_no_data, u.failover_is_paused),
         because="the data directory is missing and failover is paused, so this node keeps the lease: put the"
         " directory back, or run `failoverctl resume` to let a node with data take over",
         do="Put the directory back, or run `failoverctl resume`.",
     ),
     Rule(
         "lost-data",
-        when=(f.the_lease_is_mine, f.i_have_no_data),
+        when=(f.i_hold_the_lease, f.i_have_no_data),
         then=do(Release("", data_lost=True)),
         because="the data directory is missing: releasing the lease, because another node may have the data",
         do="Run `mountpoint /srv/postgresql` first: the volume may only be unmounted. If it is mounted and"
@@ -66,10 +66,10 @@ LEASE_HOLDER = (
     Rule(
         "give-up",
         when=(
-            f.the_lease_is_mine,
-            f.nobody_is_served_here,
+            f.i_hold_the_lease,
+            f.i_am_stopped_or_a_standby,
             f.starts_keep_failing,
-            o.somebody_may_replace_me,
+            o.another_node_may_take_over,
             u.failover_is_not_paused,
         ),
         then=do(*p.SHUT_OUT, StopPostgres(), Release("")),
@@ -79,10 +79,10 @@ LEASE_HOLDER = (
     Rule(
         "stuck",
         when=(
-            f.the_lease_is_mine,
+            f.i_hold_the_lease,
             f.i_was_primary_in_this_epoch,
             f.i_serve_or_did_when_last_seen,
-            f.nothing_moves_here,
+            f.my_server_is_stuck,
             o.an_idle_standby_answers,
             u.failover_is_not_paused,
         ),
@@ -93,27 +93,27 @@ LEASE_HOLDER = (
     ),
     Rule(
         "recover-in-place",
-        when=(f.the_lease_is_mine, f.i_am_stopped, f.i_was_primary_in_this_epoch, u.failover_is_paused),
+        when=(f.i_hold_the_lease, f.i_am_stopped, f.i_was_primary_in_this_epoch, u.failover_is_paused),
         then=do(RecoverPrimary(in_place=True)),
         because="PostgreSQL is down and failover is paused: restarting it here until it stays up",
         do="Run `failoverctl resume` when the work on the cluster is done.",
     ),
     Rule(
         "recover",
-        when=(f.the_lease_is_mine, f.i_am_stopped, f.i_was_primary_in_this_epoch),
+        when=(f.i_hold_the_lease, f.i_am_stopped, f.i_was_primary_in_this_epoch),
         then=do(RecoverPrimary()),
         because="the primary is down: handing over to a standby with every commit, or restarting in place",
         do="Find out why it stopped: `journalctl -u primacy-postgresql`.",
     ),
     Rule(
         "start-to-promote",
-        when=(f.the_lease_is_mine, f.i_am_stopped),
+        when=(f.i_hold_the_lease, f.i_am_stopped),
         then=do(StartStandby("")),
         because="this node holds the lease and PostgreSQL is stopped: starting it as a standby for promotion",
     ),
     Rule(
         "fence-first",
-        when=(f.the_lease_is_mine, f.i_am_a_standby, f.an_old_holder_is_not_fenced),
+        when=(f.i_hold_the_lease, f.i_am_a_standby, f.an_old_holder_is_not_fenced),
         then=lambda s: (FenceFirst(p.epoch(s)),),
         because="the previous holder did not release the lease: fencing it before promotion",
         detail=p.who_is_not_fenced,
@@ -123,7 +123,7 @@ LEASE_HOLDER = (
     # be interrupted and restarted until this node gave up.
     Rule(
         "await-replay",
-        when=(f.the_lease_is_mine, f.i_am_a_standby, f.much_is_not_replayed, f.my_replay_goes_on),
+        when=(f.i_hold_the_lease, f.i_am_a_standby, f.much_is_not_replayed, f.my_replay_advances),
         then=p.take_nothing_more,
         because="this node holds the lease and is replaying the WAL that it received before promotion",
         detail=p.what_is_not_replayed,
@@ -133,13 +133,13 @@ LEASE_HOLDER = (
     ),
     Rule(
         "promote",
-        when=(f.the_lease_is_mine, f.i_am_a_standby),
+        when=(f.i_hold_the_lease, f.i_am_a_standby),
         then=lambda s: (TakeOver(p.epoch(s)),),
         because="this node holds the lease and PostgreSQL is still a standby: promoting it",
     ),
     Rule(
         "publish",
-        when=(f.the_lease_is_mine, f.i_am_primary, f.the_lease_does_not_name_my_line),
+        when=(f.i_hold_the_lease, f.i_am_primary, f.the_lease_lacks_my_timeline),
         then=do(PublishIdentity()),
         because="recording the system identifier and timeline in the lease before accepting writes",
         do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
@@ -147,11 +147,11 @@ LEASE_HOLDER = (
     Rule(
         "disk-full",
         when=(
-            f.the_lease_is_mine,
+            f.i_hold_the_lease,
             f.i_am_primary,
             f.my_disk_is_full,
             o.a_standby_has_room,
-            f.i_do_not_rest,
+            f.i_do_not_back_off,
             u.failover_is_not_paused,
         ),
         then=do(LeaveFullDisk()),
@@ -160,13 +160,13 @@ LEASE_HOLDER = (
     ),
     Rule(
         "switchover",
-        when=(f.the_lease_is_mine, f.i_am_primary, f.a_switchover_was_ordered),
+        when=(f.i_hold_the_lease, f.i_am_primary, f.a_switchover_was_requested),
         then=p.switch_over,
         because="an operator requested a switchover",
     ),
     Rule(
         "await-sync-set",
-        when=(f.the_lease_is_mine, f.i_am_primary, f.the_sync_set_is_awaited),
+        when=(f.i_hold_the_lease, f.i_am_primary, f.the_sync_set_is_awaited),
         then=lambda s: (AwaitSyncSet(p.epoch(s)),),
         because="this node is primary; the gate stays closed until enough standbys acknowledge commits",
         detail=p.choose_sync_standbys,
@@ -175,20 +175,20 @@ LEASE_HOLDER = (
     # Giving up early gains nothing: other nodes cannot act before expiry, and the outage may be brief.
     Rule(
         "serve-cut-off",
-        when=(f.the_lease_is_mine, f.i_am_primary, f.my_renewal_has_no_answer, o.nobody_answers),
+        when=(f.i_hold_the_lease, f.i_am_primary, f.my_renewal_has_no_answer, o.no_peer_answers),
         then=lambda s: (Serve(p.epoch(s)),),
         because="this node reaches neither DynamoDB nor any other node; serving until the lease expires",
         do="See `failoverctl explain NetworkUnreachable`.",
     ),
     Rule(
         "serve",
-        when=(f.the_lease_is_mine, f.i_am_primary),
+        when=(f.i_hold_the_lease, f.i_am_primary),
         then=lambda s: (Serve(p.epoch(s)),),
         because="this node is primary and holds the lease",
     ),
     Rule(
         "hold-lease",
-        when=(f.the_lease_is_mine,),
+        when=(f.i_hold_the_lease,),
         because="this node holds the lease; waiting for PostgreSQL to report its state",
     ),
 )

@@ -58,7 +58,7 @@ HOLDING = (
     ),
     Rule(
         "region-switchover",
-        when=(x.i_hold_the_writers_lease, x.a_region_switchover_was_ordered, f.i_am_primary, _has_no_job),
+        when=(x.i_hold_the_writers_lease, x.a_region_switchover_was_requested, f.i_am_primary, _has_no_job),
         then=do(ChangePair("hand-over")),
         because="an operator requested a switchover to the partner",
     ),
@@ -70,14 +70,14 @@ HOLDING = (
     ),
     Rule(
         "term-noted",
-        when=(f.i_lead, x.a_later_term_has_begun),
+        when=(f.i_am_the_standby_leader, x.a_later_term_has_begun),
         then=lambda s: (ChangePair("follow", x.later_term(s)),),
         because="recording a later term in the lease",
         do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "leader-gives-way",
-        when=(f.i_lead, u.failover_is_not_paused, x.another_standby_should_lead),
+        when=(f.i_am_the_standby_leader, u.failover_is_not_paused, x.another_standby_should_lead),
         then=lambda s: (Release(x.better_leader(s)),),
         because="this node's data is unusable, or it gets no WAL and another standby is better off:"
         " making it the leader",
@@ -85,19 +85,19 @@ HOLDING = (
     ),
     Rule(
         "term-begins",
-        when=(f.i_lead, x.i_could_be_promoted, x.our_term_may_begin),
+        when=(f.i_am_the_standby_leader, x.i_could_be_promoted, x.our_term_may_begin),
         then=lambda s: (ChangePair("write", x.term_to_begin(s)),),
         because="the partner no longer writes: releasing the lease, to claim it as the writer",
     ),
     Rule(
         "detach",
-        when=(f.i_lead, x.i_could_be_promoted, x.a_detach_was_ordered),
+        when=(f.i_am_the_standby_leader, x.i_could_be_promoted, x.a_detach_was_requested),
         then=do(ChangePair("detach")),
         because="an operator detached this standby cluster: releasing the lease, to claim it as a primary",
     ),
     Rule(
         "leader-switchover",
-        when=(f.i_lead, f.i_am_a_standby, f.a_switchover_was_ordered, _has_no_job),
+        when=(f.i_am_the_standby_leader, f.i_am_a_standby, f.a_switchover_was_requested, _has_no_job),
         then=p.switch_over,
         because="an operator asked for another standby leader",
     ),
@@ -108,7 +108,7 @@ HOLDING = (
     ),
     Rule(
         "await-partner",
-        when=(f.i_lead, x.i_could_be_promoted, lambda s: not o.another_node_serves(s)),
+        when=(f.i_am_the_standby_leader, x.i_could_be_promoted, lambda s: not o.another_node_serves(s)),
         because="this node is the standby leader, and sees no primary in the partner",
         do="If the partner's region is lost, `failoverctl region takeover` shows what a takeover would lose.",
     ),
@@ -122,7 +122,7 @@ CLAIMING = (
             x.the_partner_is_attached,
             x.the_partner_writes,
             f.i_have_no_data,
-            o.everybody_has_no_data,
+            o.all_members_are_empty,
             o.i_am_first_by_name,
         ),
         then=do(Claim(None, follows=True)),
@@ -130,7 +130,7 @@ CLAIMING = (
     ),
     Rule(
         "rejoin-partner",
-        when=(f.there_is_no_lease_item, f.i_may_adopt, x.the_partner_is_attached, o.everybody_has_no_data),
+        when=(f.there_is_no_lease_item, f.i_may_adopt, x.the_partner_is_attached, o.all_members_are_empty),
         then=do(Claim(None, follows=True)),
         because="adopting this node's data as requested, in the partner's term",
     ),
@@ -143,7 +143,7 @@ CLAIMING = (
     ),
     Rule(
         "adopt-awaits-partner",
-        when=(f.there_is_no_lease_item, f.i_may_adopt, x.the_partner_is_silent),
+        when=(f.there_is_no_lease_item, f.i_may_adopt, x.the_partner_is_unreachable),
         because="this node's data is adopted once the partner has said whether it is the writer",
         do="If the partner is lost for good, remove it from the inventory and run `site.yml`.",
     ),

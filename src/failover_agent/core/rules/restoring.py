@@ -14,73 +14,73 @@ from failover_agent.core.snapshot import AllowClaim, FollowAgain, Release, Resto
 RESTORING = (
     Rule(
         "restore-names-standbys",
-        when=(f.the_lease_is_mine, r.a_standby_is_locked_out),
+        when=(f.i_hold_the_lease, r.a_standby_is_locked_out),
         then=lambda s: (AllowClaim(r.locked_out_standbys(s)),),
         because="this node claimed a new lease during a restore: listing the standbys that have all the old"
         " data, so that they can take over if the restore is canceled",
     ),
     Rule(
         "restore-given-up",
-        when=(f.the_lease_is_mine, r.a_person_gave_it_up),
+        when=(f.i_hold_the_lease, r.the_restore_was_canceled),
         then=do(*p.SHUT_OUT, StopPostgres(), Release("", data_lost=True)),
         because="failover was resumed during the restore: releasing the lease to a node that still has all"
         " data, to clone it afterwards",
     ),
     Rule(
         "restore-undo",
-        when=(f.the_lease_is_mine, r.the_restore_failed, r.a_standby_has_the_old_data),
+        when=(f.i_hold_the_lease, r.the_restore_failed, r.a_standby_has_the_old_data),
         then=do(Restore()),
         because="the restore failed and a standby has all the old data: resuming failover so that it takes"
         " over",
     ),
     Rule(
         "restore-failed",
-        when=(f.the_lease_is_mine, r.the_restore_failed),
+        when=(f.i_hold_the_lease, r.the_restore_failed),
         because="the restore failed, and no standby that could take over is known to have all the old data",
         do="Start a standby, or run `failoverctl restore` again here: `failoverctl status` shows the"
         " target that restores the old data.",
     ),
     Rule(
         "restore-rests",
-        when=(f.the_lease_is_mine, r.i_have_to_restore, f.i_rest_after_a_failure),
+        when=(f.i_hold_the_lease, r.i_have_to_restore, f.i_back_off_after_a_failure),
         because="a step of the restore failed; retrying shortly",
         do="Read the preceding `event=trouble` in `journalctl -u failover-agent`. `failoverctl resume`"
         " cancels the restore, and another node takes over with all data.",
     ),
     Rule(
         "restore",
-        when=(f.the_lease_is_mine, r.i_have_to_restore),
+        when=(f.i_hold_the_lease, r.i_have_to_restore),
         then=do(Restore()),
         because="running the in-place point-in-time recovery that an operator requested",
         do="Wait. `failoverctl status` shows its progress.",
     ),
     Rule(
         "restore-claims",
-        when=(f.the_lease_is_not_mine, r.i_am_half_restored, r.i_may_go_on),
+        when=(f.i_do_not_hold_the_lease, r.i_am_half_restored, r.i_may_continue),
         then=p.claim,
         because="claiming the lease to continue the in-place restore",
     ),
     Rule(
         "late-unasked",
-        when=(f.the_lease_is_not_mine, r.i_get_ready_for_the_primary, r.the_primary_asks_no_more),
+        when=(f.i_do_not_hold_the_lease, r.i_get_ready_for_the_primary, r.the_primary_asks_no_more),
         then=do(StopPostgres(), FollowAgain()),
         because="the primary no longer requests the restore: resuming as a delayed standby",
     ),
     Rule(
         "late-goes-back",
-        when=(f.the_lease_is_not_mine, r.i_get_ready_for_the_primary, r.my_data_is_not_ready),
+        when=(f.i_do_not_hold_the_lease, r.i_get_ready_for_the_primary, r.my_data_is_not_ready),
         then=do(Restore()),
         because="the primary asked this delayed standby to restore the cluster: replaying up to the target",
         do="Wait. `failoverctl status` shows its progress.",
     ),
     Rule(
         "late-ready",
-        when=(f.the_lease_is_not_mine, r.i_get_ready_for_the_primary),
+        when=(f.i_do_not_hold_the_lease, r.i_get_ready_for_the_primary),
         because="this delayed standby has reached the target; waiting for the primary to hand over the lease",
     ),
     Rule(
         "restore-waits",
-        when=(f.the_lease_is_not_mine, r.i_am_half_restored, r.nobody_else_serves),
+        when=(f.i_do_not_hold_the_lease, r.i_am_half_restored, r.no_other_node_serves),
         because="the data is half restored; waiting to reclaim the lease, or for a primary to clone from",
         do="If this persists: `failoverctl explain not-me`.",
     ),

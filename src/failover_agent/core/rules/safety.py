@@ -31,7 +31,7 @@ SAFETY = (
     ),
     Rule(
         "fence",
-        when=(f.the_lease_is_not_mine, f.i_might_be_writing),
+        when=(f.i_do_not_hold_the_lease, f.i_might_be_writing),
         then=do(*p.SHUT_OUT, StopPostgres()),
         because="PostgreSQL may be accepting writes without a valid lease: closing the gate, removing the"
         " virtual IP and stopping PostgreSQL",
@@ -39,14 +39,14 @@ SAFETY = (
     ),
     Rule(
         "tidy",
-        when=(f.the_lease_is_not_mine, f.something_of_a_primary_is_left),
+        when=(f.i_do_not_hold_the_lease, f.something_of_a_primary_is_left),
         then=do(*p.SHUT_OUT),
         because="this node does not hold the lease: closing the gate and removing the leftover virtual IP",
     ),
     # Above `busy`: a job that hangs on the volume must not hold the lease forever.
     Rule(
         "leave-hung-storage",
-        when=(f.the_lease_is_mine, f.my_storage_hangs, o.a_successor_answers, u.failover_is_not_paused),
+        when=(f.i_hold_the_lease, f.my_storage_hangs, o.a_successor_answers, u.failover_is_not_paused),
         then=do(LeaveHungStorage()),
         because="closing the gate, killing PostgreSQL as far as the kernel allows, and handing the lease to"
         " a standby, because storage is hung",
@@ -58,7 +58,7 @@ SAFETY = (
     # Above `busy`: the start job would wait for minutes. The server lacks WAL, so no replay is lost.
     Rule(
         "start-anew",
-        when=(f.the_lease_is_not_mine, o.another_node_serves, o.i_wait_for_the_wrong_primary),
+        when=(f.i_do_not_hold_the_lease, o.another_node_serves, o.i_wait_for_the_wrong_primary),
         then=do(StopPostgres()),
         because="PostgreSQL is waiting for WAL from the wrong node: restarting it to follow the primary",
     ),
@@ -80,34 +80,34 @@ SAFETY = (
     # Above `damaged` and `blind`: an unreadable control file is a reason to rebuild.
     Rule(
         "reinit",
-        when=(reinit.may_begin, f.i_do_not_rest),
+        when=(reinit.may_begin, f.i_do_not_back_off),
         then=lambda s: (Clone(p.holder(s), over_existing=True, requested=True),),
         because="an operator asked to rebuild this standby: cloning the primary and keeping the old data"
         " directory",
     ),
     Rule(
         "damaged",
-        when=(f.the_lease_is_not_mine, f.my_control_file_is_damaged),
+        when=(f.i_do_not_hold_the_lease, f.my_control_file_is_damaged),
         because="PostgreSQL cannot start, because its control file is damaged or missing",
         detail=lambda s: f"if another node is the primary, run `failoverctl reinit {s.me.name}`",
         do=f"If another node is the primary, run `failoverctl reinit NODE`. {SINGLE_COPY}",
     ),
     Rule(
         "blind",
-        when=(f.the_lease_is_not_mine, f.postgres_does_not_answer),
+        when=(f.i_do_not_hold_the_lease, f.postgres_does_not_answer),
         because="PostgreSQL's state is unknown; the gate stays closed",
         do="Check `journalctl -u primacy-postgresql` and the disk.",
     ),
     Rule(
         "foreign-data",
-        when=(f.the_lease_is_not_mine, f.my_data_is_foreign),
+        when=(f.i_do_not_hold_the_lease, f.my_data_is_foreign),
         then=p.stop_a_standby,
         because="the data directory belongs to another cluster: keeping PostgreSQL stopped",
         do="See `failoverctl explain ForeignDataDirectory`.",
     ),
     Rule(
         "storage-hung",
-        when=(f.the_lease_is_not_mine, f.my_storage_hangs),
+        when=(f.i_do_not_hold_the_lease, f.my_storage_hangs),
         because="taking no action, because storage is hung",
         detail=p.which_volume,
         do="Check the volume's status in EC2. See `failoverctl explain storage-hung`.",

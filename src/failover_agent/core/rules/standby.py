@@ -22,7 +22,7 @@ from failover_agent.core.snapshot import (
 STANDBY = (
     Rule(
         "rest",
-        when=(f.i_rest_after_a_failure,),
+        when=(f.i_back_off_after_a_failure,),
         because="a job has just failed; retrying shortly",
         do="Read the preceding `event=trouble` in `journalctl -u failover-agent`.",
     ),
@@ -72,7 +72,7 @@ STANDBY = (
     ),
     Rule(
         "clone-incomplete",
-        when=(f.i_am_stopped, o.another_node_serves, o.my_copy_can_never_be_whole),
+        when=(f.i_am_stopped, o.another_node_serves, o.my_copy_can_never_be_consistent),
         then=lambda s: (Clone(p.holder(s), over_existing=True),),
         because="this copy lacks WAL that only its failed source had: moving the data directory aside and"
         " cloning the current primary",
@@ -95,13 +95,13 @@ STANDBY = (
     ),
     Rule(
         "stand-ready",
-        when=(f.i_am_stopped, f.nobody_lives_by_the_lease),
+        when=(f.i_am_stopped, f.no_agent_holds_the_lease),
         then=do(StartStandby("")),
         because="there is no primary: starting as a standby to become a candidate",
     ),
     Rule(
         "follow",
-        when=(f.i_am_a_standby, o.another_node_serves, o.i_follow_somebody_else),
+        when=(f.i_am_a_standby, o.another_node_serves, o.i_follow_the_wrong_node),
         then=lambda s: (Follow(p.holder(s)),),
         because="the primary has changed: following the new one",
     ),

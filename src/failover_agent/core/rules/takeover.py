@@ -23,7 +23,7 @@ TAKEOVER = (
     # Above every rule that claims, follows or starts: PostgreSQL must stay down.
     Rule(
         "kept-stopped",
-        when=(m.it_has_me_stopped,),
+        when=(m.pacemaker_stops_me,),
         then=p.stop,
         because="Pacemaker wants PostgreSQL stopped on this node",
         do="`crm_mon -1` shows whether the node is in standby, or the `postgresql` resource is disabled.",
@@ -31,21 +31,21 @@ TAKEOVER = (
     *CLAIMING,
     Rule(
         "bootstrap",
-        when=(f.there_is_no_lease_item, f.i_may_bootstrap, o.everybody_has_no_data, o.i_am_first_by_name),
+        when=(f.there_is_no_lease_item, f.i_may_bootstrap, o.all_members_are_empty, o.i_am_first_by_name),
         then=p.claim,
         because="creating a new cluster: there is a bootstrap token, no lease and no data on any node, and"
         " this node is first by name",
     ),
     Rule(
         "bootstrap-wait",
-        when=(f.there_is_no_lease_item, f.i_may_bootstrap, lambda s: not o.somebody_has_data(s)),
+        when=(f.there_is_no_lease_item, f.i_may_bootstrap, lambda s: not o.any_node_has_data(s)),
         because="the first node by name creates the cluster once every node has reported that it is empty",
         detail=p.who_is_missing,
         do="Start the listed nodes.",
     ),
     Rule(
         "adopt",
-        when=(f.there_is_no_lease_item, f.i_may_adopt, o.everybody_has_no_data),
+        when=(f.there_is_no_lease_item, f.i_may_adopt, o.all_members_are_empty),
         then=p.claim,
         because="adopting this node's data as requested: there is no lease, and no other node has data",
     ),
@@ -79,14 +79,14 @@ TAKEOVER = (
     ),
     Rule(
         "cut-off",
-        when=(f.my_read_has_no_answer, o.nobody_answers),
+        when=(f.my_read_has_no_answer, o.no_peer_answers),
         because="this node reaches neither DynamoDB nor any other node, so its network has probably failed",
         detail=lambda s: getattr(s.lease, "why", ""),
         do="See `failoverctl explain NetworkUnreachable`.",
     ),
     Rule(
         "store-silent",
-        when=(f.the_store_is_silent,),
+        when=(f.the_store_is_unreachable,),
         because="DynamoDB is unreachable; the lease may still be held",
         detail=lambda s: getattr(s.lease, "why", ""),
         do="See `failoverctl explain StoreUnreachable`.",
@@ -104,7 +104,7 @@ TAKEOVER = (
             f.initdb_is_not_done,
             f.i_may_bootstrap,
             f.the_lease_is_free_for_me,
-            o.everybody_has_no_data,
+            o.all_members_are_empty,
             o.i_am_first_by_name,
             u.a_pause_lets_me_claim,
         ),
@@ -118,7 +118,7 @@ TAKEOVER = (
             c.the_lease_may_be_taken,
             f.i_am_a_standby,
             u.a_pause_lets_me_claim,
-            m.i_may_claim_as_far_as_it_goes,
+            m.pacemaker_lets_me_claim,
             c.i_am_the_choice,
         ),
         then=p.claim,
@@ -131,8 +131,8 @@ TAKEOVER = (
         when=(
             f.the_lease_is_free_for_me,
             f.i_am_a_standby,
-            m.i_may_claim_as_far_as_it_goes,
-            o.a_person_accepted_the_loss,
+            m.pacemaker_lets_me_claim,
+            o.an_operator_accepted_the_loss,
         ),
         then=p.claim,
         because="claiming the lease: it is free, and an operator accepted the data loss",
@@ -150,7 +150,7 @@ TAKEOVER = (
     # Also above `campaign`: a seal would cost the old primary, which may be alive, a standby.
     Rule(
         "not-promoted",
-        when=(c.the_lease_may_be_taken, f.i_am_a_standby, m.it_has_not_promoted_me),
+        when=(c.the_lease_may_be_taken, f.i_am_a_standby, m.pacemaker_has_not_promoted_me),
         because="the lease is available, but Pacemaker has not promoted this node",
         detail=p.why_not_promoted,
         do="`crm_mon -1A` shows what Pacemaker is waiting for: quorum, fencing, or a promotable node. If you"

@@ -20,14 +20,14 @@ def _failure(s: Snapshot) -> str:
 _AFTER_THE_COMMIT = (
     Rule(
         "upgrade-gives-way",
-        when=(g.no_epoch_has_begun_since, f.the_lease_is_mine, g.the_new_version_does_not_start),
+        when=(g.no_epoch_has_begun_since, f.i_hold_the_lease, g.the_new_version_does_not_start),
         then=do(Release("")),
         because="the new version does not start on this node: releasing the lease to the upgraded standbys",
         do="Read `journalctl -u failover-upgrade -u primacy-postgresql`.",
     ),
     Rule(
         "held-back",
-        when=(g.i_run_the_old_version, f.the_lease_is_not_mine, g.i_am_held_back),
+        when=(g.i_run_the_old_version, f.i_do_not_hold_the_lease, g.i_am_held_back),
         then=p.stop,
         because="this node was held back in a major upgrade: keeping its old data, and PostgreSQL stopped",
         do="`upgrade_postgresql.yml` lets it join the upgraded cluster.",
@@ -47,13 +47,13 @@ _AFTER_THE_COMMIT = (
     ),
     Rule(
         "upgrade-new-epoch",
-        when=(g.no_epoch_has_begun_since, f.the_lease_is_mine, f.i_am_a_standby),
+        when=(g.no_epoch_has_begun_since, f.i_hold_the_lease, f.i_am_a_standby),
         then=do(Upgrade("release")),
         because="the new major version runs: releasing the lease, to claim it in a new epoch",
     ),
     Rule(
         "upgrade-starting",
-        when=(g.no_epoch_has_begun_since, f.the_lease_is_mine),
+        when=(g.no_epoch_has_begun_since, f.i_hold_the_lease),
         because="this node holds the lease; waiting for the new major version to start",
     ),
     Rule(
@@ -66,26 +66,26 @@ _AFTER_THE_COMMIT = (
 _BEFORE_THE_COMMIT = (
     Rule(
         "upgrade-cancel",
-        when=(g.it_is_under_way, f.the_lease_is_mine, g.i_cannot_go_on),
+        when=(g.an_upgrade_is_under_way, f.i_hold_the_lease, g.i_cannot_continue),
         then=do(Upgrade("cancel")),
         because="the major upgrade failed: removing it from the lease",
         detail=_failure,
     ),
     Rule(
         "upgrade-abandoned",
-        when=(g.it_is_under_way, f.the_lease_is_not_mine, g.nobody_can_go_on),
+        when=(g.an_upgrade_is_under_way, f.i_do_not_hold_the_lease, g.no_node_can_continue),
         then=do(Upgrade("cancel")),
         because="the primary lost its lease during a major upgrade: removing the upgrade from the lease",
     ),
     Rule(
         "upgrade-begin",
-        when=(g.it_was_ordered_here, f.the_lease_is_mine, g.the_lease_lacks_my_attempt),
+        when=(g.an_upgrade_was_requested_here, f.i_hold_the_lease, g.the_lease_lacks_my_attempt),
         then=do(Upgrade("begin")),
         because="an operator requested a major upgrade: recording it in the lease",
     ),
     Rule(
         "upgrade-undo",
-        when=(g.my_part_is_open, g.the_lease_lacks_my_attempt, f.i_do_not_rest),
+        when=(g.my_part_is_open, g.the_lease_lacks_my_attempt, f.i_do_not_back_off),
         then=do(Upgrade("undo")),
         because="the major upgrade was canceled: making the old version ready to start",
         detail=_failure,
@@ -93,32 +93,32 @@ _BEFORE_THE_COMMIT = (
     ),
     Rule(
         "upgrade",
-        when=(g.it_is_under_way, f.the_lease_is_mine, g.it_was_ordered_here),
+        when=(g.an_upgrade_is_under_way, f.i_hold_the_lease, g.an_upgrade_was_requested_here),
         then=do(Upgrade("run")),
         because="closing the gate, stopping PostgreSQL and running pg_upgrade",
     ),
     Rule(
         "upgrade-commit",
-        when=(g.it_is_under_way, f.the_lease_is_mine, g.every_node_is_built),
+        when=(g.an_upgrade_is_under_way, f.i_hold_the_lease, g.every_node_is_built),
         then=do(Upgrade("commit")),
         because="the new data directories are built: naming the new system identifier in the lease",
         do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "upgrade-stop",
-        when=(g.it_is_under_way, f.the_lease_is_not_mine, g.i_have_to_stop),
+        when=(g.an_upgrade_is_under_way, f.i_do_not_hold_the_lease, g.i_have_to_stop),
         then=do(Upgrade("stop")),
         because="the primary has stopped for a major upgrade: stopping at the same checkpoint",
     ),
     Rule(
         "upgrade-link",
-        when=(g.it_is_under_way, f.the_lease_is_not_mine, g.i_have_to_link),
+        when=(g.an_upgrade_is_under_way, f.i_do_not_hold_the_lease, g.i_have_to_link),
         then=do(Upgrade("link")),
         because="the primary has run pg_upgrade: building the new data directory from this node's own files",
     ),
     Rule(
         "upgrade-waits",
-        when=(lambda s: g.it_is_under_way(s) or g.my_part_is_open(s),),
+        when=(lambda s: g.an_upgrade_is_under_way(s) or g.my_part_is_open(s),),
         because="a major upgrade is in progress; waiting for the other nodes, or for DynamoDB",
         detail=lambda s: ", ".join(g.awaited(s)),
         do="Wait. `failoverctl upgrade` shows the progress.",

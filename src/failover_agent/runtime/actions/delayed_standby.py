@@ -19,67 +19,71 @@ ASK_S = 5.0  # request timeout; before its first reply the standby checks its re
 SILENT_S = 20.0  # shorter than the standby's own timeout for the next poll
 
 
-def give_way_when_ready(context: AgentContext, order: Restoring) -> None:
+def give_way_when_ready(context: AgentContext, restoring: Restoring) -> None:
     """Poll the standby and hand over if it is ready. After a refusal, resume service. Raises AgentError."""
-    mine = context.keeper.mine()
-    assert mine is not None, "called only under the_lease_is_mine"
+    held_lease = context.keeper.held_lease()
+    assert held_lease is not None, "called only under i_hold_the_lease"
     try:
-        _refuse_what_changed(order, mine)
-        if order.epoch != mine.epoch:
-            order = context.restores.note(order.but(epoch=mine.epoch))
-        if not _is_ready(context, order):
+        _refuse_what_changed(restoring, held_lease)
+        if restoring.epoch != held_lease.epoch:
+            restoring = context.restores.save(restoring.but(epoch=held_lease.epoch))
+        if not _is_ready(context, restoring):
             return
     except AgentError as error:
-        context.restores.note(order.but(step="refused", why=str(error.args[0])))
+        context.restores.save(restoring.but(step="refused", why=str(error.args[0])))
         raise
     crash_point("late-ready-before-stop")
     context.ports.postgres.stop(STOP_S, archives=False)  # all WAL is archived; no client has written since
     crash_point("stopped-before-handing")
-    context.restores.note(order.but(step="handed"))
+    context.restores.save(restoring.but(step="handed"))
     crash_point("handed-before-release")
-    context.keeper.release(order.by)
-    context.ports.peers.wake(order.by)
-    context.journal.event("handed-over", to=order.by, because=f"it has recovered to {order.until}")
+    context.keeper.release(restoring.by)
+    context.ports.peers.wake(restoring.by)
+    context.journal.event("handed-over", to=restoring.by, because=f"it has recovered to {restoring.until}")
 
 
-def fetch_roles(context: AgentContext, order: Restoring) -> None:
+def fetch_roles(context: AgentContext, restoring: Restoring) -> None:
     """On the standby: fetch the roles that the waiting primary saved, if it did. Raises AgentError."""
     item, roles = context.keeper.latest(), context.restores.roles
-    if roles.note.get("key") == order.left or not (item and item.holder) or item.holder.name == context.me:
+    if (
+        roles.saved.get("key") == restoring.left
+        or not (item and item.holder)
+        or item.holder.name == context.me
+    ):
         return
     request = OperatorRequest("go-back", {"by": item.holder.name, "carry_over": True})
     answer = context.ports.peers.forward(item.holder.name, request, ASK_S, again=True)
     if isinstance(answer, Unknown):
-        raise _refused(order, f"{item.holder.name} does not send its roles ({answer.why})", "an answer")
-    if answer.get("key") == order.left and "before" in answer:
-        roles.save({"key": order.left, "before": answer["before"]})
+        raise _refused(restoring, f"{item.holder.name} does not send its roles ({answer.why})", "an answer")
+    if answer.get("key") == restoring.left and "before" in answer:
+        roles.save({"key": restoring.left, "before": answer["before"]})
 
 
-def _refuse_what_changed(order: Restoring, mine: HeldLease) -> None:
+def _refuse_what_changed(restoring: Restoring, held_lease: HeldLease) -> None:
     """Refuse if another node may have written since. Reclaiming this node's own lease is harmless."""
-    if not mine.item.paused or mine.epoch > order.epoch + 1:
-        raise _refused(order, "failover was resumed", "failover to stay paused during the restore")
+    if not held_lease.item.paused or held_lease.epoch > restoring.epoch + 1:
+        raise _refused(restoring, "failover was resumed", "failover to stay paused during the restore")
 
 
-def _is_ready(context: AgentContext, order: Restoring) -> bool:
+def _is_ready(context: AgentContext, restoring: Restoring) -> bool:
     answer = context.ports.peers.forward(
-        order.by, OperatorRequest("go-back", order.plain()), ASK_S, again=True
+        restoring.by, OperatorRequest("go-back", restoring.plain()), ASK_S, again=True
     )
     refuses = not isinstance(answer, Unknown) and "error" in answer
     if isinstance(answer, Unknown) or not (refuses or answer.get("ok")):  # or the request failed there
         why = answer.why if isinstance(answer, Unknown) else str(answer.get("why"))
-        if context.restores.unheard_s() > SILENT_S:
-            raise _refused(order, f"{order.by} does not answer ({why})", "an answer")
+        if context.restores.since_contact_s() > SILENT_S:
+            raise _refused(restoring, f"{restoring.by} does not answer ({why})", "an answer")
         return False
     context.restores.record_contact()
     if refuses:
-        raise _refused(order, str(answer.get("why")), "a standby that can replay up to the target time")
+        raise _refused(restoring, str(answer.get("why")), "a standby that can replay up to the target time")
     return answer.get("step") == "ready"
 
 
-def _refused(order: Restoring, why: str, expected: str) -> RestoreRefused:
+def _refused(restoring: Restoring, why: str, expected: str) -> RestoreRefused:
     return RestoreRefused.about(
-        f"restore to {order.until} on delayed standby {order.by}",
+        f"restore to {restoring.until} on delayed standby {restoring.by}",
         value=why,
         expected=expected,
         hint="No data was lost, and this node remains the primary. Run the command again, or add"

@@ -70,7 +70,7 @@ class Executor:
             s.Serve: self._serve,
             s.AwaitSyncSet: self._serve,
             s.PublishIdentity: lambda _: self._publish(),
-            s.SwitchOver: lambda a: switch_over(context, a.order),
+            s.SwitchOver: lambda a: switch_over(context, a.request),
             s.StepDown: lambda _: step_down(context),
             s.Restore: lambda _: restore(context),
             s.Upgrade: lambda a: self._upgrade.do(a, self._seen) if self._seen else None,
@@ -117,12 +117,16 @@ class Executor:
         context = self._context
         crash_point("claimed-before-bind")
         context.bind_vips()
-        mine = context.keeper.mine()
-        if mine is None or mine.epoch != action.epoch or context.keeper.serving_epoch() == action.epoch:
+        held_lease = context.keeper.held_lease()
+        if (
+            held_lease is None
+            or held_lease.epoch != action.epoch
+            or context.keeper.serving_epoch() == action.epoch
+        ):
             return  # already serving: a hung PostgreSQL still appears as the standby it was
-        context.fencer.ensure(mine)
+        context.fencer.ensure(held_lease)
         timeline = self._observer.timeline()
-        above = self._numbers.take(mine.item, timeline)
+        above = self._numbers.take(held_lease.item, timeline)
         if above is None:
             return
         self._observer.expect_primary()
@@ -132,7 +136,7 @@ class Executor:
             crash_point("shut-before-intent")
             context.promotions.record_intent(action.epoch, timeline)
             crash_point("intended-before-promote")
-            deadline = min(mine.valid_until, context.keeper.permitted_until(mine.item))  # N2, X1
+            deadline = min(held_lease.valid_until, context.keeper.permitted_until(held_lease.item))  # N2, X1
             context.ports.postgres.promote(PROMOTE_S, deadline, above=above, unarchived=self._unarchived())
         except AgentError as error:
             context.jobs.failed_starts += 1
@@ -151,7 +155,7 @@ class Executor:
             self._open(action.epoch)
             crash_point("opened-before-record")
             context.ports.clock.wait(threading.Event(), CLIENTS_FIRST_S)
-        if not opens or mine.item.mode == "quorum":
+        if not opens or held_lease.item.mode == "quorum":
             for member in context.settings.others:  # so that standbys follow and acknowledge commits sooner
                 context.ports.peers.wake(member.name)
         context.workers.start("after-promotion", lambda: self._after_promotion(action.epoch))
@@ -173,8 +177,8 @@ class Executor:
         keeper.set_server_state(server)
         for _ in range(2):  # the first try may only complete an earlier renewal, which lacks the timeline
             keeper.renew_now()
-            mine = keeper.mine()
-            if mine is not None and mine.item.timeline >= server.timeline:
+            held_lease = keeper.held_lease()
+            if held_lease is not None and held_lease.item.timeline >= server.timeline:
                 self._context.restores.mark_done()
                 return server
         return None
@@ -182,12 +186,12 @@ class Executor:
     def _may_open(self, epoch: int, server: Server) -> bool:
         """Advance the sync set towards the mode's target. True if the gate may open or stay open (S2)."""
         context = self._context
-        mine = context.keeper.mine()
-        if mine is None or self._seen is None:
+        held_lease = context.keeper.held_lease()
+        if held_lease is None or self._seen is None:
             return False
         progress = context.sync_set.round(self._seen, server)
         is_open = context.keeper.serving_epoch() == epoch
-        return is_open or progress.in_place or mine.item.mode == "async"
+        return is_open or progress.in_place or held_lease.item.mode == "async"
 
     def _after_promotion(self, epoch: int) -> None:
         """Record the promotion, then checkpoint so that other nodes can run pg_rewind sooner."""
@@ -271,7 +275,7 @@ class Executor:
             context.ports.state_files.save(HALF_REWOUND, {"upstream": action.upstream})
             context.incarnation.end()
             crash_point("noted-before-rewind")
-            self._rewind_or_note(action.upstream, progress)
+            self._rewind_or_record_failure(action.upstream, progress)
             crash_point("rewound-before-notes")
             context.verification.request_after_rewind(context.ports.clock.wall())
             context.promotions.forget()
@@ -282,7 +286,7 @@ class Executor:
 
         context.jobs.start("rewind", rewind)
 
-    def _rewind_or_note(self, upstream: str, progress: Progress) -> None:
+    def _rewind_or_record_failure(self, upstream: str, progress: Progress) -> None:
         """Rewind. A failure leaves the state file, which forces a clone, unless nothing was changed yet."""
         try:
             kept = self._context.ports.postgres.rewind(upstream, progress)
@@ -320,8 +324,8 @@ class Executor:
                 postgres.stop(FENCE_STOP_S)
             crash_point("granted-before-copy")
             context.incarnation.end()
-            order = context.restores.order
-            half_restored = order is not None and order.is_half_made and not order.by
+            restoring = context.restores.request
+            half_restored = restoring is not None and restoring.is_half_made and not restoring.by
             context.ports.in_place_restore.discard_abandoned(action.upstream, half_restored=half_restored)
             (self._copy_as_requested if action.requested else self._copy)(action.upstream, progress)
             crash_point("cloned-before-notes")

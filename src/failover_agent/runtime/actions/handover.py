@@ -37,10 +37,10 @@ class HandedOver:
     since: float
 
 
-def switch_over(context: AgentContext, order: SwitchoverRequest) -> None:
+def switch_over(context: AgentContext, request: SwitchoverRequest) -> None:
     """Perform a requested switchover. If it is refused, this node remains the primary."""
     try:
-        target = _choose(context, order.to)
+        target = _choose(context, request.to)
         if epoch := context.keeper.leading_epoch():
             result = _hand_over_leading(context, target, epoch)
         else:
@@ -48,10 +48,10 @@ def switch_over(context: AgentContext, order: SwitchoverRequest) -> None:
             pause_poolers(context)
             result = hand_over(context, target)
     except AgentError as error:
-        context.journal.event("switchover-failed", to=order.to, why=str(error.args[0]))
-        context.pending.answer_switchover(order.number, error=error)
+        context.journal.event("switchover-failed", to=request.to, why=str(error.args[0]))
+        context.pending.answer_switchover(request.number, error=error)
     else:
-        context.pending.answer_switchover(order.number, result)
+        context.pending.answer_switchover(request.number, result)
     context.ports.postgres.await_exit()
 
 
@@ -90,15 +90,15 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
 
     Call `postgres.await_exit` afterwards.
     """
-    mine = context.keeper.mine()
-    if mine is None:
+    held_lease = context.keeper.held_lease()
+    if held_lease is None:
         raise PeerRefused("cannot switch over: this node has lost the lease", hint="Run the command again.")
     since = context.ports.clock.now()
-    context.journal.phase("detected", mine.epoch)
+    context.journal.phase("detected", held_lease.epoch)
     context.keeper.shut_and_disconnect()
     context.unbind_vips()  # first, so that no more replies leave from the virtual IP (G8)
     leaves_archive = context.settings.archive_accepts_repeats  # to the next primary
-    successor = "" if is_needed_as_standby(mine.item) else target
+    successor = "" if is_needed_as_standby(held_lease.item) else target
     context.ports.postgres.stop(STOP_S, archives=not leaves_archive, successor=successor)
     end = context.ports.postgres.wal_end()
     if isinstance(end, Unknown) or not wait_for(context, [target], end, CATCH_UP_S):
@@ -115,13 +115,13 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
         )
     if not context.keeper.release(target):
         raise PeerRefused(
-            f"DynamoDB did not confirm the release of epoch {mine.epoch} to {target}",
+            f"DynamoDB did not confirm the release of epoch {held_lease.epoch} to {target}",
             hint="In a few seconds the lease expires and the best standby takes over. Then check why"
             " DynamoDB did not answer.",
         )
     context.ports.peers.wake(target)
-    context.journal.event("handed-over", to=target, epoch=mine.epoch)
-    return HandedOver(target, mine.epoch, since)
+    context.journal.event("handed-over", to=target, epoch=held_lease.epoch)
+    return HandedOver(target, held_lease.epoch, since)
 
 
 def is_needed_as_standby(item: LeaseItem) -> bool:
@@ -146,7 +146,7 @@ def assess(context: AgentContext, to: str) -> tuple[str, dict[str, str]]:
 
     With `to`, only that standby is considered. Changes nothing. Raises PeerRefused if `to` is no standby.
     """
-    mine = context.keeper.mine()
+    held_lease = context.keeper.held_lease()
     if to == context.me:
         raise PeerRefused(f"{to} is already the primary", hint="Name another node.")
     known = [m.name for m in context.settings.others]
@@ -157,15 +157,15 @@ def assess(context: AgentContext, to: str) -> tuple[str, dict[str, str]]:
     reasons = dict.fromkeys([to] if to else known, "it does not answer")
     streaming: list[Candidate] = []
     for name in reasons:
-        heard = context.ask(name)
-        if heard is None or mine is None:
+        peer = context.ask(name)
+        if peer is None or held_lease is None:
             continue
-        reasons[name] = _why_not_streaming(heard.report, context.me)
+        reasons[name] = _why_not_streaming(peer.report, context.me)
         if not reasons[name]:
-            streaming.append(candidate_of(heard.report))
-    if mine is None:
+            streaming.append(candidate_of(peer.report))
+    if held_lease is None:
         return "", reasons
-    lease, limit = _at_my_end(context, mine.item), context.settings.lag_limit_bytes
+    lease, limit = _at_my_end(context, held_lease.item), context.settings.lag_limit_bytes
     reasons |= {candidate.name: unfit(candidate, lease, limit) for candidate in streaming}
     return elect_successor(streaming, lease, limit), reasons
 
@@ -190,10 +190,10 @@ def recover_primary(
     context: AgentContext, expect_primary: Callable[[], None], in_place: bool = False
 ) -> None:
     """After a crash, hand over to a standby with every commit; if none, or with `in_place`, restart."""
-    mine = context.keeper.mine()
+    held_lease = context.keeper.held_lease()
     was_serving = context.keeper.serving_epoch() != 0  # so no start is under way
-    if mine is not None and was_serving:
-        context.journal.phase("detected", mine.epoch)
+    if held_lease is not None and was_serving:
+        context.journal.phase("detected", held_lease.epoch)
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
     context.ports.postgres.kill(may_linger=was_serving)  # backends and walsenders outlive a postmaster
@@ -202,9 +202,9 @@ def recover_primary(
         _offer_lease(context)
     if was_serving:
         context.ports.postgres.kill()  # only now wait for its memory to be freed
-        if may_move and context.keeper.mine() is not None:
+        if may_move and context.keeper.held_lease() is not None:
             _offer_lease(context)  # a slow standby may have flushed the rest meanwhile
-    if context.keeper.mine() is not None:
+    if context.keeper.held_lease() is not None:
         why = "failover is paused" if in_place else "no standby is known to have every commit"
         context.journal.event("restart-in-place", because=why)
         expect_primary()
@@ -233,13 +233,13 @@ def _successor(context: AgentContext) -> str:
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
         return ""
-    reports = (heard.report for heard in context.peer_reports())
+    reports = (peers.report for peers in context.peer_reports())
     names = [r.name for r in reports if _may_inherit(r, context.me) and not r.differs]
-    mine = context.keeper.mine()
-    if mine is None or not mine.item.sync.k:
+    held_lease = context.keeper.held_lease()
+    if held_lease is None or not held_lease.item.sync.k:
         return best_of(context, wait_for(context, names, end, LAST_BYTES_S, while_streaming=True))
     # In strict, commits would wait for the rewind of a standby that gets more WAL than the successor.
-    limit_s = LAST_BYTES_S if mine.item.mode == "strict" else LAST_ACKNOWLEDGED_S
+    limit_s = LAST_BYTES_S if held_lease.item.mode == "strict" else LAST_ACKNOWLEDGED_S
     complete = wait_for(context, names, end, limit_s, while_streaming=True)
     return best_of(context, complete) or _has_the_commits(context)
 
@@ -250,23 +250,25 @@ def _has_the_commits(context: AgentContext) -> str:
     A primary that crashes under load has WAL that no standby received. That WAL was never acknowledged, so
     clients need not wait for crash recovery; this node is rewound when it returns.
     """
-    mine, syncs = context.keeper.mine(), context.keeper.sync_sets_in_force()
-    if mine is None:
+    held_lease, syncs = context.keeper.held_lease(), context.keeper.sync_sets_in_force()
+    if held_lease is None:
         return ""
-    heard = [h.report for h in (context.ask(name) for name in mine.item.sync.members) if h is not None]
-    streaming = [r for r in heard if _may_inherit(r, context.me)]
-    if mine.item.mode == "strict" and len(streaming) <= mine.item.sync.k:
+    peer = [h.report for h in (context.ask(name) for name in held_lease.item.sync.members) if h is not None]
+    streaming = [r for r in peer if _may_inherit(r, context.me)]
+    if held_lease.item.mode == "strict" and len(streaming) <= held_lease.item.sync.k:
         return ""  # its commits would wait for this node's rewind; restarting here is faster
-    fit = have_every_commit(mine.item, syncs, streaming)
+    fit = have_every_commit(held_lease.item, syncs, streaming)
     return best_of(context, [r for r in streaming if r.name in fit and not r.differs])
 
 
 def best_of(context: AgentContext, reports: list[NodeReport]) -> str:
     """Return the best successor among `reports`, or "" if there is none or the lease is lost."""
-    mine = context.keeper.mine()
-    if not reports or mine is None:
+    held_lease = context.keeper.held_lease()
+    if not reports or held_lease is None:
         return ""
-    return elect_successor([candidate_of(r) for r in reports], mine.item, context.settings.lag_limit_bytes)
+    return elect_successor(
+        [candidate_of(r) for r in reports], held_lease.item, context.settings.lag_limit_bytes
+    )
 
 
 def _may_inherit(report: NodeReport, me: str) -> bool:
@@ -286,9 +288,9 @@ def wait_for(
     clock = context.ports.clock
     until = clock.now() + limit_s
     while names:
-        heard = [h for h in (context.ask(name) for name in names) if h is not None]
-        complete = [h.report for h in heard if _has(h.report, end)]
-        stopped = [h for h in heard if isinstance(h.report.server, Server) and not h.report.server.streaming]
+        peers = [h for h in (context.ask(name) for name in names) if h is not None]
+        complete = [h.report for h in peers if _has(h.report, end)]
+        stopped = [h for h in peers if isinstance(h.report.server, Server) and not h.report.server.streaming]
         if complete or clock.now() >= until or (while_streaming and len(stopped) == len(names)):
             return complete
         clock.wait(threading.Event(), ASK_S)
@@ -302,8 +304,8 @@ def _has(report: NodeReport, end: int) -> bool:
 
 def start_primary(context: AgentContext) -> None:
     """Restart PostgreSQL read-write in the epoch in which this node was primary. Raises AgentError."""
-    mine = context.keeper.mine()
-    if mine is None or not mine.was_primary:
+    held_lease = context.keeper.held_lease()
+    if held_lease is None or not held_lease.was_primary:
         return  # the lease was lost; the next round decides again
     try:
         context.ports.postgres.start_primary(context.keeper.sync_sets_in_force())

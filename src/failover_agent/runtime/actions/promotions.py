@@ -11,15 +11,15 @@ from failover_agent.core.failover.promotion import (
     Promotion,
     PromotionStatus,
     TimelineStart,
-    from_notes,
-    standing,
-    to_note,
+    from_records,
+    promotion_status,
+    to_record,
 )
 from failover_agent.core.model import LeaseSeen, Server, ServerState, Unknown
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Postgres, StateFiles
 
-NOTE = "promotion"  # in state_dir: it must survive a reboot
+STATE_FILE = "promotion"  # in state_dir: it must survive a reboot
 RETRY_S = 1.0  # between two attempts to record a promotion
 READ_AGAIN_S = 0.5  # while the history lacks the epoch: its holder serves clients first
 
@@ -29,14 +29,14 @@ class Promotions:
         self,
         me: str,
         store: LeaseStore,
-        notes: StateFiles,
+        state_files: StateFiles,
         postgres: Postgres,
         clock: Clock,
         journal: Journal,
     ) -> None:
         self._me = me
         self._store = store
-        self._notes = notes
+        self._state_files = state_files
         self._postgres = postgres
         self._clock = clock
         self._journal = journal
@@ -71,7 +71,7 @@ class Promotions:
             if own.began and replace(own.began, digest="") == began:
                 began = own.began  # the agent has restarted, and that WAL was recycled
             self._save(OwnPromotion(epoch, own.from_timeline, began))
-        answer = self._store.put_record(f"{HISTORY}{epoch}", to_note(Promotion(epoch, self._me, began)))
+        answer = self._store.put_record(f"{HISTORY}{epoch}", to_record(Promotion(epoch, self._me, began)))
         if isinstance(answer, Unknown):
             self._journal.problem("recording the promotion", answer)
             return
@@ -97,17 +97,17 @@ class Promotions:
             return PromotionStatus.IN_LINE
         epoch, last = lease.item.epoch, lease.item.last_holder
         if own.epoch >= epoch or 0 < server.timeline <= own.from_timeline:
-            return standing(own, self._me, server.timeline, epoch, last, {})
+            return promotion_status(own, self._me, server.timeline, epoch, last, {})
         follows = lease.item.follows  # a standby cluster's epoch gets no entry
         history = self._read(epoch, awaited=own.epoch if follows else epoch)
-        return standing(own, self._me, server.timeline, epoch, last, history, follows=follows)
+        return promotion_status(own, self._me, server.timeline, epoch, last, history, follows=follows)
 
     def _read(self, epoch: int, awaited: int) -> Mapping[int, Promotion] | Unknown:
         """Read the history. It is cached for the epoch once it contains the `awaited` epoch's entry."""
         in_epoch, known = self._history
         if in_epoch == epoch and (awaited in known or self._clock.now() < self._incomplete_until):
             return known
-        if isinstance(found := from_notes(self._store.records(HISTORY)), Unknown):
+        if isinstance(found := from_records(self._store.records(HISTORY)), Unknown):
             return found
         self._history, self._incomplete_until = (epoch, found), self._clock.now() + READ_AGAIN_S
         return found
@@ -120,22 +120,22 @@ class Promotions:
 
     def forget(self) -> None:
         """Drop the record, because the data directory was rewound or cloned. Raises AgentError."""
-        self._notes.forget(NOTE)
+        self._state_files.forget(STATE_FILE)
 
     def _own(self) -> OwnPromotion | None:
-        note = self._notes.load(NOTE)
-        if note is None:
+        saved = self._state_files.load(STATE_FILE)
+        if saved is None:
             return None
-        whole = {key: int(str(note[key])) for key in ("epoch", "from_timeline", "timeline", "fork")}
-        began = TimelineStart(whole["timeline"], whole["fork"], str(note["digest"]))
+        whole = {key: int(str(saved[key])) for key in ("epoch", "from_timeline", "timeline", "fork")}
+        began = TimelineStart(whole["timeline"], whole["fork"], str(saved["digest"]))
         # Releases up to 345bc99b erase the digest, here and in the history, once its WAL is recycled.
         is_complete = began.digest or began.timeline > 1
         return OwnPromotion(whole["epoch"], whole["from_timeline"], began if is_complete else None)
 
     def _save(self, own: OwnPromotion) -> None:
         began = own.began or TimelineStart(0, 0, "")
-        self._notes.save(
-            NOTE,
+        self._state_files.save(
+            STATE_FILE,
             {
                 "epoch": own.epoch,
                 "from_timeline": own.from_timeline,

@@ -40,9 +40,9 @@ _BECAUSE = {
 
 def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> None:
     """Carry out one step. Raises AgentError."""
-    view, mine = seen.partner, seen.mine
-    assert mine is not None, "only a holder changes the pair"
-    assert mine.item.pairing is not None, "only a paired lease has one"
+    view, held_lease = seen.partner, seen.held_lease
+    assert held_lease is not None, "only a holder changes the pair"
+    assert held_lease.item.pairing is not None, "only a paired lease has one"
     if action.step == "disable-subscriptions":
         context.journal.event("subscriptions-disabled", count=context.ports.postgres.disable_subscriptions())
     elif action.step == "end":
@@ -53,17 +53,19 @@ def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> No
         _switch_over(context, seen, action)
     elif action.step == "follow":
         change = lambda item: terms.following(item, action.term, view.parity)  # noqa: E731  # as the others
-        (_write if mine.item.follows else _release)(context, seen, action, change)
+        (_write if held_lease.item.follows else _release)(context, seen, action, change)
     elif action.step == "write":
         _release(context, seen, action, lambda item: terms.leading_ended(item, "writer", action.term, view))
     else:
-        term = mine.item.pairing.term
+        term = held_lease.item.pairing.term
         _release(context, seen, action, lambda item: terms.leading_ended(item, "detaching", term, view))
 
 
 def _write(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> bool:
-    assert seen.mine is not None
-    is_done = context.keeper.write_change(seen.mine.epoch, if_paired_as(seen.mine.item.pairing, change))
+    assert seen.held_lease is not None
+    is_done = context.keeper.write_change(
+        seen.held_lease.epoch, if_paired_as(seen.held_lease.item.pairing, change)
+    )
     if is_done:
         _log_new_term(context, seen, action, change)
     return is_done
@@ -80,8 +82,8 @@ def _release(context: AgentContext, seen: Snapshot, action: ChangePair, change: 
 
 def _log_new_term(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> None:
     """Log the new term, and have the partner read it."""
-    assert seen.mine is not None
-    before, own = seen.mine.item.pairing, change(seen.mine.item).pairing
+    assert seen.held_lease is not None
+    before, own = seen.held_lease.item.pairing, change(seen.held_lease.item).pairing
     assert before is not None
     assert own is not None
     writer = own.partner if own.state == "standby" else context.settings.cluster
@@ -110,7 +112,7 @@ def _switch_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> N
 
 def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> HandedOver:
     """Close the gate, stop PostgreSQL, and give the next term away once the partner has all WAL (N3)."""
-    assert seen.mine is not None
+    assert seen.held_lease is not None
     assert seen.partner is not None
     assert isinstance(seen.server, Server)
     view, timeline = seen.partner, seen.server.timeline
@@ -137,7 +139,7 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
             f"DynamoDB did not confirm that the next term was given to {view.cluster}",
             hint="One of the two clusters will be the writer, with every commit. Check `failoverctl status`.",
         )
-    return HandedOver(view.cluster, seen.mine.epoch, since)
+    return HandedOver(view.cluster, seen.held_lease.epoch, since)
 
 
 def _stop(context: AgentContext, timeline: int) -> tuple[Fork | Unknown, PartnerAnswer | Unknown]:

@@ -22,32 +22,32 @@ ARCHIVE_S = 60.0  # for archiving the last segment; clients are locked out meanw
 
 
 def restore(context: AgentContext) -> None:
-    order, mine = context.restores.order, context.keeper.mine()
-    assert order is not None, "called only during a restore"
-    if order.step == "waits":
-        give_way_when_ready(context, order)
-    elif order.step != "failed":
+    request, held_lease = context.restores.request, context.keeper.held_lease()
+    assert request is not None, "called only during a restore"
+    if request.step == "waits":
+        give_way_when_ready(context, request)
+    elif request.step != "failed":
         context.jobs.start("restore", lambda progress: _attempt(context, progress))
-    elif mine is not None and context.restores.resume_failover(mine.epoch, context.pacemaker):
-        context.journal.event("resumed", by=context.me, before=mine.item.paused)
+    elif held_lease is not None and context.restores.resume_failover(held_lease.epoch, context.pacemaker):
+        context.journal.event("resumed", by=context.me, before=held_lease.item.paused)
         context.wake()
 
 
 def let_claim(context: AgentContext, names: tuple[str, ...]) -> None:
-    if mine := context.keeper.mine():
-        item = mine.item
+    if held_lease := context.keeper.held_lease():
+        item = held_lease.item
         sync = replace(item.sync, version=item.sync.version + 1)
-        context.keeper.write_sync(mine.epoch, SyncSetChange(sync, (*item.may_claim, *names), item.mode))
+        context.keeper.write_sync(held_lease.epoch, SyncSetChange(sync, (*item.may_claim, *names), item.mode))
 
 
 def _attempt(context: AgentContext, progress: Progress) -> None:
-    order = context.restores.order
-    assert order is not None, "called only during a restore"
-    began = order
+    request = context.restores.request
+    assert request is not None, "called only during a restore"
+    began = request
 
     def report_progress(text: str) -> None:
-        mine = context.keeper.mine()
-        if mine is not None and not mine.item.paused:
+        held_lease = context.keeper.held_lease()
+        if held_lease is not None and not held_lease.item.paused:
             raise RestoreRefused.about(
                 "in-place restore",
                 value="failover was resumed",
@@ -57,63 +57,65 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
         context.restores.refuse_replaced(began)
         progress(text)
 
-    if order.step == "ordered":
-        order = _leave(context, order)
+    if request.step == "ordered":
+        request = _leave(context, request)
         context.restores.record_contact()
-    elif order.step == "ready" and _is_at_rest(context):
+    elif request.step == "ready" and _is_at_rest(context):
         # It may have been promoted, but no client was admitted.
-        order = context.restores.note(order.but(step="files"))
-    if order.step == "waits":
+        request = context.restores.save(request.but(step="files"))
+    if request.step == "waits":
         return
     try:
-        _recover(context, order, report_progress)
+        _recover(context, request, report_progress)
     except AgentError as error:
-        _note_failure(context, order, error)
+        _record_failure(context, request, error)
         raise
     crash_point("ready-before-release")
-    if context.keeper.mine() is not None:
+    if context.keeper.held_lease() is not None:
         context.keeper.release("")  # while paused, only this node can claim it, in the next epoch
 
 
-def _recover(context: AgentContext, order: Restoring, progress: Progress) -> None:
+def _recover(context: AgentContext, request: Restoring, progress: Progress) -> None:
     back = context.ports.in_place_restore
-    if order.step == "files":
+    if request.step == "files":
         progress("restore")
-        if order.by:
-            fetch_roles(context, order)
+        if request.by:
+            fetch_roles(context, request)
         crash_point("left-before-stop")
         context.ports.postgres.stop(STOP_S)
         crash_point("stopped-before-restore")
         context.incarnation.end()
-        if not order.by:
+        if not request.by:
             context.promotions.forget()
-        item = context.keeper.mine()
-        back.restore(order, max(order.left_timeline, item.item.timeline if item else 0), progress)
+        item = context.keeper.held_lease()
+        back.restore(request, max(request.left_timeline, item.item.timeline if item else 0), progress)
         crash_point("restored-before-replay")
-        order = context.restores.advance(order.but(step="replay"))
-    if order.step == "replay":
-        back.replay(order, progress)
+        request = context.restores.advance(request.but(step="replay"))
+    if request.step == "replay":
+        back.replay(request, progress)
         crash_point("replayed-before-ready")
-        mine = context.keeper.mine()
-        context.restores.advance(order.but(step="ready", epoch=mine.epoch if mine else order.epoch))
+        held_lease = context.keeper.held_lease()
+        context.restores.advance(
+            request.but(step="ready", epoch=held_lease.epoch if held_lease else request.epoch)
+        )
 
 
-def _note_failure(context: AgentContext, began: Restoring, error: AgentError) -> None:
+def _record_failure(context: AgentContext, began: Restoring, error: AgentError) -> None:
     """Record a failed attempt. A delayed standby gives up at once while the primary still has all data."""
-    order, why = context.restores.order, str(error.args[0])
-    if order is None or order.ordered_at != began.ordered_at:
+    request, why = context.restores.request, str(error.args[0])
+    if request is None or request.ordered_at != began.ordered_at:
         return
-    if order.by and context.keeper.mine() is None:
+    if request.by and context.keeper.held_lease() is None:
         context.ports.postgres.stop(STOP_S)
-        context.restores.advance(order.but(step="refused", why=why, pauses=False))
+        context.restores.advance(request.but(step="refused", why=why, pauses=False))
     elif isinstance(error, RestoreRefused):  # canceled by an operator
         return
-    elif isinstance(error, RestoreFailed) or order.failures + 1 >= ATTEMPTS:
-        context.restores.advance(order.but(step="failed", why=why))
+    elif isinstance(error, RestoreFailed) or request.failures + 1 >= ATTEMPTS:
+        context.restores.advance(request.but(step="failed", why=why))
         crash_point("failed-before-undo")
         context.ports.postgres.stop(STOP_S)
     else:
-        context.restores.advance(order.but(failures=order.failures + 1))
+        context.restores.advance(request.but(failures=request.failures + 1))
 
 
 def _is_at_rest(context: AgentContext) -> bool:
@@ -121,18 +123,18 @@ def _is_at_rest(context: AgentContext) -> bool:
     return not isinstance(server, Unknown) and server.state in (ServerState.STOPPED, ServerState.ABSENT)
 
 
-def _leave(context: AgentContext, order: Restoring) -> Restoring:
+def _leave(context: AgentContext, request: Restoring) -> Restoring:
     """Lock clients out and archive all WAL, so that the restore can be undone. Raises AgentError.
 
     No data has changed up to this point: after a refusal, this node resumes service.
     """
-    mine = context.keeper.mine()
+    held_lease = context.keeper.held_lease()
     try:
-        if mine is None or mine.epoch != order.epoch or not mine.item.paused:
+        if held_lease is None or held_lease.epoch != request.epoch or not held_lease.item.paused:
             raise RestoreRefused.about(
                 "in-place restore",
                 value="the lease has changed since the restore was requested",
-                expected=f"epoch {order.epoch}, and failover paused",
+                expected=f"epoch {request.epoch}, and failover paused",
                 hint="Nothing was changed. Run the command again.",
             )
         pause_poolers(context)
@@ -141,9 +143,9 @@ def _leave(context: AgentContext, order: Restoring) -> Restoring:
         left, left_lsn = context.ports.in_place_restore.archive_all(ARCHIVE_S)
         context.restores.roles.read(left)
     except AgentError as error:
-        context.restores.note(order.but(step="refused", why=str(error.args[0])))
+        context.restores.save(request.but(step="refused", why=str(error.args[0])))
         raise
-    step: Step = "waits" if order.by else "files"
-    return context.restores.note(
-        order.but(step=step, left=left, left_lsn=left_lsn, left_timeline=mine.item.timeline)
+    step: Step = "waits" if request.by else "files"
+    return context.restores.save(
+        request.but(step=step, left=left, left_lsn=left_lsn, left_timeline=held_lease.item.timeline)
     )

@@ -13,10 +13,10 @@ def step_down(context: AgentContext) -> None:
 
     Unlike a switchover this cannot be aborted: Pacemaker has decided, and may be about to stop everything.
     """
-    mine = context.keeper.mine()
-    if mine is None:
+    held_lease = context.keeper.held_lease()
+    if held_lease is None:
         return
-    context.journal.phase("detected", mine.epoch)
+    context.journal.phase("detected", held_lease.epoch)
     pause_poolers(context)
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
@@ -32,14 +32,14 @@ def step_down(context: AgentContext) -> None:
     if context.keeper.release(""):
         for member in context.settings.others:
             context.ports.peers.wake(member.name)
-        context.journal.event("stepped-down", epoch=mine.epoch)
+        context.journal.event("stepped-down", epoch=held_lease.epoch)
 
 
 def _standbys(context: AgentContext) -> list[str]:
-    heard = (h.report for h in context.peer_reports())
+    reports = (h.report for h in context.peer_reports())
     return [
         r.name
-        for r in heard
+        for r in reports
         if not isinstance(r.server, Unknown)
         and r.server.state is ServerState.STANDBY
         and r.server.upstream == context.me

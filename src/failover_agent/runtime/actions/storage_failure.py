@@ -23,9 +23,9 @@ def leave_hung_storage(context: AgentContext) -> None:
     again, and the gate blocks whatever the kernel has buffered. The lease is offered to a standby that has
     every acknowledged commit. If there is none, it is released and the mode's rules decide (S1, S9).
     """
-    mine = context.keeper.mine()
-    if mine is not None and context.keeper.serving_epoch():
-        context.journal.phase("detected", mine.epoch)
+    held_lease = context.keeper.held_lease()
+    if held_lease is not None and context.keeper.serving_epoch():
+        context.journal.phase("detected", held_lease.epoch)
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
     successor = _successor_of(context, context.ports.postgres.observe(fresh=True))

@@ -85,25 +85,25 @@ class UpgradeSteps:
 
     def _run(self, progress: Progress) -> None:
         context = self._context
-        self._upgrades.note("stop", step="stopping")
+        self._upgrades.save("stop", step="stopping")
         progress("stopping")
         try:
             context.ports.postgres.pause_poolers(POOLERS_S, hold_s=HOLD_S)
         except AgentError as error:  # the gate disconnects their clients instead
             context.journal.event("poolers-not-paused", why=str(error.args[0]))
-        if any(slot.logical and slot.active for slot in context.slots.told.slots):
+        if any(slot.logical and slot.active for slot in context.slots.retained_wal.slots):
             # pg_upgrade needs them drained. A fast shutdown ends all other sessions, and waits for these.
             context.ports.postgres.stop(CONSUMERS_S, archives=False)
         context.keeper.shut_and_disconnect()
         context.unbind_vips()
         crash_point("upgrade-shut-before-stop")
         context.ports.postgres.stop(STOP_S, archives=False)  # the next primary archives the rest
-        self._upgrades.note("pg_upgrade", step="stopped", checkpoint=self._port.checkpoint())
+        self._upgrades.save("pg_upgrade", step="stopped", checkpoint=self._port.checkpoint())
         self._wake_all()
         crash_point("upgrade-stopped-before-run")
         identifier = self._port.upgrade(progress)
         crash_point("upgrade-run-before-note")
-        self._upgrades.note("standbys", step="built", identifier=identifier)
+        self._upgrades.save("standbys", step="built", identifier=identifier)
 
     def _commit(self, seen: Snapshot) -> None:
         """Write the point of no return. The keeper resends an unanswered write, and blocks others (S4)."""
@@ -133,7 +133,7 @@ class UpgradeSteps:
                 raise _failed(
                     f"it stopped at checkpoint {show(own)}", f"{show(primary.checkpoint)}, as {primary.by}"
                 )
-            self._upgrades.note(step="stopped")
+            self._upgrades.save(step="stopped")
             crash_point("upgrade-stopped-before-link")
 
         self._upgrades.take(primary.but(step="stopping", identifier="", failure="", times=()))
@@ -150,7 +150,7 @@ class UpgradeSteps:
             if identifier != primary.identifier:
                 raise _failed(f"it built system {identifier}", f"{primary.identifier}, as {primary.by}")
             crash_point("upgrade-linked-before-note")
-            self._upgrades.note(step="built", identifier=identifier)
+            self._upgrades.save(step="built", identifier=identifier)
 
         self._job(link)
 
@@ -159,8 +159,8 @@ class UpgradeSteps:
     def _cancel(self, seen: Snapshot) -> None:
         """Make the commit impossible. Nothing is undone until the lease shows that."""
         keeper, item = self._context.keeper, seen.item()
-        if seen.mine is not None:
-            keeper.write_change(seen.mine.epoch, writes.upgrade_canceled)
+        if seen.held_lease is not None:
+            keeper.write_change(seen.held_lease.epoch, writes.upgrade_canceled)
         elif item is not None:
             keeper.write_without_holder(item, writes.upgrade_canceled(item))
         crash_point("upgrade-canceled-before-undo")
@@ -174,11 +174,11 @@ class UpgradeSteps:
         def undo(_: Progress) -> None:
             self._port.undo()
             crash_point("upgrade-undone-before-note")
-            self._upgrades.note(step="undone")
-            mine, server = context.keeper.mine(), context.ports.postgres.observe()
+            self._upgrades.save(step="undone")
+            held_lease, server = context.keeper.held_lease(), context.ports.postgres.observe()
             if (
-                mine
-                and mine.was_primary
+                held_lease
+                and held_lease.was_primary
                 and isinstance(server, Server)
                 and server.state is ServerState.STOPPED
             ):
@@ -205,7 +205,7 @@ class UpgradeSteps:
                 context.incarnation.end()
                 context.promotions.forget()
                 context.ports.state_files.forget(HALF_REWOUND)
-                self._upgrades.note("switch", step="switching", failure="")
+                self._upgrades.save("switch", step="switching", failure="")
             crash_point("upgrade-noted-before-switch")
             self._port.switch()
 

@@ -16,7 +16,7 @@ from failover_agent.errors import AgentError, PeerRefused, PeerSilent
 from failover_agent.runtime.commands.pending import Ticket
 from failover_agent.runtime.context import AgentContext
 
-LOOK_FIRST = "The command may still take effect. Check `failoverctl status` before you run it again."
+CHECK_STATUS_FIRST = "The command may still take effect. Check `failoverctl status` before you run it again."
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +24,7 @@ class CommandContext:
     """An operator request, with this node's view of the cluster when it arrived."""
 
     context: AgentContext
-    order: OperatorRequest
+    request: OperatorRequest
     seen: Snapshot | None  # input of the last decision; None: the agent has just started
     holder: str  # the lease holder, as last read
 
@@ -37,124 +37,124 @@ class Command(ABC):
     promotes = ""  # the argument that names the next primary
     within_s = 20.0  # time limit for the response
     again = False  # True: idempotent, so it can be resent
-    nobody: type[AgentError] = PeerRefused  # raised if no node can execute it at present
+    no_node_error: type[AgentError] = PeerRefused  # raised if no node can execute it at present
     silent: type[AgentError] = PeerSilent  # raised if the executing node does not respond
     in_a_pair = "See `failoverctl explain NotInAPair`."  # the hint, unless `works_in_a_pair`
 
     @abstractmethod
-    def does(self, order: OperatorRequest) -> str:
+    def does(self, request: OperatorRequest) -> str:
         """Return the action as a verb phrase that follows "cannot" in an error message."""
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: B027  # optional hook
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: B027  # optional hook
         """Validate the request before any node is contacted. Raises Impossible or ValueError."""
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        return bool(asked.context.keeper.mine())
+    def acts_here(self, call: CommandContext) -> bool:
+        return bool(call.context.keeper.held_lease())
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:
+    def acts_elsewhere(self, call: CommandContext) -> str:
         """Return the node to forward the request to, or "" if no node can execute it."""
-        return asked.holder
+        return call.holder
 
     @abstractmethod
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Execute the command on this node and block until it is done. Raises AgentError."""
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: B027  # likewise
         """Run the part of the command, if any, that must happen between two decisions of the loop."""
 
-    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # used by subclasses
+    def works_in_a_pair(self, request: OperatorRequest) -> bool:  # noqa: ARG002  # used by subclasses
         return True
 
-    def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # used by subclasses
+    def why_no_node(self, call: CommandContext) -> str:  # noqa: ARG002  # used by subclasses
         return "no primary currently holds the lease"
 
-    def when_silent(self, asked: CommandContext) -> str:  # noqa: ARG002  # likewise
+    def when_silent(self, call: CommandContext) -> str:  # noqa: ARG002  # likewise
         """Return the hint to show if the executing node does not respond."""
-        return LOOK_FIRST
+        return CHECK_STATUS_FIRST
 
-    def give(self, asked: CommandContext) -> dict[str, object]:
+    def give(self, call: CommandContext) -> dict[str, object]:
         """Execute the command here or forward it; return the result or the refusal."""
         try:
-            self._refuse_a_replica(asked)
-            self._refuse_in_a_pair(asked)
-            return self.carry_out(asked) if self.acts_here(asked) else self._pass_on(asked)
+            self._refuse_a_replica(call)
+            self._refuse_in_a_pair(call)
+            return self.execute(call) if self.acts_here(call) else self._pass_on(call)
         except AgentError as error:
-            return error.refusal(self.does(asked.order))
+            return error.refusal(self.does(call.request))
 
-    def _refuse_a_replica(self, asked: CommandContext) -> None:
-        name, members = asked.order.text(self.promotes), asked.context.settings.members()
+    def _refuse_a_replica(self, call: CommandContext) -> None:
+        name, members = call.request.text(self.promotes), call.context.settings.members()
         if any(member.replica and member.name == name for member in members):
             names = ", ".join(member.name for member in members if not member.replica)
             raise self.refused(
-                asked.order,
+                call.request,
                 f"{name} is a replica, which never becomes the primary",
                 expected=f"one of {names}",
                 hint=f"Nothing was changed. Name one of {names}.",
             )
 
-    def refuse_outside_pacemaker(self, asked: CommandContext) -> None:
+    def refuse_outside_pacemaker(self, call: CommandContext) -> None:
         """Refuse on a replica what must also be told to Pacemaker, which does not run there."""
-        item, settings = asked.seen.item() if asked.seen else None, asked.context.settings
+        item, settings = call.seen.item() if call.seen else None, call.context.settings
         if settings.me.replica and item and item.stack == "pacemaker":
             names = " or ".join(member.name for member in settings.others)
             raise self.refused(
-                asked.order,
-                f"{asked.context.me} is a replica, which does not run Pacemaker",
+                call.request,
+                f"{call.context.me} is a replica, which does not run Pacemaker",
                 expected=names,
                 hint=f"Nothing was changed. Run the command on {names}.",
             )
 
-    def _refuse_in_a_pair(self, asked: CommandContext) -> None:
-        item = asked.seen.item() if asked.seen else None
-        if item and item.pairing and item.is_paired and not self.works_in_a_pair(asked.order):
+    def _refuse_in_a_pair(self, call: CommandContext) -> None:
+        item = call.seen.item() if call.seen else None
+        if item and item.pairing and item.is_paired and not self.works_in_a_pair(call.request):
             raise self.refused(
-                asked.order,
+                call.request,
                 f"this cluster is paired with {item.pairing.partner}",
                 expected="a cluster without a partner",
                 hint=f"Nothing was changed. {self.in_a_pair}",
             )
 
-    def _pass_on(self, asked: CommandContext) -> dict[str, object]:
-        node = self.acts_elsewhere(asked)
-        if node in ("", asked.context.me):
+    def _pass_on(self, call: CommandContext) -> dict[str, object]:
+        node = self.acts_elsewhere(call)
+        if node in ("", call.context.me):
             raise self.refused(
-                asked.order,
-                self.why_nobody(asked),
+                call.request,
+                self.why_no_node(call),
                 expected="a node that can execute the command",
                 hint="Wait until `failoverctl status` shows a primary, then run the command again.",
-                error=self.nobody,
+                error=self.no_node_error,
             )
-        answer = asked.context.port_to(node).forward(node, asked.order, self.within_s, again=self.again)
+        answer = call.context.port_to(node).forward(node, call.request, self.within_s, again=self.again)
         if isinstance(answer, Unknown) or "ok" not in answer:
             why = answer.why if isinstance(answer, Unknown) else answer.get("why", "no reason given")
             raise self.refused(
-                asked.order,
+                call.request,
                 f"{node} must execute the command but does not answer ({why})",
                 expected=f"a response from {node}",
-                hint=self.when_silent(asked),
+                hint=self.when_silent(call),
                 error=self.silent,
             )
         return dict(answer)
 
     def refused(
         self,
-        order: OperatorRequest,
+        request: OperatorRequest,
         why: str,
         *,
         expected: str,
         hint: str,
         error: type[AgentError] = PeerRefused,
     ) -> AgentError:
-        does = self.does(order)
+        does = self.does(request)
         return error(f"cannot {does}: {why}", hint=hint, object=does, value=why, expected=expected)
 
-    def wait_for_round(self, asked: CommandContext, within_s: float, late: AgentError) -> Ticket:
+    def wait_for_round(self, call: CommandContext, within_s: float, late: AgentError) -> Ticket:
         """Queue the request for the loop (`in_round` or a rule) and wait. Raises AgentError if refused."""
-        context, order = asked.context, asked.order
-        ticket = context.pending.place(order)
+        context, request = call.context, call.request
+        ticket = context.pending.place(request)
         if ticket is None:
             raise self.refused(
-                order,
+                request,
                 "another command of this kind is in progress",
                 expected="one at a time",
                 hint="Wait until `failoverctl status` shows that it has finished.",
@@ -168,19 +168,19 @@ class Command(ABC):
         return ticket
 
 
-def member(order: OperatorRequest, word: str, members: Collection[str]) -> str:
+def member(request: OperatorRequest, word: str, members: Collection[str]) -> str:
     """Return the node named by argument `word`. Raises Impossible if it is not a cluster member."""
-    name = order.text(word)
+    name = request.text(word)
     if name not in members:
         raise impossible(f"node {name!r}", "no member has that name", f"one of {', '.join(sorted(members))}")
     return name
 
 
-def log_order(context: AgentContext, order: OperatorRequest, epoch: int) -> None:
+def log_request(context: AgentContext, request: OperatorRequest, epoch: int) -> None:
     """Log who ordered a change of primary and why, before it is carried out. `epoch` is the one to end."""
-    words = {word: order.text(word) for word in ("by", "reason", "to")}
+    words = {word: request.text(word) for word in ("by", "reason", "to")}
     at = round(context.ports.clock.wall(), 4)
-    context.journal.event("order", kind=order.kind, **words, epoch=epoch, at=at)
+    context.journal.event("order", kind=request.kind, **words, epoch=epoch, at=at)
 
 
 def impossible(object: str, value: str, expected: str) -> Impossible:

@@ -10,14 +10,16 @@ from failover_agent.runtime.commands.unfence import Unfence
 class ConfirmFenced(Unfence):
     kind = "confirm-fenced"
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"mark {order.text('name')} as fenced"
+    def does(self, request: OperatorRequest) -> str:
+        return f"mark {request.text('name')} as fenced"
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        self.refuse_outside_pacemaker(asked)
-        context, name = asked.context, asked.order.text("name")
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        self.refuse_outside_pacemaker(call)
+        context, name = call.context, call.request.text("name")
         # While Pacemaker waits for the fence, it lets no node take the lease.
-        by_pacemaker = context.pacemaker.decides() and not context.fencer.waits_for(context.keeper.mine())
+        by_pacemaker = context.pacemaker.decides() and not context.fencer.waits_for(
+            context.keeper.held_lease()
+        )
         answer = (context.pacemaker_fence if by_pacemaker else context.fencer).confirm(name)
         context.wake()
         return answer

@@ -21,56 +21,56 @@ class DelayedRestore(Command):
     kind = "go-back"
     within_s = 8.0
     again = True
-    nobody = RestoreRefused
+    no_node_error = RestoreRefused
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"restore to {order.text('until') or 'the target time'}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"restore to {request.text('until') or 'the target time'}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        member(order, "by", members)
-        if True not in (order.words.get("look"), order.words.get("carry_over")):
-            _wanted(order)
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        member(request, "by", members)
+        if True not in (request.words.get("look"), request.words.get("carry_over")):
+            _wanted(request)
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        return self.acts_elsewhere(asked) == asked.context.me
+    def acts_here(self, call: CommandContext) -> bool:
+        return self.acts_elsewhere(call) == call.context.me
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:
-        return asked.order.text("by")
+    def acts_elsewhere(self, call: CommandContext) -> str:
+        return call.request.text("by")
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Return the current progress without waiting."""
-        context, order = asked.context, asked.order
-        if order.words.get("carry_over") is True:
-            return {"ok": True, **context.restores.roles.note}
-        if order.words.get("look") is True:
+        context, request = call.context, call.request
+        if request.words.get("carry_over") is True:
+            return {"ok": True, **context.restores.roles.saved}
+        if request.words.get("look") is True:
             replayed = context.ports.in_place_restore.replayed()
             left = max(replayed.left_bytes, _behind_the_primary(context))
             position = {"replayed_lsn": replayed.lsn, "received_lsn": replayed.lsn + replayed.left_bytes}
             return {"ok": True, "replayed_until": replayed.until, "left_bytes": left, **position}
-        wanted, known = _wanted(order), context.restores.order
+        wanted, known = _wanted(request), context.restores.request
         if known is None or known.ordered_at != wanted.ordered_at:
-            known = self._begin(asked, wanted)
+            known = self._begin(call, wanted)
         context.restores.record_contact()
         if known.step in ("refused", "given up"):
-            raise self._no(order, known.why or "the standby is following the primary again")
+            raise self._no(request, known.why or "the standby is following the primary again")
         return {"ok": True, "step": known.step}
 
-    def _begin(self, asked: CommandContext, wanted: Restoring) -> Restoring:
-        context = asked.context
+    def _begin(self, call: CommandContext, wanted: Restoring) -> Restoring:
+        context = call.context
         if why := _why_not(context):
-            raise self._no(asked.order, why)
+            raise self._no(call.request, why)
         replayed = context.ports.in_place_restore.replayed()
         by_time = replayed.until >= datetime.fromisoformat(wanted.until).timestamp()
         if replayed.lsn > wanted.end_lsn if wanted.end_lsn else by_time:
-            raise self._no(asked.order, f"{context.me} has already replayed past the target time")
+            raise self._no(call.request, f"{context.me} has already replayed past the target time")
         begun = context.restores.take(wanted.but(step="files", whole_before=replayed.whole_before))
         context.restores.record_contact()  # before the first round checks for a timeout
         context.wake()
         return begun
 
-    def _no(self, order: OperatorRequest, why: str) -> RestoreRefused:
+    def _no(self, request: OperatorRequest, why: str) -> RestoreRefused:
         error = self.refused(
-            order,
+            request,
             why,
             expected="a standby that has not yet replayed past the target time",
             hint="Run the command again; it will restore from a backup instead.",
@@ -80,10 +80,10 @@ class DelayedRestore(Command):
         return error
 
 
-def _wanted(order: OperatorRequest) -> Restoring:
+def _wanted(request: OperatorRequest) -> Restoring:
     """Parse the restore request. Raises Impossible."""
     try:
-        wanted = from_plain(order.words)
+        wanted = from_plain(request.words)
         datetime.fromisoformat(wanted.until)
     except (TypeError, ValueError) as error:
         raise impossible("restore request", str(error), "a request from the primary's agent") from error
@@ -94,18 +94,18 @@ def _behind_the_primary(context: AgentContext) -> int:
     """Return the replay lag in bytes, including WAL that this node has not received yet."""
     servers = (h.report.server for h in context.peer_reports() if h.report.holds_lease)
     end = max((s.received_lsn for s in servers if isinstance(s, Server)), default=0)
-    mine = context.ports.postgres.observe()
-    return max(0, end - mine.replayed_lsn) if isinstance(mine, Server) else 0
+    local = context.ports.postgres.observe()
+    return max(0, end - local.replayed_lsn) if isinstance(local, Server) else 0
 
 
 def _why_not(context: AgentContext) -> str:
-    server, order = context.ports.postgres.observe(), context.restores.order
+    server, restoring = context.ports.postgres.observe(), context.restores.request
     if not context.settings.replay_delay_min:
         return f"{context.me} is not a delayed standby"
     if not isinstance(server, Server) or server.state is not ServerState.STANDBY:
         return f"{context.me} is not a running standby"
-    if order is not None and not order.is_over:
-        return f"{context.me} is already being restored to {order.until}"
+    if restoring is not None and not restoring.is_over:
+        return f"{context.me} is already being restored to {restoring.until}"
     if job := context.jobs.doing():
         return f"a background job is running on {context.me}: {job}"
     return ""

@@ -44,53 +44,53 @@ class Drain(Command):
     kind = "drain"
     only_here = True
 
-    def does(self, order: OperatorRequest) -> str:
-        return "undrain this node" if order.words.get("end") else "drain this node"
+    def does(self, request: OperatorRequest) -> str:
+        return "undrain this node" if request.words.get("end") else "drain this node"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # names no node
-        _timeout_s(order)
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # names no node
+        _timeout_s(request)
 
-    def acts_here(self, asked: CommandContext) -> bool:  # noqa: ARG002  # any node
+    def acts_here(self, call: CommandContext) -> bool:  # noqa: ARG002  # any node
         return True
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        context, order = asked.context, asked.order
-        if order.words.get("end"):
-            changed = context.drain.end(because=f"ordered by {order.text('by')}")
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        context, request = call.context, call.request
+        if request.words.get("end"):
+            changed = context.drain.end(because=f"ordered by {request.text('by')}")
             _ask_holder(context)  # so that it need not wait for its next poll
             return {"ok": True, "node": context.me, "drained": False, "changed": changed}
-        force = order.words.get("force") is True
-        if context.keeper.mine() is not None:
-            raise self._no(order, "it is the primary", "Run `failoverctl switchover` first.")
+        force = request.words.get("force") is True
+        if context.keeper.held_lease() is not None:
+            raise self._no(request, "it is the primary", "Run `failoverctl switchover` first.")
         if not force:
-            self._refuse_if_needed(order, _ask_holder(context))
-        changed = context.drain.begin(order.text("by"))
-        found = self._wait(context, order, force)
+            self._refuse_if_needed(request, _ask_holder(context))
+        changed = context.drain.begin(request.text("by"))
+        found = self._wait(context, request, force)
         context.journal.event("drained", left_sync_set=found.left_sync_set, staying=",".join(found.staying))
-        told = {"left_sync_set": found.left_sync_set, "endpoints_left_here": list(found.staying)}
-        return {"ok": True, "node": context.me, "drained": True, "changed": changed, **told}
+        result = {"left_sync_set": found.left_sync_set, "endpoints_left_here": list(found.staying)}
+        return {"ok": True, "node": context.me, "drained": True, "changed": changed, **result}
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:
-        if context.drain.is_on and seen.mine is not None and seen.state() is ServerState.PRIMARY:
+        if context.drain.is_on and seen.held_lease is not None and seen.state() is ServerState.PRIMARY:
             try:
                 context.drain.end(because="this node has become the primary")
             except AgentError as error:
                 context.journal.problem("ending the drain", error)
 
-    def _refuse_if_needed(self, order: OperatorRequest, found: Reliance | Unknown) -> None:
+    def _refuse_if_needed(self, request: OperatorRequest, found: Reliance | Unknown) -> None:
         if isinstance(found, Unknown):
             hint = "Nothing was changed. Run it again when `failoverctl status` shows a node `running`."
-            raise self._no(order, found.why, hint)
+            raise self._no(request, found.why, hint)
         if found.needed:
             raise self._no(
-                order,
+                request,
                 "the mode is strict and no other standby can acknowledge commits",
                 "Start or undrain another standby, or run `failoverctl config --mode quorum`. With --force"
                 " only the readers move, and commits block while this node is down.",
             )
 
-    def _wait(self, context: AgentContext, order: OperatorRequest, force: bool) -> Reliance:
-        clock, timeout_s = context.ports.clock, _timeout_s(order)
+    def _wait(self, context: AgentContext, request: OperatorRequest, force: bool) -> Reliance:
+        clock, timeout_s = context.ports.clock, _timeout_s(request)
         began = clock.now()
         while True:
             found = _ask_holder(context)
@@ -99,23 +99,23 @@ class Drain(Command):
             if isinstance(found, Reliance) and not awaited and waited_s >= min(HEALTH_CHECKS_S, timeout_s):
                 return found
             if not context.drain.is_on:
-                raise self._no(order, "the drain was ended meanwhile", "Check `failoverctl status`.")
+                raise self._no(request, "the drain was ended meanwhile", "Check `failoverctl status`.")
             if waited_s >= timeout_s:
                 raise self._no(
-                    order,
+                    request,
                     f"after {timeout_s:g} s, {awaited}",
                     "The drain continues. Check `failoverctl status`, then run `failoverctl drain` again to"
                     " wait for it, or `failoverctl undrain`.",
                 )
             clock.wait(threading.Event(), ASK_S)
 
-    def _no(self, order: OperatorRequest, why: str, hint: str) -> AgentError:
+    def _no(self, request: OperatorRequest, why: str, hint: str) -> AgentError:
         expected = "a standby that no commit and no endpoint relies on"
-        return self.refused(order, why, expected=expected, hint=hint, error=DrainRefused)
+        return self.refused(request, why, expected=expected, hint=hint, error=DrainRefused)
 
 
-def _timeout_s(order: OperatorRequest) -> float:
-    value = order.words.get("timeout_s", 30.0)
+def _timeout_s(request: OperatorRequest) -> float:
+    value = request.words.get("timeout_s", 30.0)
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value <= LONGEST_S:
         raise ValueError(f"timeout_s must be a number above 0 and at most {LONGEST_S:g}")
     return value
@@ -134,9 +134,9 @@ def _ask_holder(context: AgentContext) -> Reliance | Unknown:
         return Unknown(f"the primary {holder} does not answer ({answer.why})")
     if not answer.get("ok"):
         return Unknown(f"the agent on {holder} refuses, and may need an upgrade ({answer.get('why')})")
-    if (heard := context.ask(holder)) is None:
+    if (peer := context.ask(holder)) is None:
         return Unknown(f"the primary {holder} does not answer")
-    zones = {led.vip: led.zones for led in heard.report.led}
+    zones = {plan.vip: plan.zones for plan in peer.report.routes}
     moving, staying = [], []
     for endpoint in (e for e in context.settings.endpoints if e.leads_to != "primary"):
         here = [zone for zone in zones.get(endpoint.vip, ()) if zone.node == context.me]

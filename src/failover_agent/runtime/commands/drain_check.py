@@ -16,21 +16,21 @@ class DrainCheck(Command):
     within_s = 2.0
     again = True
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"check the drain of {order.text('name')}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"check the drain of {request.text('name')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        member(order, "name", members)
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        member(request, "name", members)
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        context, name = asked.context, asked.order.text("name")
-        heard, mine = context.ask(name), context.keeper.mine()
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        context, name = call.context, call.request.text("name")
+        peer, held_lease = context.ask(name), context.keeper.held_lease()
         context.wake()
-        mode = mine.item.mode if mine is not None else ""
+        mode = held_lease.item.mode if held_lease is not None else ""
         has_left = mode == "async" or context.sync_set.has_drained(name)
         return {
             "ok": True,
-            "left_sync_set": has_left and heard is not None and heard.report.drained,
+            "left_sync_set": has_left and peer is not None and peer.report.drained,
             "needed": mode == "strict" and not _others_suffice(context, name),
         }
 
@@ -44,7 +44,7 @@ def _others_suffice(context: AgentContext, name: str) -> bool:
 
 def _can_acknowledge(report: NodeReport) -> bool:
     streams = isinstance(report.server, Server) and report.server.streaming
-    return streams and not report.drained and (report.stands_back or not report.nofailover)
+    return streams and not report.drained and (report.in_cooldown or not report.nofailover)
 
 
 COMMAND = DrainCheck()

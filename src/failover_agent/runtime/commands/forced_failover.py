@@ -10,12 +10,12 @@ from failover_agent.core.model import Unknown
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import PeerRefused, StoreUnreachable
-from failover_agent.runtime.commands.command import Command, CommandContext, log_order, member
+from failover_agent.runtime.commands.command import Command, CommandContext, log_request, member
 from failover_agent.runtime.context import AgentContext
 
-NOTE = "loss#"  # key prefix in the lease store, followed by the abandoned epoch
+RECORD_PREFIX = "loss#"  # key prefix in the lease store, followed by the abandoned epoch
 SERVES_S = 60.0  # for the claim, the remaining replay and the promotion
-LOOK_S = 0.05
+POLL_S = 0.05
 _HINT = "Nothing was changed. `failoverctl status` shows which node is the primary."
 
 
@@ -24,38 +24,38 @@ class Failover(Command):
     promotes = "to"
     within_s = 100.0
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"fail over to {order.text('to')}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"fail over to {request.text('to')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        member(order, "to", members)
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        member(request, "to", members)
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        return self.acts_elsewhere(asked) == asked.context.me
+    def acts_here(self, call: CommandContext) -> bool:
+        return self.acts_elsewhere(call) == call.context.me
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:
-        return asked.order.text("to")
+    def acts_elsewhere(self, call: CommandContext) -> str:
+        return call.request.text("to")
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        return failover(asked.context, asked.seen, asked.order)
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        return failover(call.context, call.seen, call.request)
 
 
-def failover(context: AgentContext, seen: Snapshot | None, order: OperatorRequest) -> dict[str, object]:
+def failover(context: AgentContext, seen: Snapshot | None, request: OperatorRequest) -> dict[str, object]:
     """Fail over to this node. Without `accept_loss`, only report what could be lost."""
     if seen is None:
         raise _refused(context, "the agent has just started", hint="Run the command again in a few seconds.")
     if why := refusal(seen):
         raise _refused(context, why, hint=_HINT)
     lost = loss(seen)
-    told: dict[str, object] = {
+    result: dict[str, object] = {
         "target": context.me,
-        "lost": {**lost.told(), "bytes": lost.bytes},
+        "lost": {**lost.as_record(), "bytes": lost.bytes},
         "waits_for": waits_for(seen),
     }
-    if order.words.get("accept_loss") is not True:
-        return {"ok": True, "done": False, **told}
-    log_order(context, order, lost.epoch)
-    _note(context, lost)
+    if request.words.get("accept_loss") is not True:
+        return {"ok": True, "done": False, **result}
+    log_request(context, request, lost.epoch)
+    _record_loss(context, lost)
     try:
         context.pending.accepted_loss = lost.epoch
         context.wake()
@@ -63,14 +63,14 @@ def failover(context: AgentContext, seen: Snapshot | None, order: OperatorReques
             epoch = _wait_until_serving(context, lost.epoch)
     finally:
         context.pending.accepted_loss = 0
-    return {"ok": True, "done": True, "epoch": epoch, **told}
+    return {"ok": True, "done": True, "epoch": epoch, **result}
 
 
-def _note(context: AgentContext, lost: Loss) -> None:
+def _record_loss(context: AgentContext, lost: Loss) -> None:
     """Record the accepted loss before the claim, so that the record survives a crash of this node."""
     answer = context.ports.store.put_record(
-        f"{NOTE}{lost.epoch}",
-        {"node": context.me, "at": str(round(context.ports.clock.wall())), **lost.told()},
+        f"{RECORD_PREFIX}{lost.epoch}",
+        {"node": context.me, "at": str(round(context.ports.clock.wall())), **lost.as_record()},
     )
     if isinstance(answer, Unknown):
         raise StoreUnreachable.about(
@@ -79,7 +79,7 @@ def _note(context: AgentContext, lost: Loss) -> None:
             expected="a confirmed write before any data is lost",
             hint="Nothing was changed. Run the command again once DynamoDB answers.",
         )
-    context.journal.event("loss-accepted", **lost.told())
+    context.journal.event("loss-accepted", **lost.as_record())
 
 
 def _wait_until_serving(context: AgentContext, after: int) -> int:
@@ -89,7 +89,7 @@ def _wait_until_serving(context: AgentContext, after: int) -> int:
         epoch = context.keeper.serving_epoch()
         if epoch > after and context.keeper.holds(epoch):
             return epoch
-        clock.wait(threading.Event(), LOOK_S)
+        clock.wait(threading.Event(), POLL_S)
     raise PeerRefused.about(
         f"failover to {context.me}",
         value=f"the node is not serving clients after {SERVES_S:g} s",

@@ -14,45 +14,45 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError
 from failover_agent.runtime.commands.command import Command, CommandContext
 
-ORDER_S = 15.0  # allows for a brief DynamoDB outage
+TIMEOUT_S = 15.0  # allows for a brief DynamoDB outage
 
 
 class LeaseChange(Command):
     again = True
 
     @abstractmethod
-    def needs_a_holder(self, order: OperatorRequest) -> bool:
+    def needs_a_holder(self, request: OperatorRequest) -> bool:
         """True if only the lease holder may make this change."""
 
     @abstractmethod
-    def late(self, order: OperatorRequest, why: str) -> AgentError:
+    def late(self, request: OperatorRequest, why: str) -> AgentError:
         """Return the error for a write that was not confirmed."""
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        if asked.context.keeper.mine():
+    def acts_here(self, call: CommandContext) -> bool:
+        if call.context.keeper.held_lease():
             return True
-        return not self.needs_a_holder(asked.order) and not self.why_nobody(asked)
+        return not self.needs_a_holder(call.request) and not self.why_no_node(call)
 
-    def why_nobody(self, asked: CommandContext) -> str:
+    def why_no_node(self, call: CommandContext) -> str:
         """Return why this node cannot make the change without holding the lease, or "" if it can."""
-        if asked.seen is None:
-            return f"the agent on {asked.context.me} has just started"
-        return why_not_write_here(asked.seen) or (
-            "no node holds the lease" if self.needs_a_holder(asked.order) else ""
+        if call.seen is None:
+            return f"the agent on {call.context.me} has just started"
+        return why_not_write_here(call.seen) or (
+            "no node holds the lease" if self.needs_a_holder(call.request) else ""
         )
 
-    def not_seen(self, order: OperatorRequest) -> AgentError:
-        return self.late(order, f"the lease update was not confirmed within {ORDER_S:g} s")
+    def not_seen(self, request: OperatorRequest) -> AgentError:
+        return self.late(request, f"the lease update was not confirmed within {TIMEOUT_S:g} s")
 
-    def ended_item(self, asked: CommandContext) -> LeaseItem:
+    def ended_item(self, call: CommandContext) -> LeaseItem:
         """Return the item of a lease that has expired or was released."""
-        assert asked.seen is not None, "called only after the lease has ended"
-        assert isinstance(asked.seen.lease, LeaseSeen), "called only after the lease has ended"
-        return asked.seen.lease.item
+        assert call.seen is not None, "called only after the lease has ended"
+        assert isinstance(call.seen.lease, LeaseSeen), "called only after the lease has ended"
+        return call.seen.lease.item
 
-    def write_without_holder(self, asked: CommandContext, old: LeaseItem, new: LeaseItem) -> None:
+    def write_without_holder(self, call: CommandContext, old: LeaseItem, new: LeaseItem) -> None:
         """Update a lease that has no holder. Raises AgentError if the write is not confirmed."""
-        outcome = asked.context.keeper.write_without_holder(old, new)
+        outcome = call.context.keeper.write_without_holder(old, new)
         if not isinstance(outcome, WriteAccepted):
             why = outcome.why if isinstance(outcome, Unknown) else "it was changed concurrently"
-            raise self.late(asked.order, f"the lease has no holder and could not be updated: {why}")
+            raise self.late(call.request, f"the lease has no holder and could not be updated: {why}")

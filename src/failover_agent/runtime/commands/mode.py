@@ -19,37 +19,37 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, ModeRefused, PeerRefused
 from failover_agent.killpoints import crash_point
-from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, impossible
+from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, Command, CommandContext, impossible
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.lease.state import SyncSetChange
 
-ORDER_S = 15.0  # allows for a brief DynamoDB outage; the command does not wait for standbys
+TIMEOUT_S = 15.0  # allows for a brief DynamoDB outage; the command does not wait for standbys
 
 
 class SwitchMode(Command):
     kind = "mode"
     again = True
-    nobody = ModeRefused
+    no_node_error = ModeRefused
     silent = PeerRefused
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"switch to mode {order.text('mode')}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"switch to mode {request.text('mode')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
-        if order.text("mode") not in get_args(Mode):
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
+        if request.text("mode") not in get_args(Mode):
             known = ", ".join(get_args(Mode))
-            raise impossible(f"mode {order.text('mode')!r}", "unknown mode", f"one of {known}")
+            raise impossible(f"mode {request.text('mode')!r}", "unknown mode", f"one of {known}")
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Switch the mode; the result includes the previous one."""
-        mode, context = _mode(asked.order), asked.context
+        mode, context = _mode(call.request), call.context
         late = ModeRefused.about(
             "replication mode in the lease",
-            value=f"the change to {mode} was not confirmed within {ORDER_S:g} s",
+            value=f"the change to {mode} was not confirmed within {TIMEOUT_S:g} s",
             expected=mode,
-            hint=LOOK_FIRST,
+            hint=CHECK_STATUS_FIRST,
         )
-        before = self.wait_for_round(asked, ORDER_S, late).before or mode
+        before = self.wait_for_round(call, TIMEOUT_S, late).before or mode
         return {"ok": True, "mode": mode, "before": before, "changed": before != mode, "holder": context.me}
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:
@@ -57,36 +57,38 @@ class SwitchMode(Command):
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
-        mine, mode = context.keeper.mine(), _mode(ticket.order)
-        if mine is None:
-            context.pending.close(ticket, error=self._not_by(ticket.order, context.me, "lost the lease"))
-        elif mine.item.follows and (own := mine.item.pairing):  # it applies once this cluster writes
+        held_lease, mode = context.keeper.held_lease(), _mode(ticket.request)
+        if held_lease is None:
+            context.pending.close(ticket, error=self._not_by(ticket.request, context.me, "lost the lease"))
+        elif held_lease.item.follows and (
+            own := held_lease.item.pairing
+        ):  # it applies once this cluster writes
             ticket.before = ticket.before or own.mode
             if own.mode == mode:
                 context.pending.close(ticket)
-            elif context.keeper.write_change(mine.epoch, lambda item: resuming(item, mode)):
+            elif context.keeper.write_change(held_lease.epoch, lambda item: resuming(item, mode)):
                 context.wake()
-        elif mine.item.mode == mode:
+        elif held_lease.item.mode == mode:
             context.pending.close(ticket)
-        elif not (mine.was_primary or i_am_primary(seen)):  # a primary waiting for standbys may switch
+        elif not (held_lease.was_primary or i_am_primary(seen)):  # a primary waiting for standbys may switch
             # A holder that is still replaying would make itself the only claimant. If it then failed,
             # the previous primary, which has every acknowledged commit, could not take over.
             why = "is still being promoted"
-            context.pending.close(ticket, error=self._not_by(ticket.order, context.me, why))
+            context.pending.close(ticket, error=self._not_by(ticket.request, context.me, why))
         elif refused := _why_not(seen, mode, context.settings.most_members):
             context.pending.close(ticket, error=refused)
         else:
-            ticket.before = mine.item.mode
-            sync, may_claim = switched(mine.item, mode, context.me)
-            if context.keeper.write_sync(mine.epoch, SyncSetChange(sync, may_claim, mode)):
+            ticket.before = held_lease.item.mode
+            sync, may_claim = switched(held_lease.item, mode, context.me)
+            if context.keeper.write_sync(held_lease.epoch, SyncSetChange(sync, may_claim, mode)):
                 crash_point("switched-before-sync")
                 context.journal.event("mode", mode=mode, before=ticket.before, version=sync.version)
                 context.pending.close(ticket)
                 context.wake()  # the sync set follows at once; the keeper resolves an unanswered write
 
-    def _not_by(self, order: OperatorRequest, me: str, why: str) -> AgentError:
+    def _not_by(self, request: OperatorRequest, me: str, why: str) -> AgentError:
         return self.refused(
-            order,
+            request,
             f"{me} {why}",
             expected="a primary that holds the lease",
             hint="Wait until `failoverctl status` shows a node `running`, then run the command again.",
@@ -94,8 +96,8 @@ class SwitchMode(Command):
         )
 
 
-def _mode(order: OperatorRequest) -> Mode:
-    return cast(Mode, order.text("mode"))
+def _mode(request: OperatorRequest) -> Mode:
+    return cast(Mode, request.text("mode"))
 
 
 def _why_not(seen: Snapshot, mode: Mode, most_members: int) -> ModeRefused | None:

@@ -16,7 +16,7 @@ from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import AgentError, PauseRefused
 from failover_agent.runtime.commands.command import CommandContext, impossible
-from failover_agent.runtime.commands.lease_change import ORDER_S, LeaseChange
+from failover_agent.runtime.commands.lease_change import TIMEOUT_S, LeaseChange
 from failover_agent.runtime.commands.pending import Ticket
 from failover_agent.runtime.context import AgentContext
 
@@ -25,81 +25,81 @@ _AGAIN = "Check `failoverctl status`, then run the command again; it is safe to 
 
 class Pause(LeaseChange):
     kind = "pause"
-    nobody = PauseRefused
+    no_node_error = PauseRefused
     silent = PauseRefused
 
-    def does(self, order: OperatorRequest) -> str:
-        return "pause failover" if _pauses(order) else "resume failover"
+    def does(self, request: OperatorRequest) -> str:
+        return "pause failover" if _pauses(request) else "resume failover"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
-        said = order.words.get("pause")
-        if not isinstance(said, bool):
-            raise impossible("pause", repr(said), "true, or false to resume")
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
+        value = request.words.get("pause")
+        if not isinstance(value, bool):
+            raise impossible("pause", repr(value), "true, or false to resume")
 
-    def needs_a_holder(self, order: OperatorRequest) -> bool:
-        return _pauses(order)
+    def needs_a_holder(self, request: OperatorRequest) -> bool:
+        return _pauses(request)
 
-    def when_silent(self, asked: CommandContext) -> str:
-        if _pauses(asked.order):
+    def when_silent(self, call: CommandContext) -> str:
+        if _pauses(call.request):
             return _AGAIN
-        ttl_s = max(asked.context.settings.timings.ttl_s, RESTART_TTL_S)  # its agent may be restarting (L8)
+        ttl_s = max(call.context.settings.timings.ttl_s, RESTART_TTL_S)  # its agent may be restarting (L8)
         return f"Once its lease has expired (at most {ttl_s:g} s), run `failoverctl resume` again here."
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Pause or resume, and set Pacemaker's maintenance mode to match if Pacemaker is in charge.
 
         The lease is written first, so that a failed pause cannot leave Pacemaker in maintenance mode unseen.
         """
-        context = asked.context
-        answer = self._write(asked) if context.keeper.mine() else self._execute_without_holder(asked)
-        context.pacemaker.set_maintenance_mode(_pauses(asked.order))
+        context = call.context
+        answer = self._write(call) if context.keeper.held_lease() else self._execute_without_holder(call)
+        context.pacemaker.set_maintenance_mode(_pauses(call.request))
         return answer
 
-    def _write(self, asked: CommandContext) -> dict[str, object]:
-        ticket = self.wait_for_round(asked, ORDER_S, self.not_seen(asked.order))
-        return self.answer(ticket, asked.context.me)
+    def _write(self, call: CommandContext) -> dict[str, object]:
+        ticket = self.wait_for_round(call, TIMEOUT_S, self.not_seen(call.request))
+        return self.answer(ticket, call.context.me)
 
     def answer(self, ticket: Ticket, holder: str) -> dict[str, object]:
         since = str(ticket.result)
         before = since if ticket.before is None else ticket.before
-        return _told(_pauses(ticket.order), since, before) | {"holder": holder}
+        return _response(_pauses(ticket.request), since, before) | {"holder": holder}
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: ARG002  # inherited
         """Write the change as the holder, retrying each round until the outcome is known."""
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
-        mine, pause = context.keeper.mine(), _pauses(ticket.order)
-        if mine is None:
-            context.pending.close(ticket, error=self.late(ticket.order, f"{context.me} lost the lease"))
-        elif bool(mine.item.paused) == pause:
-            context.pending.close(ticket, mine.item.paused)
+        held_lease, pause = context.keeper.held_lease(), _pauses(ticket.request)
+        if held_lease is None:
+            context.pending.close(ticket, error=self.late(ticket.request, f"{context.me} lost the lease"))
+        elif bool(held_lease.item.paused) == pause:
+            context.pending.close(ticket, held_lease.item.paused)
         else:
-            ticket.before = mine.item.paused
+            ticket.before = held_lease.item.paused
             since = _utc(context.ports.clock.wall()) if pause else ""
-            if context.keeper.write_pause(mine.epoch, since):
+            if context.keeper.write_pause(held_lease.epoch, since):
                 context.journal.event("paused" if pause else "resumed", by=context.me, before=ticket.before)
                 context.pending.close(ticket, since)
                 context.wake()
 
-    def _execute_without_holder(self, asked: CommandContext) -> dict[str, object]:
-        self.refuse_outside_pacemaker(asked)
-        context, old = asked.context, self.ended_item(asked)
+    def _execute_without_holder(self, call: CommandContext) -> dict[str, object]:
+        self.refuse_outside_pacemaker(call)
+        context, old = call.context, self.ended_item(call)
         if old.paused:
-            self.write_without_holder(asked, old, with_pause(old, ""))
+            self.write_without_holder(call, old, with_pause(old, ""))
             context.journal.event("resumed", by=context.me, before=old.paused)
             context.wake()
-        return _told(False, "", old.paused) | {"holder": ""}
+        return _response(False, "", old.paused) | {"holder": ""}
 
-    def late(self, order: OperatorRequest, why: str) -> AgentError:
-        return self.refused(order, why, expected="an updated lease", hint=_AGAIN, error=PauseRefused)
-
-
-def _pauses(order: OperatorRequest) -> bool:
-    return order.words.get("pause") is True
+    def late(self, request: OperatorRequest, why: str) -> AgentError:
+        return self.refused(request, why, expected="an updated lease", hint=_AGAIN, error=PauseRefused)
 
 
-def _told(pause: bool, since: str, before: str) -> dict[str, object]:
+def _pauses(request: OperatorRequest) -> bool:
+    return request.words.get("pause") is True
+
+
+def _response(pause: bool, since: str, before: str) -> dict[str, object]:
     return {
         "ok": True,
         "paused": pause,

@@ -14,7 +14,7 @@ from failover_agent.errors import AgentError
 class Ticket:
     """Handle that the requester waits on. `done` is set once the request is executed or refused."""
 
-    order: OperatorRequest
+    request: OperatorRequest
     number: int
     done: threading.Event = field(default_factory=threading.Event)
     before: str | None = None  # the value in the lease when the change was sent
@@ -31,13 +31,13 @@ class Pending:
         self._number = 0
         self.accepted_loss = 0  # during a forced failover: the epoch that the operator abandoned
 
-    def place(self, order: OperatorRequest) -> Ticket | None:
+    def place(self, request: OperatorRequest) -> Ticket | None:
         """Queue a request. Return None if one of the same kind is in progress."""
         with self._lock:
-            if order.kind in self._open:
+            if request.kind in self._open:
                 return None
             self._number += 1
-            ticket = self._open[order.kind] = Ticket(order, self._number)
+            ticket = self._open[request.kind] = Ticket(request, self._number)
             return ticket
 
     def open(self, kind: str) -> Ticket | None:
@@ -51,13 +51,13 @@ class Pending:
 
     def withdraw(self, ticket: Ticket) -> None:
         with self._lock:
-            if self._open.get(ticket.order.kind) is ticket:
-                del self._open[ticket.order.kind]
+            if self._open.get(ticket.request.kind) is ticket:
+                del self._open[ticket.request.kind]
 
     def switchover(self) -> SwitchoverRequest | None:
         """Return the pending switchover in the form that the rules use."""
         ticket = self.open("switchover")
-        return SwitchoverRequest(ticket.number, ticket.order.text("to")) if ticket else None
+        return SwitchoverRequest(ticket.number, ticket.request.text("to")) if ticket else None
 
     def answer_switchover(self, number: int, result: object = None, error: AgentError | None = None) -> None:
         """Deliver the result of switchover `number`, if its requester is still waiting."""

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import RegionRefused
-from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, impossible
+from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, Command, CommandContext, impossible
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.regions import membership, switching
 from failover_agent.runtime.regions.steps import Step, Steps
@@ -19,7 +19,7 @@ from failover_agent.runtime.regions.steps import Step, Steps
 STEPS: dict[str, tuple[str, Steps]] = {
     "attach": ("attach the partner", membership.attach),
     "detach": ("detach this cluster", membership.detach),
-    "permission": ("tell the write permission", lambda step: step.regions.told_permission()),
+    "permission": ("tell the write permission", lambda step: step.regions.report_permission()),
     "switchover": ("switch over to the other region", switching.switch_over),
     "takeover": ("take over from the partner", switching.take_over),
 }
@@ -28,43 +28,43 @@ STEPS: dict[str, tuple[str, Steps]] = {
 class Region(Command):
     kind = "region"
     within_s = 100.0
-    nobody = RegionRefused
+    no_node_error = RegionRefused
 
-    def does(self, order: OperatorRequest) -> str:
-        return STEPS[order.text("step")][0]
+    def does(self, request: OperatorRequest) -> str:
+        return STEPS[request.text("step")][0]
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
-        if order.text("step") not in STEPS:
-            raise impossible("step", repr(order.text("step")), f"one of {', '.join(STEPS)}")
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
+        if request.text("step") not in STEPS:
+            raise impossible("step", repr(request.text("step")), f"one of {', '.join(STEPS)}")
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        return asked.order.text("step") == "permission" or super().acts_here(asked)
+    def acts_here(self, call: CommandContext) -> bool:
+        return call.request.text("step") == "permission" or super().acts_here(call)
 
-    def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # inherited
+    def why_no_node(self, call: CommandContext) -> str:  # noqa: ARG002  # inherited
         return "no node of this cluster holds the lease"
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: ARG002  # inherited
         """Refuse a switchover that another one overtook. It would run when this node next serves."""
         ticket = context.pending.open(self.kind)
-        if ticket is None or ticket.order.text("step") != "switchover":
+        if ticket is None or ticket.request.text("step") != "switchover":
             return
-        if (mine := context.keeper.mine()) is None or mine.item.follows:
+        if (held_lease := context.keeper.held_lease()) is None or held_lease.item.follows:
             why = f"{context.me} is no longer the primary"
             error = self.refused(
-                ticket.order, why, expected="a primary", hint=LOOK_FIRST, error=RegionRefused
+                ticket.request, why, expected="a primary", hint=CHECK_STATUS_FIRST, error=RegionRefused
             )
             context.pending.close(ticket, error=error)
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        if asked.context.regions is None:
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        if call.context.regions is None:
             raise self.refused(
-                asked.order,
-                f"agent.yml of {asked.context.me} names no partner",
+                call.request,
+                f"agent.yml of {call.context.me} names no partner",
                 expected="a partner",
                 hint="Set primacy_partner in both inventories, and run playbooks/site.yml.",
                 error=RegionRefused,
             )
-        return {"ok": True, **STEPS[asked.order.text("step")][1](Step(self, asked, asked.context.regions))}
+        return {"ok": True, **STEPS[call.request.text("step")][1](Step(self, call, call.context.regions))}
 
 
 COMMAND = Region()

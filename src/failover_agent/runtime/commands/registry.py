@@ -21,10 +21,10 @@ def _found() -> Iterator[Command]:
 COMMANDS = {command.kind: command for command in _found()}
 
 
-def command_for(order: OperatorRequest, members: Collection[str]) -> Command:
+def command_for(request: OperatorRequest, members: Collection[str]) -> Command:
     """Look up and validate a command. Raises Impossible or ValueError if no node could execute it."""
-    command = COMMANDS.get(order.kind)
+    command = COMMANDS.get(request.kind)
     if command is None:
-        raise impossible(f"command {order.kind!r}", "unknown", f"one of {', '.join(sorted(COMMANDS))}")
-    command.check(order, members)
+        raise impossible(f"command {request.kind!r}", "unknown", f"one of {', '.join(sorted(COMMANDS))}")
+    command.check(request, members)
     return command

@@ -25,79 +25,79 @@ class ReinitCommand(Command):
     within_s = 60.0  # the primary measures its files
     again = True
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"rebuild {order.text('name')}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"rebuild {request.text('name')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        member(order, "name", members)
-        if order.text("step") not in STEPS:
-            raise impossible(f"step {order.text('step')!r}", "unknown", f"one of {', '.join(STEPS)}")
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        member(request, "name", members)
+        if request.text("step") not in STEPS:
+            raise impossible(f"step {request.text('step')!r}", "unknown", f"one of {', '.join(STEPS)}")
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        return self.acts_elsewhere(asked) == asked.context.me
+    def acts_here(self, call: CommandContext) -> bool:
+        return self.acts_elsewhere(call) == call.context.me
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:
-        return asked.order.text("name")
+    def acts_elsewhere(self, call: CommandContext) -> str:
+        return call.request.text("name")
 
-    def when_silent(self, asked: CommandContext) -> str:
-        node = self.acts_elsewhere(asked)
+    def when_silent(self, call: CommandContext) -> str:
+        node = self.acts_elsewhere(call)
         return f"Check that {node} is up, and `systemctl status failover-agent` there. Then run it again."
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        context, step = asked.context, asked.order.text("step")
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        context, step = call.context, call.request.text("step")
         if step == "look" or context.reinit.open_epoch():
-            return _progress(asked)
-        single_copy = asked.order.words.get("accept_single_copy") is True
-        seen = self._checked(asked, single_copy)
+            return _progress(call)
+        single_copy = call.request.words.get("accept_single_copy") is True
+        seen = self._checked(call, single_copy)
         item = seen.item()
         assert item is not None, "a rebuild without a lease has an obstacle"
-        context.ports.postgres.verify_upstream(_source(asked), to_clone=True)
+        context.ports.postgres.verify_upstream(_source(call), to_clone=True)
         if step == "check":
-            return _progress(asked) | {"step": "checked", "warnings": consequences(seen)}
+            return _progress(call) | {"step": "checked", "warnings": consequences(seen)}
         context.reinit.take(item.epoch, single_copy)
         context.wake()
-        return _progress(asked) | {"warnings": consequences(seen)}
+        return _progress(call) | {"warnings": consequences(seen)}
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:
         context.reinit.round(seen, has_permit=bool(context.jobs.permit_from))
 
-    def _checked(self, asked: CommandContext, single_copy: bool) -> Snapshot:
+    def _checked(self, call: CommandContext, single_copy: bool) -> Snapshot:
         """Return the snapshot in which nothing is in the way. Raises ReinitRefused."""
-        seen, context = asked.seen, asked.context
+        seen, context = call.seen, call.context
         if seen is None:
-            raise self._no(asked, Obstacle("its agent has just started", "Run the command again shortly."))
+            raise self._no(call, Obstacle("its agent has just started", "Run the command again shortly."))
         if found := obstacle(seen, single_copy):
-            raise self._no(asked, found)
+            raise self._no(call, found)
         if (job := context.jobs.doing()) not in ("", "start"):
-            raise self._no(asked, Obstacle(f"it is busy: {job}", "`failoverctl status` shows the progress."))
+            raise self._no(call, Obstacle(f"it is busy: {job}", "`failoverctl status` shows the progress."))
         if against := context.sealer.against():
             why = f"it has stopped replicating from {against} for a failover"
-            raise self._no(asked, Obstacle(why, "Wait for the failover to end, then run the command again."))
+            raise self._no(call, Obstacle(why, "Wait for the failover to end, then run the command again."))
         return seen
 
-    def _no(self, asked: CommandContext, found: Obstacle) -> AgentError:
+    def _no(self, call: CommandContext, found: Obstacle) -> AgentError:
         expected, hint = "a standby that the cluster can spare", f"{found.hint} Nothing was changed."
-        return self.refused(asked.order, found.why, expected=expected, hint=hint, error=ReinitRefused)
+        return self.refused(call.request, found.why, expected=expected, hint=hint, error=ReinitRefused)
 
 
-def _source(asked: CommandContext) -> str:
-    holder = serving_holder(asked.seen) if asked.seen else None
-    return holder.name if holder else asked.holder
+def _source(call: CommandContext) -> str:
+    holder = serving_holder(call.seen) if call.seen else None
+    return holder.name if holder else call.holder
 
 
-def _progress(asked: CommandContext) -> dict[str, object]:
-    context = asked.context
+def _progress(call: CommandContext) -> dict[str, object]:
+    context = call.context
     request = context.reinit.request  # first: `copied` must not be paired with the old server's streaming
     doing, server = context.jobs.doing(), context.ports.postgres.observe(fresh=True)
     follows = (
         isinstance(server, Server)
-        and server.upstream == _source(asked)
+        and server.upstream == _source(call)
         and (server.streaming or delayed_first(context.settings.replay_delay_min, server))
     )
     return {
         "ok": True,
         "node": context.me,
-        "source": _source(asked),
+        "source": _source(call),
         "step": "streaming" if request.step == "copied" and follows and not doing else request.step,
         "doing": doing if request.step != "requested" or context.jobs.permit_from else "",
         "failure": request.why if request.step == "failed" else "",

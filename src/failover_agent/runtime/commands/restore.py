@@ -23,68 +23,70 @@ class Restore(Command):
     kind = "restore"
     promotes = "by"
     only_here = True
-    nobody = RestoreRefused
+    no_node_error = RestoreRefused
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"restore the cluster to {order.text('until')}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"restore the cluster to {request.text('until')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        by_whom = member(order, "by", members) if order.text("by") else ""
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        by_whom = member(request, "by", members) if request.text("by") else ""
         for word in WORDS if by_whom else (*WORDS, "backup"):
-            if not order.text(word):
+            if not request.text(word):
                 raise impossible(word, "missing", "the value that `failoverctl restore` sends")
         for word, kind in PLAN.items():
-            if (word in order.words or word == "timeline") and not isinstance(order.words.get(word), kind):
+            if (word in request.words or word == "timeline") and not isinstance(
+                request.words.get(word), kind
+            ):
                 raise impossible(
-                    word, repr(order.words.get(word)), "a number" if kind is int else kind.__name__
+                    word, repr(request.words.get(word)), "a number" if kind is int else kind.__name__
                 )
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:  # noqa: ARG002  # never forwarded
+    def acts_elsewhere(self, call: CommandContext) -> str:  # noqa: ARG002  # never forwarded
         return ""
 
-    def why_nobody(self, asked: CommandContext) -> str:
-        return f"this node does not hold the lease; {asked.holder or 'no node'} does"
+    def why_no_node(self, call: CommandContext) -> str:
+        return f"this node does not hold the lease; {call.holder or 'no node'} does"
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Return once the restore has started and failover is paused."""
-        context, mine = asked.context, asked.context.keeper.mine()
-        said = {word: asked.order.words[word] for word in PLAN if word in asked.order.words}
-        new = from_plain({"backup": "", **said}).but(
-            epoch=mine.epoch if mine else 0, ordered_at=context.ports.clock.wall()
+        context, held_lease = call.context, call.context.keeper.held_lease()
+        arguments = {word: call.request.words[word] for word in PLAN if word in call.request.words}
+        new = from_plain({"backup": "", **arguments}).but(
+            epoch=held_lease.epoch if held_lease else 0, ordered_at=context.ports.clock.wall()
         )
-        if not (mine and mine.item.paused and not new.by and context.restores.replace(new)):
-            self._begin(asked, new)
+        if not (held_lease and held_lease.item.paused and not new.by and context.restores.replace(new)):
+            self._begin(call, new)
         context.wake()
         return {"ok": True, "begun": True}
 
-    def _begin(self, asked: CommandContext, new: Restoring) -> None:
-        context = asked.context
+    def _begin(self, call: CommandContext, new: Restoring) -> None:
+        context = call.context
         if why := _why_not(context, new):
             raise self.refused(
-                asked.order,
+                call.request,
                 why,
                 expected="a running primary",
                 hint="Nothing was changed. `failoverctl status` shows the cluster's state.",
                 error=RestoreRefused,
             )
-        mine = context.keeper.mine()
-        pauses = mine is not None and not mine.item.paused
+        held_lease = context.keeper.held_lease()
+        pauses = held_lease is not None and not held_lease.item.paused
         if pauses:
-            pause.COMMAND.carry_out(
-                CommandContext(context, OperatorRequest("pause", {"pause": True}), asked.seen, asked.holder)
+            pause.COMMAND.execute(
+                CommandContext(context, OperatorRequest("pause", {"pause": True}), call.seen, call.holder)
             )
         else:  # an earlier pause may have failed to set Pacemaker's maintenance mode
             context.pacemaker.set_maintenance_mode(True)
-        context.restores.note(new.but(pauses=pauses))
+        context.restores.save(new.but(pauses=pauses))
 
 
 def _why_not(context: AgentContext, new: Restoring) -> str:
-    mine, order = context.keeper.mine(), context.restores.order
-    if order is not None and not order.is_over:
-        return f"a restore to {order.until} is already in progress"
-    if mine is None or context.keeper.serving_epoch() != mine.epoch:
+    held_lease, restoring = context.keeper.held_lease(), context.restores.request
+    if restoring is not None and not restoring.is_over:
+        return f"a restore to {restoring.until} is already in progress"
+    if held_lease is None or context.keeper.serving_epoch() != held_lease.epoch:
         return "this node is not serving clients"
-    if new.by and mine.item.stack == "pacemaker":
+    if new.by and held_lease.item.stack == "pacemaker":
         return f"Pacemaker has not promoted {new.by}; add --from-backup"
     if job := context.jobs.doing():
         return f"a background job is running on this node: {job}"

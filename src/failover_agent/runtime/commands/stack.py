@@ -17,84 +17,86 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, StackRefused
 from failover_agent.killpoints import crash_point
-from failover_agent.runtime.commands.command import LOOK_FIRST, CommandContext, impossible
-from failover_agent.runtime.commands.lease_change import ORDER_S, LeaseChange
+from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, CommandContext, impossible
+from failover_agent.runtime.commands.lease_change import TIMEOUT_S, LeaseChange
 from failover_agent.runtime.context import AgentContext
 
 
 class SwitchStack(LeaseChange):
     kind = "stack"
-    nobody = StackRefused
+    no_node_error = StackRefused
     silent = StackRefused
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"hand control of failover to {_names(_stack(order))}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"hand control of failover to {_names(_stack(request))}"
 
-    def works_in_a_pair(self, order: OperatorRequest) -> bool:
-        return _stack(order) == "agents"
+    def works_in_a_pair(self, request: OperatorRequest) -> bool:
+        return _stack(request) == "agents"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
-        if order.text("stack") not in get_args(Stack):
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
+        if request.text("stack") not in get_args(Stack):
             known = " or ".join(get_args(Stack))
-            raise impossible(f"stack {order.text('stack')!r}", "unknown stack", known)
+            raise impossible(f"stack {request.text('stack')!r}", "unknown stack", known)
 
-    def needs_a_holder(self, order: OperatorRequest) -> bool:
-        return _stack(order) == "pacemaker"
+    def needs_a_holder(self, request: OperatorRequest) -> bool:
+        return _stack(request) == "pacemaker"
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Switch the stack; the result includes the previous one."""
-        stack, context = _stack(asked.order), asked.context
-        if not context.keeper.mine():
-            return self._execute_without_holder(asked)
+        stack, context = _stack(call.request), call.context
+        if not context.keeper.held_lease():
+            return self._execute_without_holder(call)
         if stack == "pacemaker":
             context.ports.pacemaker.set_score(HOLDS)  # the score must be set before anything relies on it
-        before = self.wait_for_round(asked, ORDER_S, self.not_seen(asked.order)).before or stack
-        return _told(stack, before, context.me)
+        before = self.wait_for_round(call, TIMEOUT_S, self.not_seen(call.request)).before or stack
+        return _response(stack, before, context.me)
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:
         """Write the change as the holder, retrying each round until the outcome is known."""
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
-        mine, stack = context.keeper.mine(), _stack(ticket.order)
-        if mine is None:
-            context.pending.close(ticket, error=self.late(ticket.order, f"{context.me} lost the lease"))
-        elif mine.item.stack == stack:
+        held_lease, stack = context.keeper.held_lease(), _stack(ticket.request)
+        if held_lease is None:
+            context.pending.close(ticket, error=self.late(ticket.request, f"{context.me} lost the lease"))
+        elif held_lease.item.stack == stack:
             context.pending.close(ticket)
-        elif not (mine.was_primary or i_am_primary(seen)):
+        elif not (held_lease.was_primary or i_am_primary(seen)):
             why = f"{context.me} is still being promoted"
-            context.pending.close(ticket, error=self.late(ticket.order, why))
+            context.pending.close(ticket, error=self.late(ticket.request, why))
         elif refused := _who_is_too_old(seen, stack):
             context.pending.close(ticket, error=refused)
         else:
-            ticket.before = mine.item.stack
-            if context.keeper.write_stack(mine.epoch, stack):
+            ticket.before = held_lease.item.stack
+            if context.keeper.write_stack(held_lease.epoch, stack):
                 crash_point("stack-switched")
                 context.journal.event("stack", stack=stack, before=ticket.before)
                 context.pending.close(ticket)
                 context.wake()
 
-    def _execute_without_holder(self, asked: CommandContext) -> dict[str, object]:
-        context, old = asked.context, self.ended_item(asked)
+    def _execute_without_holder(self, call: CommandContext) -> dict[str, object]:
+        context, old = call.context, self.ended_item(call)
         if old.stack != "agents":
-            self.write_without_holder(asked, old, with_stack(old, "agents"))
+            self.write_without_holder(call, old, with_stack(old, "agents"))
             context.journal.event("stack", stack="agents", before=old.stack)
             context.wake()
-        return _told("agents", old.stack, "")
+        return _response("agents", old.stack, "")
 
-    def late(self, order: OperatorRequest, why: str) -> AgentError:
-        return self.refused(order, why, expected="an updated lease", hint=LOOK_FIRST, error=StackRefused)
+    def late(self, request: OperatorRequest, why: str) -> AgentError:
+        return self.refused(
+            request, why, expected="an updated lease", hint=CHECK_STATUS_FIRST, error=StackRefused
+        )
 
 
-def _stack(order: OperatorRequest) -> Stack:
-    return cast(Stack, order.text("stack"))
+def _stack(request: OperatorRequest) -> Stack:
+    return cast(Stack, request.text("stack"))
 
 
 def _names(stack: Stack) -> str:
     return "Pacemaker" if stack == "pacemaker" else "the agents"
 
 
-def _told(stack: Stack, before: Stack | str, holder: str) -> dict[str, object]:
+def _response(stack: Stack, before: Stack | str, holder: str) -> dict[str, object]:
     return {"ok": True, "stack": stack, "before": before, "changed": before != stack, "holder": holder}
 
 

@@ -10,10 +10,16 @@ from failover_agent.core.model import LeaseItem
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PeerSilent, PostgresFailed
 from failover_agent.runtime.actions.handover import HandedOver, is_needed_as_standby
-from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, log_order, member
+from failover_agent.runtime.commands.command import (
+    CHECK_STATUS_FIRST,
+    Command,
+    CommandContext,
+    log_request,
+    member,
+)
 from failover_agent.runtime.context import AgentContext
 
-ORDER_S = 60.0  # for the old primary to start and finish the handover
+HANDOVER_TIMEOUT_S = 60.0  # for the old primary to start and finish the handover
 TARGET_SERVES_S = 30.0  # for the target to start serving after that
 PROTECTED_S = 8.0  # for a standby to join the new primary's sync set
 FIRST_ASK_S = 0.15  # no target is ready sooner, and each poll slows its promotion
@@ -26,29 +32,29 @@ class Switchover(Command):
     promotes = "to"
     within_s = 100.0
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"switch over to {order.text('to') or 'the best standby'}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"switch over to {request.text('to') or 'the best standby'}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        if order.text("to"):
-            member(order, "to", members)
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        if request.text("to"):
+            member(request, "to", members)
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Return once the target is serving clients and, if that takes only moments, could be replaced."""
-        context = asked.context
-        mine = context.keeper.mine()
-        log_order(context, asked.order, mine.epoch if mine else 0)
+        context = call.context
+        held_lease = context.keeper.held_lease()
+        log_request(context, call.request, held_lease.epoch if held_lease else 0)
         if not context.keeper.leading_epoch():
-            checkpoint_first(context, mine is not None and is_needed_as_standby(mine.item))
-        lost = logical_slots_at_risk(asked.seen) if asked.seen is not None else {}
+            checkpoint_first(context, held_lease is not None and is_needed_as_standby(held_lease.item))
+        lost = logical_slots_at_risk(call.seen) if call.seen is not None else {}
         late = self.refused(
-            asked.order,
-            f"the handover has not ended after {ORDER_S:g} s",
+            call.request,
+            f"the handover has not ended after {HANDOVER_TIMEOUT_S:g} s",
             expected="the lease to be handed over",
-            hint=LOOK_FIRST,
+            hint=CHECK_STATUS_FIRST,
         )
         with context.pacemaker.hands_free():
-            done = self.wait_for_round(asked, ORDER_S, late).result
+            done = self.wait_for_round(call, HANDOVER_TIMEOUT_S, late).result
             assert isinstance(done, HandedOver), "a request without error has a result"
             served_at = _when_it_serves(context, done)
             context.journal.event("successor-seen", epoch=done.epoch)
@@ -58,7 +64,9 @@ class Switchover(Command):
             "target": done.target,
             "outage_s": round(served_at - done.since, 3),
             "lost_logical_slots": list(lost.get(done.target, ())),
-            "replaceable": mine is None or mine.item.mode != "quorum" or _gets_a_sync_set(context, done),
+            "replaceable": held_lease is None
+            or held_lease.item.mode != "quorum"
+            or _gets_a_sync_set(context, done),
         }
 
 
@@ -70,11 +78,11 @@ def checkpoint_first(context: AgentContext, stops_cleanly: bool) -> None:
         context.ports.postgres.checkpoint()
     else:
         context.ports.postgres.checkpoint_before_stop(archives=not context.settings.archive_accepts_repeats)
-    if (took := clock.now() - began) > ORDER_S:
+    if (took := clock.now() - began) > HANDOVER_TIMEOUT_S:
         raise PostgresFailed.about(
             "checkpoint before the switchover",
             value=f"took {took:.0f} s",
-            expected=f"{ORDER_S:g} s at most",
+            expected=f"{HANDOVER_TIMEOUT_S:g} s at most",
             hint="Nothing was changed. Run the command again: the next checkpoint has less to write.",
         )
 
@@ -84,12 +92,8 @@ def _when_it_serves(context: AgentContext, done: HandedOver) -> float:
     until = clock.now() + TARGET_SERVES_S
     clock.wait(threading.Event(), FIRST_ASK_S)
     while clock.now() < until:
-        heard = context.ask(done.target)
-        if (
-            heard is not None
-            and (heard.report.serving or heard.report.leads)
-            and heard.report.epoch > done.epoch
-        ):
+        peer = context.ask(done.target)
+        if peer is not None and (peer.report.serving or peer.report.leads) and peer.report.epoch > done.epoch:
             return clock.now()
         clock.wait(threading.Event(), ASK_S)
     raise PeerSilent.about(

@@ -21,14 +21,14 @@ class SwitchoverCheck(Switchover):
     within_s = 20.0
     again = True
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"check a switchover to {order.text('to') or 'the best standby'}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"check a switchover to {request.text('to') or 'the best standby'}"
 
-    def when_silent(self, asked: CommandContext) -> str:
-        return f"Nothing was changed. Check the agent on {asked.holder}, and upgrade it if it is older."
+    def when_silent(self, call: CommandContext) -> str:
+        return f"Nothing was changed. Check the agent on {call.holder}, and upgrade it if it is older."
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        context, to = asked.context, asked.order.text("to")
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        context, to = call.context, call.request.text("to")
         target, reasons = assess(context, "")
         if to == context.me:
             why_not = f"{to} is already the primary"
@@ -36,8 +36,8 @@ class SwitchoverCheck(Switchover):
             target, why_not = to, reasons[to] and f"{to} cannot take over: {reasons[to]}"
         else:
             why_not = "" if target else "no standby can take over"
-        why_not = _why_not_now(asked) or why_not
-        lost = logical_slots_at_risk(asked.seen) if asked.seen is not None else {}
+        why_not = _why_not_now(call) or why_not
+        lost = logical_slots_at_risk(call.seen) if call.seen is not None else {}
         return {
             "ok": True,
             "possible": not why_not,
@@ -56,15 +56,15 @@ class SwitchoverCheck(Switchover):
         }
 
 
-def _why_not_now(asked: CommandContext) -> str:
+def _why_not_now(call: CommandContext) -> str:
     """Return why the primary would not begin a switchover, whatever its target; "" if it would."""
-    if asked.context.pending.switchover() is not None:
+    if call.context.pending.switchover() is not None:
         return "another switchover is in progress"
-    if asked.seen is None:
+    if call.seen is None:
         return "the primary's agent has just started"
-    decision = decide(replace(asked.seen, order=SwitchoverRequest(0, "")))
+    decision = decide(replace(call.seen, switchover_request=SwitchoverRequest(0, "")))
     return (
-        "" if decision.rule.endswith("switchover") else f"{asked.context.me} is not ready: {decision.because}"
+        "" if decision.rule.endswith("switchover") else f"{call.context.me} is not ready: {decision.because}"
     )
 
 

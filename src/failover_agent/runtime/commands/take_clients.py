@@ -16,10 +16,10 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.core.timings import CLOCK_RATE_ERROR
 from failover_agent.errors import AgentError
-from failover_agent.runtime.commands.command import Command, CommandContext, impossible, log_order
+from failover_agent.runtime.commands.command import Command, CommandContext, impossible, log_request
 from failover_agent.runtime.commands.turn import STEP_S
 
-LOOK_S = 0.05
+POLL_S = 0.05
 _ALIVE = "Nothing was changed. Use `primacy migrate switch` or `back`, or stop that generation's instances."
 
 
@@ -27,59 +27,59 @@ class TakeClients(Command):
     kind = "take-clients"
     within_s = 60.0
 
-    def does(self, order: OperatorRequest) -> str:  # noqa: ARG002  # inherited
+    def does(self, request: OperatorRequest) -> str:  # noqa: ARG002  # inherited
         return "take the clients"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
-        if (said := order.words.get("other_is_stopped")) is not True:
-            raise impossible("other_is_stopped", repr(said), "true, once its instances are stopped")
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
+        if (value := request.words.get("other_is_stopped")) is not True:
+            raise impossible("other_is_stopped", repr(value), "true, once its instances are stopped")
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        context, mine = asked.context, self._mine(asked)
-        told: dict[str, object] = {"ok": True, "generation": context.generations.number, "changed": True}
-        if mine.item.clients:
-            return told | {"changed": False}
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        context, held_lease = call.context, self._held_lease(call)
+        result: dict[str, object] = {"ok": True, "generation": context.generations.number, "changed": True}
+        if held_lease.item.clients:
+            return result | {"changed": False}
         if names := context.generations.poll():
             why = f"the other generation is running: {', '.join(names)} answered"
-            raise self.refused(asked.order, why, expected="stopped instances", hint=_ALIVE)
+            raise self.refused(call.request, why, expected="stopped instances", hint=_ALIVE)
         other = context.generations.read_other()
         if isinstance(other, Unknown):
-            raise self._unsure(asked, f"the other generation's lease cannot be read: {other.why}")
+            raise self._unsure(call, f"the other generation's lease cannot be read: {other.why}")
         if other is not None:
-            self._revoke(asked, other, mine.item)
-        log_order(context, asked.order, mine.epoch)
+            self._revoke(call, other, held_lease.item)
+        log_request(context, call.request, held_lease.epoch)
         until = context.ports.clock.now() + STEP_S
-        while not (mine := self._mine(asked)).item.clients:
+        while not (held_lease := self._held_lease(call)).item.clients:
             if context.ports.clock.now() >= until:
-                raise self._unsure(asked, f"the lease update was not confirmed within {STEP_S:g} s")
+                raise self._unsure(call, f"the lease update was not confirmed within {STEP_S:g} s")
             if context.generations.read_other() is None:
-                context.keeper.clients.write_taken(mine.epoch, mine.item.turn + 1)
+                context.keeper.clients.write_taken(held_lease.epoch, held_lease.item.turn + 1)
             context.wake()
-            context.ports.clock.wait(threading.Event(), LOOK_S)
-        return told
+            context.ports.clock.wait(threading.Event(), POLL_S)
+        return result
 
-    def _revoke(self, asked: CommandContext, other: LeaseItem, own: LeaseItem) -> None:
+    def _revoke(self, call: CommandContext, other: LeaseItem, own: LeaseItem) -> None:
         """Write the other lease, provided that it stays as it is for its ttl (L4)."""
-        context, generations = asked.context, asked.context.generations
+        context, generations = call.context, call.context.generations
         assert generations.other is not None
         context.ports.clock.wait(threading.Event(), other.ttl_s * (1 + 2 * CLOCK_RATE_ERROR))
         new = revoked(other, own, generations.number)
         new = new.but(token=context.keeper.clients.fresh_token())
         outcome = generations.other.store.write(new, only_if=Version(other.epoch, other.token))
         if isinstance(outcome, Unknown):
-            raise self._unsure(asked, f"the other generation's lease could not be written: {outcome.why}")
+            raise self._unsure(call, f"the other generation's lease could not be written: {outcome.why}")
         if not isinstance(outcome, WriteAccepted):
             why = "the other generation is running: its lease was renewed"
-            raise self.refused(asked.order, why, expected="an expired lease", hint=_ALIVE)
+            raise self.refused(call.request, why, expected="an expired lease", hint=_ALIVE)
 
-    def _mine(self, asked: CommandContext) -> HeldLease:
-        if (mine := asked.context.keeper.mine()) is None:
-            raise self._unsure(asked, f"{asked.context.me} has lost the lease")
-        return mine
+    def _held_lease(self, call: CommandContext) -> HeldLease:
+        if (held_lease := call.context.keeper.held_lease()) is None:
+            raise self._unsure(call, f"{call.context.me} has lost the lease")
+        return held_lease
 
-    def _unsure(self, asked: CommandContext, why: str) -> AgentError:
+    def _unsure(self, call: CommandContext, why: str) -> AgentError:
         hint = "Check `failoverctl status`, then run the command again; it is safe to repeat."
-        return self.refused(asked.order, why, expected="an updated lease", hint=hint)
+        return self.refused(call.request, why, expected="an updated lease", hint=hint)
 
 
 COMMAND = TakeClients()

@@ -44,92 +44,92 @@ class Turn(Command):
     within_s = STEP_S + ROUTED_S + 2
     again = True
 
-    def does(self, order: OperatorRequest) -> str:
-        return STEPS[order.text("step")]
+    def does(self, request: OperatorRequest) -> str:
+        return STEPS[request.text("step")]
 
-    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
+    def works_in_a_pair(self, request: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
         return False
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
-        if order.text("step") not in STEPS:
-            raise impossible("step", repr(order.text("step")), f"one of {', '.join(STEPS)}")
-        order.text("token")
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
+        if request.text("step") not in STEPS:
+            raise impossible("step", repr(request.text("step")), f"one of {', '.join(STEPS)}")
+        request.text("token")
 
-    def give(self, asked: CommandContext) -> dict[str, object]:
-        generations, order = asked.context.generations, asked.order
+    def give(self, call: CommandContext) -> dict[str, object]:
+        generations, request = call.context.generations, call.request
         other = generations.other.number if generations.other else None
         try:
-            if other is None or order.words.get("from", other) != other:
-                expected = f"other_generation {order.words.get('from', 'to be set')}"
-                raise self._misconfigured(asked, f"other_generation {other or 'unset'}", expected)
-            if order.words.get("to", generations.number) != generations.number:
-                expected = f"generation {order.words['to']}"
-                raise self._misconfigured(asked, f"generation {generations.number}", expected)
-            if order.words.get("other") is True and "from" not in order.words:
-                return self._ask_other(asked)
+            if other is None or request.words.get("from", other) != other:
+                expected = f"other_generation {request.words.get('from', 'to be set')}"
+                raise self._misconfigured(call, f"other_generation {other or 'unset'}", expected)
+            if request.words.get("to", generations.number) != generations.number:
+                expected = f"generation {request.words['to']}"
+                raise self._misconfigured(call, f"generation {generations.number}", expected)
+            if request.words.get("other") is True and "from" not in request.words:
+                return self._ask_other(call)
         except AgentError as error:
-            return error.refusal(self.does(order))
-        return generations.look() if order.text("step") == "look" else super().give(asked)
+            return error.refusal(self.does(request))
+        return generations.report() if request.text("step") == "look" else super().give(call)
 
-    def _misconfigured(self, asked: CommandContext, found: str, expected: str) -> AgentError:
-        why = f"agent.yml of {asked.context.me} has {found}"
+    def _misconfigured(self, call: CommandContext, found: str, expected: str) -> AgentError:
+        why = f"agent.yml of {call.context.me} has {found}"
         hint = "Configure both generations: run `primacy migrate start` again."
-        return self.refused(asked.order, why, expected=expected, hint=hint)
+        return self.refused(call.request, why, expected=expected, hint=hint)
 
-    def _ask_other(self, asked: CommandContext) -> dict[str, object]:
+    def _ask_other(self, call: CommandContext) -> dict[str, object]:
         """Send the request to the first node of the other generation that answers."""
-        generations, order = asked.context.generations, asked.order
-        words = {word: order.text(word) for word in ("step", "token")}
-        if words["step"] in ("reopen", "give") and self._other_has_given(asked.context, read=False):
+        generations, request = call.context.generations, call.request
+        words = {word: request.text(word) for word in ("step", "token")}
+        if words["step"] in ("reopen", "give") and self._other_has_given(call.context, read=False):
             return {"ok": True, "clients": False}
-        told, silent = None, []
+        response, silent = None, []
         for name in generations.holder_first():
             answer = generations.send(name, words, self.within_s + 1)
             if not isinstance(answer, Unknown) and "ok" in answer:
-                told = dict(answer)
+                response = dict(answer)
                 break
             silent.append(f"{name}: {answer.why if isinstance(answer, Unknown) else answer.get('why')}")
-        if told and told["ok"]:
-            return told
-        if words["step"] in ("reopen", "give") and self._other_has_given(asked.context, read=True):
+        if response and response["ok"]:
+            return response
+        if words["step"] in ("reopen", "give") and self._other_has_given(call.context, read=True):
             return {"ok": True, "clients": False}
-        if told:
-            return told
+        if response:
+            return response
         why = f"no agent of the other generation answers ({'; '.join(silent)})"
-        raise self.refused(order, why, expected="a response", hint=_AGAIN, error=PeerSilent)
+        raise self.refused(request, why, expected="a response", hint=_AGAIN, error=PeerSilent)
 
     def _other_has_given(self, context: AgentContext, *, read: bool) -> bool:
         """True if the leases show that. They answer even if the other generation has failed since."""
-        generations, mine = context.generations, context.keeper.uncontested_lease()
-        if mine is not None and context.keeper.clients.are_ours():
+        generations, held_lease = context.generations, context.keeper.uncontested_lease()
+        if held_lease is not None and context.keeper.clients.are_ours():
             return True
         item = generations.read_other() if read else None
         return isinstance(item, LeaseItem) and item.given_to == generations.number
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        context, order = asked.context, asked.order
-        takes = order.text("step") == "take"
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        context, request = call.context, call.request
+        takes = request.text("step") == "take"
         if takes:
-            self._check_offer(context, order)
-        late = self._failed(order, f"{context.me} has not completed it within {STEP_S:g} s")
-        result = self.wait_for_round(asked, STEP_S, late).result
+            self._check_offer(context, request)
+        late = self._failed(request, f"{context.me} has not completed it within {STEP_S:g} s")
+        result = self.wait_for_round(call, STEP_S, late).result
         assert isinstance(result, dict)
         if takes:
             result["routed"] = context.ports.clock.wait(context.generations.routed, ROUTED_S)
         return {"ok": True, "holder": context.me, **result}
 
-    def _check_offer(self, context: AgentContext, order: OperatorRequest) -> None:
+    def _check_offer(self, context: AgentContext, request: OperatorRequest) -> None:
         if context.keeper.clients.are_ours():
             return
-        other, mine = context.generations.read_other(), context.keeper.mine()
+        other, held_lease = context.generations.read_other(), context.keeper.held_lease()
         if isinstance(other, Unknown):
-            raise self._failed(order, f"the other generation's lease cannot be read: {other.why}")
-        offered = other and mine and may_take(context.generations.number, mine.item, other)
-        if mine is not None and not mine.item.clients and not offered:
-            raise self._failed(order, "the other generation has not given them up")
+            raise self._failed(request, f"the other generation's lease cannot be read: {other.why}")
+        offered = other and held_lease and may_take(context.generations.number, held_lease.item, other)
+        if held_lease is not None and not held_lease.item.clients and not offered:
+            raise self._failed(request, "the other generation has not given them up")
 
-    def _failed(self, order: OperatorRequest, why: str) -> AgentError:
-        return self.refused(order, why, expected="a completed step", hint=_AGAIN)
+    def _failed(self, request: OperatorRequest, why: str) -> AgentError:
+        return self.refused(request, why, expected="a completed step", hint=_AGAIN)
 
     # In the loop
 
@@ -142,25 +142,27 @@ class Turn(Command):
         steps: dict[str, Callable[[AgentContext, HeldLease, OperatorRequest], Result]]
         steps = {"close": self._close, "reopen": self._reopen, "give": self._give, "take": self._take}
         try:
-            if (mine := context.keeper.mine()) is None:
-                raise self._failed(ticket.order, f"{context.me} has lost the lease")
-            result = steps[ticket.order.text("step")](context, mine, ticket.order)
+            if (held_lease := context.keeper.held_lease()) is None:
+                raise self._failed(ticket.request, f"{context.me} has lost the lease")
+            result = steps[ticket.request.text("step")](context, held_lease, ticket.request)
         except AgentError as error:
             context.pending.close(ticket, error=error)
         else:
             if result is not None:  # else the next round tries again
                 context.pending.close(ticket, result)
 
-    def _close(self, context: AgentContext, mine: HeldLease, order: OperatorRequest) -> dict[str, object]:
+    def _close(
+        self, context: AgentContext, held_lease: HeldLease, request: OperatorRequest
+    ) -> dict[str, object]:
         keeper = context.keeper
         if not keeper.clients.are_ours():
-            raise self._failed(order, f"generation {context.generations.number} does not have the clients")
-        if keeper.serving_epoch() != mine.epoch:
-            raise self._failed(order, f"{context.me} holds the lease, but is not serving yet")
-        self._refuse_old_agents(context, order)
+            raise self._failed(request, f"generation {context.generations.number} does not have the clients")
+        if keeper.serving_epoch() != held_lease.epoch:
+            raise self._failed(request, f"{context.me} holds the lease, but is not serving yet")
+        self._refuse_old_agents(context, request)
         if keeper.clients.stopped is None:
             pause_poolers(context, hold_s=STOP_S)
-        stop = keeper.clients.stop(mine.epoch, context.ports.clock.now() + STOP_S)
+        stop = keeper.clients.stop(held_lease.epoch, context.ports.clock.now() + STOP_S)
         try:
             keeper.gate.disconnect()
             context.unbind_vips()
@@ -168,58 +170,62 @@ class Turn(Command):
         except AgentError:
             _resume(context, "the sessions could not be ended")
             raise
-        context.journal.event("clients-stopped", epoch=mine.epoch, turn=mine.item.turn)
+        context.journal.event("clients-stopped", epoch=held_lease.epoch, turn=held_lease.item.turn)
         crash_point("clients-stopped-before-give")
         return {"token": stop.token}
 
-    def _refuse_old_agents(self, context: AgentContext, order: OperatorRequest) -> None:
+    def _refuse_old_agents(self, context: AgentContext, request: OperatorRequest) -> None:
         """Refuse while a member could not read the lease afterwards, and so could never take over."""
-        heard = (*context.ports.peers.reports().values(), *context.replica_reports().values())
-        reports = (h.report for h in heard if not isinstance(h, Unknown))
+        peers = (*context.ports.peers.reports().values(), *context.replica_reports().values())
+        reports = (h.report for h in peers if not isinstance(h, Unknown))
         if old := sorted(r.name for r in reports if r.knows_schema < TURN_SCHEMA_VERSION):
             raise self.refused(
-                order,
+                request,
                 f"the agent of {', '.join(old)} is too old",
                 expected="this release on every node",
                 hint="Nothing was changed. Run playbooks/upgrade_agent.yml.",
             )
 
-    def _reopen(self, context: AgentContext, _mine: HeldLease, _: OperatorRequest) -> Result:
+    def _reopen(self, context: AgentContext, _held_lease: HeldLease, _: OperatorRequest) -> Result:
         _resume(context, "requested")
-        mine = context.keeper.uncontested_lease()  # else a successor may have given the clients up
-        if mine is None or (mine.item.clients and not context.keeper.clients.are_ours()):
+        held_lease = context.keeper.uncontested_lease()  # else a successor may have given the clients up
+        if held_lease is None or (held_lease.item.clients and not context.keeper.clients.are_ours()):
             return None
-        return {"clients": mine.item.clients}
+        return {"clients": held_lease.item.clients}
 
-    def _give(self, context: AgentContext, mine: HeldLease, order: OperatorRequest) -> Result:
+    def _give(self, context: AgentContext, held_lease: HeldLease, request: OperatorRequest) -> Result:
         clients, other = context.keeper.clients, context.generations.other
         assert other is not None
         if clients.are_ours():
-            self._refuse_old_agents(context, order)
-            if not clients.give(order.text("token"), other.number) and clients.are_ours():
-                raise self._failed(order, "the clients have not been stopped without a break since `close`")
+            self._refuse_old_agents(context, request)
+            if not clients.give(request.text("token"), other.number) and clients.are_ours():
+                raise self._failed(request, "the clients have not been stopped without a break since `close`")
             crash_point("given-before-answer")
-        mine = context.keeper.mine() or mine
-        if mine.item.clients:
+        held_lease = context.keeper.held_lease() or held_lease
+        if held_lease.item.clients:
             return None
-        if mine.item.given_to != other.number:
-            raise self._failed(order, f"generation {context.generations.number} does not have the clients")
+        if held_lease.item.given_to != other.number:
+            raise self._failed(request, f"generation {context.generations.number} does not have the clients")
         _end_stop_when_due(context)
-        return {"clients": False, "turn": mine.item.turn}
+        return {"clients": False, "turn": held_lease.item.turn}
 
-    def _take(self, context: AgentContext, mine: HeldLease, _: OperatorRequest) -> Result:
-        return {"clients": True, "turn": mine.item.turn} if context.keeper.gate.admits_writers() else None
+    def _take(self, context: AgentContext, held_lease: HeldLease, _: OperatorRequest) -> Result:
+        return (
+            {"clients": True, "turn": held_lease.item.turn} if context.keeper.gate.admits_writers() else None
+        )
 
 
 def _end_stop_when_due(context: AgentContext) -> None:
-    stop, mine = context.keeper.clients.stopped, context.keeper.mine()
+    stop, held_lease = context.keeper.clients.stopped, context.keeper.held_lease()
     if stop is None:
         return
-    if mine is None or mine.epoch != stop.epoch:
+    if held_lease is None or held_lease.epoch != stop.epoch:
         _resume(context, "the epoch has ended")
-    elif not mine.item.clients:
+    elif not held_lease.item.clients:
         context.keeper.clients.resume()
-        context.journal.event("clients-given", to=mine.item.given_to, turn=mine.item.turn, epoch=mine.epoch)
+        context.journal.event(
+            "clients-given", to=held_lease.item.given_to, turn=held_lease.item.turn, epoch=held_lease.epoch
+        )
         context.routes_waker.set()
     elif context.ports.clock.now() >= stop.until:
         _resume(context, f"they were not given within {STOP_S:g} s")
@@ -233,20 +239,20 @@ def _resume(context: AgentContext, because: str) -> None:
 
 
 def _take_what_is_given(context: AgentContext) -> None:
-    generations, mine = context.generations, context.keeper.mine()
-    if mine is None:
+    generations, held_lease = context.generations, context.keeper.held_lease()
+    if held_lease is None:
         return
-    if not mine.item.clients:
-        generations.lacked_in = mine.epoch
+    if not held_lease.item.clients:
+        generations.lacked_in = held_lease.epoch
         generations.routed.clear()
-    if (offer := generations.offer) and may_take(generations.number, mine.item, offer):
-        context.keeper.clients.take(mine.epoch, generations.number, offer)
+    if (offer := generations.offer) and may_take(generations.number, held_lease.item, offer):
+        context.keeper.clients.take(held_lease.epoch, generations.number, offer)
         crash_point("taken-before-bind")
-    if generations.lacked_in == mine.epoch and context.keeper.clients.are_ours():
+    if generations.lacked_in == held_lease.epoch and context.keeper.clients.are_ours():
         generations.lacked_in = 0
-        turn, old = (context.keeper.mine() or mine).item.turn, offer.last_holder if offer else ""
+        turn, old = (context.keeper.held_lease() or held_lease).item.turn, offer.last_holder if offer else ""
         facts = {"turn": turn, "generation": generations.number, "old": old}
-        context.journal.event("clients-taken", epoch=mine.epoch, **facts)
+        context.journal.event("clients-taken", epoch=held_lease.epoch, **facts)
         _serve(context)
 
 

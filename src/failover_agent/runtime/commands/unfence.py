@@ -12,19 +12,19 @@ class Unfence(Command):
     kind = "unfence"
     only_here = True
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"unfence {order.text('name')}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"unfence {request.text('name')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        member(order, "name", members)
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        member(request, "name", members)
 
-    def acts_here(self, asked: CommandContext) -> bool:  # noqa: ARG002  # any node
+    def acts_here(self, call: CommandContext) -> bool:  # noqa: ARG002  # any node
         return True
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        settings = asked.context.settings
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        settings = call.context.settings
         members = {m.name: m for m in settings.members()}
-        return asked.context.unfencer.unfence(members[asked.order.text("name")])
+        return call.context.unfencer.unfence(members[call.request.text("name")])
 
 
 COMMAND = Unfence()

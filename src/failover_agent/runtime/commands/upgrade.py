@@ -25,57 +25,57 @@ class Upgrade(Command):
 
     kind = "upgrade"
     within_s = 100.0
-    nobody = UpgradeRefused
+    no_node_error = UpgradeRefused
     in_a_pair = "Run `primacy upgrade --partner INVENTORY` on the controller."
 
     def __init__(self) -> None:
         self._ordering = threading.Lock()
 
-    def does(self, order: OperatorRequest) -> str:  # noqa: ARG002  # inherited
+    def does(self, request: OperatorRequest) -> str:  # noqa: ARG002  # inherited
         return "upgrade PostgreSQL"
 
-    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
+    def works_in_a_pair(self, request: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
         return False
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        limit_s = order.words.get("limit_s")
-        if order.text("node"):
-            member(order, "node", members)
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        limit_s = request.words.get("limit_s")
+        if request.text("node"):
+            member(request, "node", members)
         elif isinstance(limit_s, bool) or not isinstance(limit_s, int | float) or not 0 < limit_s < 1e6:
             raise impossible("limit_s", repr(limit_s), "a positive number of seconds")
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        node = asked.order.text("node")
-        return node == asked.context.me if node else super().acts_here(asked)
+    def acts_here(self, call: CommandContext) -> bool:
+        node = call.request.text("node")
+        return node == call.context.me if node else super().acts_here(call)
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:
-        return asked.order.text("node") or asked.holder
+    def acts_elsewhere(self, call: CommandContext) -> str:
+        return call.request.text("node") or call.holder
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+    def execute(self, call: CommandContext) -> dict[str, object]:
         """Return once the order is saved, or at once if an upgrade is under way."""
-        context, words = asked.context, asked.order.words
-        if asked.order.text("node"):
+        context, words = call.context, call.request.words
+        if call.request.text("node"):
             if words.get("checkpoint") is True:
                 context.ports.postgres.checkpoint()
             return _prepared(context)
         if context.upgrades.is_open() and context.upgrades.part is not None:
-            return _told(context.upgrades.part, begun=False)
-        part = self._planned(asked)
+            return _response(context.upgrades.part, begun=False)
+        part = self._planned(call)
         if words.get("check") is True:
-            return _told(part, begun=False)
-        self._write_dirty_pages(asked, part)
-        part = self._planned(asked)
+            return _response(part, begun=False)
+        self._write_dirty_pages(call, part)
+        part = self._planned(call)
         with self._ordering:
             if context.upgrades.is_open() and context.upgrades.part is not None:
-                return _told(context.upgrades.part, begun=False)
+                return _response(context.upgrades.part, begun=False)
             context.upgrades.take(part)
         crash_point("upgrade-ordered-before-lease")
         context.wake()
-        return _told(part, begun=True)
+        return _response(part, begun=True)
 
-    def _write_dirty_pages(self, asked: CommandContext, part: Upgrading) -> None:
+    def _write_dirty_pages(self, call: CommandContext, part: Upgrading) -> None:
         """Checkpoint everywhere while clients are served. Refuses if the command may have timed out."""
-        ports = asked.context.ports
+        ports = call.context.ports
         began = ports.clock.now()
         ports.postgres.checkpoint()
         for name in (*part.links, *part.keeps):
@@ -83,23 +83,23 @@ class Upgrade(Command):
             ports.peers.forward(name, ready, CHECKPOINT_S, again=True)
         ports.postgres.checkpoint()  # for what was written meanwhile
         if (took_s := ports.clock.now() - began) > self.within_s - 2 * ASK_S:
-            raise self._no(asked, [f"the checkpoints took {took_s:.0f} s; wait for a time with fewer writes"])
+            raise self._no(call, [f"the checkpoints took {took_s:.0f} s; wait for a time with fewer writes"])
 
-    def _planned(self, asked: CommandContext) -> Upgrading:
+    def _planned(self, call: CommandContext) -> Upgrading:
         """Return the primary's part. Raises UpgradeRefused, with every reason."""
-        context, mine = asked.context, asked.context.keeper.mine()
+        context, held_lease = call.context, call.context.keeper.held_lease()
         own = _prepared(context)
-        if mine is None or context.keeper.serving_epoch() != mine.epoch:
-            raise self._no(asked, [f"{context.me} is not serving clients"])
-        found, reports, held = list(_why_not_here(asked, mine.item, own)), {}, set()
+        if held_lease is None or context.keeper.serving_epoch() != held_lease.epoch:
+            raise self._no(call, [f"{context.me} is not serving clients"])
+        found, reports, held = list(_why_not_here(call, held_lease.item, own)), {}, set()
         for name in sorted(other.name for other in context.settings.others):
-            heard = context.ask(name) or context.ask(name)
-            if heard is None:
+            peer = context.ask(name) or context.ask(name)
+            if peer is None:
                 found.append(f"the agent of {name} does not answer")
-            elif why := _why_not_standby(context, heard.report):
+            elif why := _why_not_standby(context, peer.report):
                 found.append(why)
             else:
-                reports[name] = heard.report
+                reports[name] = peer.report
                 theirs = context.ports.peers.forward(
                     name, OperatorRequest(self.kind, {"node": name}), ASK_S, again=True
                 )
@@ -107,18 +107,24 @@ class Upgrade(Command):
                 held |= {name} if not isinstance(theirs, Unknown) and theirs.get("hold_back") else set()
         prompt = [name for name, report in reports.items() if not report.replay_delay_min]
         links = tuple(name for name in prompt if name not in held)
-        if found := found or list(_why_not_strict(context, mine.item, [reports[name] for name in links])):
-            raise self._no(asked, found)
+        if found := found or list(
+            _why_not_strict(context, held_lease.item, [reports[name] for name in links])
+        ):
+            raise self._no(call, found)
         attempt, versions = f"{context.ports.clock.wall():.3f}", context.settings.postgres_version
         plan = LeaseUpgrade(
-            attempt, mine.epoch, mine.item.system_identifier, versions, int(str(own["to_version"]))
+            attempt,
+            held_lease.epoch,
+            held_lease.item.system_identifier,
+            versions,
+            int(str(own["to_version"])),
         )
         keeps = tuple(name for name in prompt if name in held)
-        return Upgrading(plan, context.me, links, keeps, float(str(asked.order.words["limit_s"])))
+        return Upgrading(plan, context.me, links, keeps, float(str(call.request.words["limit_s"])))
 
-    def _no(self, asked: CommandContext, found: list[str]) -> AgentError:
+    def _no(self, call: CommandContext, found: list[str]) -> AgentError:
         return self.refused(
-            asked.order,
+            call.request,
             "; ".join(found),
             expected="a healthy cluster whose nodes are all prepared for the same version",
             hint=UpgradeRefused.remedy,
@@ -135,14 +141,14 @@ def _prepared(context: AgentContext) -> dict[str, object]:
     }
 
 
-def _told(part: Upgrading, *, begun: bool) -> dict[str, object]:
+def _response(part: Upgrading, *, begun: bool) -> dict[str, object]:
     plan = part.plan
     versions = {"from_version": plan.from_version, "to_version": plan.to_version}
     return {"ok": True, "begun": begun, "attempt": plan.attempt, "links": list(part.links), **versions}
 
 
-def _why_not_here(asked: CommandContext, item: LeaseItem, own: Mapping[str, object]) -> Iterator[str]:
-    context, restore = asked.context, asked.context.restores.order
+def _why_not_here(call: CommandContext, item: LeaseItem, own: Mapping[str, object]) -> Iterator[str]:
+    context, restore = call.context, call.context.restores.request
     if not own["to_version"]:
         yield f"{context.me} is not prepared"
     if own["hold_back"]:
@@ -196,7 +202,7 @@ def _why_not_prepared(
 def _why_not_strict(context: AgentContext, item: LeaseItem, linked: list[NodeReport]) -> Iterator[str]:
     """In strict mode the new primary admits no client until enough standbys stream."""
     needed = least_acknowledgements(len(context.settings.others), context.settings.most_members)
-    fit = [report for report in linked if report.stands_back or not report.nofailover]
+    fit = [report for report in linked if report.in_cooldown or not report.nofailover]
     if item.mode == "strict" and len(fit) < needed:
         left_out = sorted({other.name for other in context.settings.others} - {report.name for report in fit})
         yield f"mode strict needs {needed} upgraded standbys, and cannot count on {', '.join(left_out)}"

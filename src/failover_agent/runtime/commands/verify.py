@@ -19,30 +19,30 @@ class Verify(Command):
     within_s = 100.0
     again = True
 
-    def does(self, order: OperatorRequest) -> str:
-        return f"verify {order.text('name')}"
+    def does(self, request: OperatorRequest) -> str:
+        return f"verify {request.text('name')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
-        member(order, "name", members)
-        if order.text("step") not in STEPS:
-            raise impossible(f"step {order.text('step')!r}", "unknown", f"one of {', '.join(STEPS)}")
-        if order.text("step") == "mark" and not order.text("why"):
+    def check(self, request: OperatorRequest, members: Collection[str]) -> None:
+        member(request, "name", members)
+        if request.text("step") not in STEPS:
+            raise impossible(f"step {request.text('step')!r}", "unknown", f"one of {', '.join(STEPS)}")
+        if request.text("step") == "mark" and not request.text("why"):
             raise ValueError("why must not be empty")
 
-    def acts_here(self, asked: CommandContext) -> bool:
-        return self.acts_elsewhere(asked) == asked.context.me
+    def acts_here(self, call: CommandContext) -> bool:
+        return self.acts_elsewhere(call) == call.context.me
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:
-        return asked.order.text("name")
+    def acts_elsewhere(self, call: CommandContext) -> str:
+        return call.request.text("name")
 
-    def when_silent(self, asked: CommandContext) -> str:
-        return f"Check `systemctl status failover-agent` on {self.acts_elsewhere(asked)}. Then run it again."
+    def when_silent(self, call: CommandContext) -> str:
+        return f"Check `systemctl status failover-agent` on {self.acts_elsewhere(call)}. Then run it again."
 
-    def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        context, step = asked.context, asked.order.text("step")
+    def execute(self, call: CommandContext) -> dict[str, object]:
+        context, step = call.context, call.request.text("step")
         verification = context.verification
         if step == "mark":
-            verification.mark(asked.order.text("why")[:WHY_CHARACTERS])
+            verification.mark(call.request.text("why")[:WHY_CHARACTERS])
         elif step == "clear":
             verification.clear("verified")
         elif verification.checkpointing.acquire(blocking=False):  # several would occupy the agent's sessions

@@ -22,8 +22,8 @@ from failover_agent.core.network.nat import (
     NatsSeen,
     ReplaceRoute,
     Seen,
+    changed_at,
     decide,
-    noted_at,
     well_since,
     with_the_gone,
 )
@@ -35,10 +35,10 @@ from failover_agent.runtime.egress.records import RepairRecords
 TRY_S = 3.0  # between two probes while this node's egress works
 ROUND_S = 1.0  # while it does not; also how soon a peer's report is noticed
 CLOSED_AFTER = 3  # consecutive failed probes; a single one may be a lost packet or a suspended host
-LOOK_S = 300.0  # between two listings of EC2 resources
-LOOK_REPAIRED_S = 15.0  # the same while a table is rerouted
-LOOK_CLOSED_S = 2.0  # the same when a node has lost egress; doubles while no repair is possible
-LOOK_PATIENT_S = 30.0  # upper limit of that doubling
+POLL_S = 300.0  # between two listings of EC2 resources
+POLL_REPAIRED_S = 15.0  # the same while a table is rerouted
+POLL_CLOSED_S = 2.0  # the same when a node has lost egress; doubles while no repair is possible
+POLL_LONGEST_S = 30.0  # upper limit of that doubling
 FIRST_TRY_S = 10.0  # after the agent starts: loading the EC2 API model would delay its first renewals
 KNOWN = "nat-instances"  # state file that survives an agent restart
 
@@ -49,8 +49,8 @@ class EgressWatch:
     def __init__(
         self,
         me: str,
-        way_out: Egress,
-        notes: RepairRecords,
+        egress: Egress,
+        records: RepairRecords,
         *,
         kind: EgressKind,
         peers: Peers,
@@ -60,8 +60,8 @@ class EgressWatch:
         repairs: Callable[[], bool] = lambda: True,
     ) -> None:
         self._repairs = repairs
-        self._port = way_out
-        self._notes = notes
+        self._port = egress
+        self._records = records
         self.kind = kind
         self._peers = peers
         self._clock = clock
@@ -69,8 +69,8 @@ class EgressWatch:
         self._journal = journal
         self._failed = 0  # consecutive failed probes
         self._failed_in_contact = 0  # the latest of those, after which a peer still answered
-        self._try_at = self._look_at = clock.now() + FIRST_TRY_S
-        self._patience_s = LOOK_CLOSED_S
+        self._try_at = self._next_check_at = clock.now() + FIRST_TRY_S
+        self._patience_s = POLL_CLOSED_S
         self._known = self._recall()
         self._open_since = clock.now()
         self.seen = Seen(0.0, me, self._open_since, {me: NOT_READ}, NOT_READ, self._known, NOT_READ)
@@ -79,14 +79,14 @@ class EgressWatch:
     def pause_s(self) -> float:
         return ROUND_S
 
-    def told(self) -> EgressState:
+    def egress_state(self) -> EgressState:
         """Return this node's egress state."""
-        mine = self.seen.ways[self.seen.me]
-        return "" if isinstance(mine, Unknown) else "open" if mine else "closed"
+        own_egress = self.seen.ways[self.seen.me]
+        return "" if isinstance(own_egress, Unknown) else "open" if own_egress else "closed"
 
     def reported(self) -> EgressState:
         """Return the state for its report. A node that was cut off knows nothing about its NAT (W1)."""
-        state = self.told()
+        state = self.egress_state()
         return "" if state == "closed" and self._failed_in_contact < CLOSED_AFTER else state
 
     def problems(self) -> tuple[AgentError, ...]:
@@ -100,13 +100,13 @@ class EgressWatch:
         now = self._clock.now()
         ways = self._ways(self._try(now))
         if _closed(ways) != _closed(self.seen.ways):
-            self._look_at, self._patience_s = now, LOOK_CLOSED_S
+            self._next_check_at, self._patience_s = now, POLL_CLOSED_S
         self.seen = replace(self.seen, now=now, open_since=self._open_since, ways=ways)
-        if self.kind == "nat-instances" and now >= self._look_at:
-            self._look()
-            wish = decide(self.seen) if self._repairs() else Leave("another generation has the clients")
-            self._carry_out(wish)
-            self._look_at = self._clock.now() + self._until_next_look_s(wish)
+        if self.kind == "nat-instances" and now >= self._next_check_at:
+            self._observe()
+            action = decide(self.seen) if self._repairs() else Leave("another generation has the clients")
+            self._execute(action)
+            self._next_check_at = self._clock.now() + self._until_next_check_s(action)
             self._remember(self.seen.nats)  # last: a hung disk would make the observations stale (W1)
 
     def _try(self, now: float) -> bool | Unknown:
@@ -120,23 +120,23 @@ class EgressWatch:
             return True
         self._try_at = now + ROUND_S
         self._failed += 1
-        in_contact = any(isinstance(heard, PeerReport) for heard in self._peers.reports().values())
+        in_contact = any(isinstance(peer, PeerReport) for peer in self._peers.reports().values())
         self._failed_in_contact = self._failed_in_contact + 1 if in_contact else 0
         return False if self._failed >= CLOSED_AFTER else before
 
-    def _ways(self, mine: bool | Unknown) -> dict[str, bool | Unknown]:
+    def _ways(self, own_egress: bool | Unknown) -> dict[str, bool | Unknown]:
         """Return each node's egress state. Older agents do not report one."""
-        ways = {self.seen.me: mine}
-        for name, heard in self._peers.reports().items():
-            told = heard.report.way_out if isinstance(heard, PeerReport) else ""
-            ways[name] = told == "open" if told else Unknown("not reported")
+        ways = {self.seen.me: own_egress}
+        for name, peer in self._peers.reports().items():
+            reported = peer.report.egress if isinstance(peer, PeerReport) else ""
+            ways[name] = reported == "open" if reported else Unknown("not reported")
         return ways
 
-    def _look(self) -> None:
+    def _observe(self) -> None:
         """Read the repair records and, if this node has egress, the route tables and NAT instances."""
         before, where = self.seen, "checking the egress of each zone"
-        repairs = self._notes.read()
-        found = self._port.look() if before.ways[before.me] is True else Unknown("this node has no egress")
+        repairs = self._records.read()
+        found = self._port.observe() if before.ways[before.me] is True else Unknown("this node has no egress")
         now = self._clock.now()
         latest = self.shown if isinstance(found, Unknown) else found
         if isinstance(latest, NatsSeen) and latest.tables and not isinstance(repairs, Unknown):
@@ -155,58 +155,58 @@ class EgressWatch:
             tables=found.tables,
             nats=found.nats,
             repairs=repairs,
-            noted_at=noted_at(before, repairs, now),
+            changed_at=changed_at(before, repairs, now),
         )
         self.seen = replace(self.seen, well_since=well_since(self.seen))
 
-    def _until_next_look_s(self, wish: Intention) -> float:
-        if not isinstance(wish, Leave):
-            return LOOK_CLOSED_S
+    def _until_next_check_s(self, action: Intention) -> float:
+        if not isinstance(action, Leave):
+            return POLL_CLOSED_S
         if _closed(self.seen.ways) or isinstance(self.seen.tables, Unknown):
-            self._patience_s = min(2 * self._patience_s, LOOK_PATIENT_S)
+            self._patience_s = min(2 * self._patience_s, POLL_LONGEST_S)
             return self._patience_s
-        return LOOK_REPAIRED_S if self.seen.repairs else LOOK_S
+        return POLL_REPAIRED_S if self.seen.repairs else POLL_S
 
     # Effects
 
-    def _carry_out(self, wish: Intention) -> None:
+    def _execute(self, action: Intention) -> None:
         where = "repairing the egress of a zone"
         try:
-            unsure = self._reroute(wish) if isinstance(wish, ReplaceRoute) else None
-            if isinstance(wish, Forget):
-                unsure = _unsure(self._notes.replace(wish.repair.table_id, None))
-                self._journal.event("way-out-settled", table=wish.repair.table_id, because=wish.because)
+            unsure = self._reroute(action) if isinstance(action, ReplaceRoute) else None
+            if isinstance(action, Forget):
+                unsure = _unsure(self._records.replace(action.repair.table_id, None))
+                self._journal.event("way-out-settled", table=action.repair.table_id, because=action.because)
         except AgentError as error:
             self._journal.problem(where, error)
             return
         if unsure is not None:
             self._journal.problem(where, unsure)
-        elif not isinstance(wish, Leave):
+        elif not isinstance(action, Leave):
             self._journal.resolved(where)
 
-    def _reroute(self, wish: ReplaceRoute) -> Unknown | None:
+    def _reroute(self, action: ReplaceRoute) -> Unknown | None:
         """Record the repair, recheck the route, replace it once, and verify (W2, W3). Raises AgentError."""
-        began, table = self._clock.now(), wish.table_id
-        noted = self._notes.replace(table, replace(wish.repair, at=int(self._clock.wall())))
-        if noted is not True:
-            return _unsure(noted)
+        began, table = self._clock.now(), action.table_id
+        recorded = self._records.replace(table, replace(action.repair, at=int(self._clock.wall())))
+        if recorded is not True:
+            return _unsure(recorded)
         killpoints.crash_point("repair-noted-before-route")
         stands = self._port.default_route_target(table)
-        if stands != wish.away_from or self._clock.now() >= began + TURN_S / 2:
+        if stands != action.away_from or self._clock.now() >= began + TURN_S / 2:
             return _unsure(stands)  # the route has changed, or another node's turn may start first
-        answer = self._port.replace_default_route(table, wish.to)
+        answer = self._port.replace_default_route(table, action.to)
         stands = self._port.default_route_target(table)
-        if stands != wish.to:
+        if stands != action.to:
             why = stands if isinstance(stands, Unknown) else Unknown(f"{table} routes to {stands}")
             return answer or why
-        self._journal.event("way-out-led", table=table, to=wish.to, because=wish.because)
+        self._journal.event("way-out-led", table=table, to=action.to, because=action.because)
         return None
 
     # State that survives an agent restart
 
     def _recall(self) -> tuple[Nat, ...]:
-        note = self._remembered.load(KNOWN) or {}
-        return tuple(Nat(str(name), interface) for interface, name in note.items())
+        saved = self._remembered.load(KNOWN) or {}
+        return tuple(Nat(str(name), interface) for interface, name in saved.items())
 
     def _remember(self, nats: tuple[Nat, ...]) -> None:
         if {n.interface_id for n in nats} != {n.interface_id for n in self._known}:

@@ -21,12 +21,12 @@ from failover_agent.errors import AgentError, FencePending, FenceRefused, RightM
 from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence
-from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
+from failover_agent.runtime.fencing.records import FENCED, LIFTED, REQUESTED, FenceRecord, FenceRecords
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from primacy.common.threads import Workers
 
 ASK_AGAIN_S = 10.0  # before repeating a fence request that has had no visible effect
-A_PERSON = "a person's word"
+BY_OPERATOR = "a person's word"
 PACEMAKER = "Pacemaker's word"
 
 
@@ -61,7 +61,7 @@ class Fencer:
         me: str,
         fencing: Fencing,
         fence: Fence,
-        notes: FenceRecords,
+        records: FenceRecords,
         *,
         keeper: LeaseKeeper,
         clock: Clock,
@@ -76,14 +76,14 @@ class Fencer:
         self._me = me
         self._fencing = fencing
         self._fence = fence
-        self._notes = notes
+        self._records = records
         self._keeper = keeper
         self._clock = clock
         self._workers = workers
         self._journal = journal
         self._lock = threading.Lock()
         self._at_work = False
-        self._asked_at: dict[str, float] = {}
+        self._requested_at: dict[str, float] = {}
         self.fences = Fences()
 
     def begin(self, epoch: int) -> None:
@@ -99,12 +99,12 @@ class Fencer:
         with self._lock:
             if self.fences.epoch != epoch:
                 self.fences = Fences(epoch, since=self._clock.now())
-                self._asked_at.clear()
+                self._requested_at.clear()
 
     def _pass(self, epoch: int) -> None:
         try:
-            mine = self._keeper.mine()
-            for holder in still_open(mine.item, self.fences) if mine is not None else ():
+            held_lease = self._keeper.held_lease()
+            for holder in still_open(held_lease.item, self.fences) if held_lease is not None else ():
                 self._try(epoch, holder)
         finally:
             with self._lock:
@@ -115,12 +115,12 @@ class Fencer:
         seen = self._fence.is_fenced(instance_id)
         if seen is False or is_throttled(seen):  # only the confirmation needs a read
             try:
-                asked = self._ask(epoch, holder)
+                outcome = self._ask(epoch, holder)
             except AgentError as error:
                 self._leave_open(instance_id, str(error.args[0]), refused=isinstance(error, FenceRefused))
                 self._journal.problem(where, error)
                 return
-            seen = asked if isinstance(asked, Unknown) else self._fence.is_fenced(instance_id)
+            seen = outcome if isinstance(outcome, Unknown) else self._fence.is_fenced(instance_id)
         if seen is True:
             self._journal.resolved(where)
             self._close(epoch, holder, self._fencing.method)
@@ -137,7 +137,7 @@ class Fencer:
     def _ask(self, epoch: int, holder: Holder) -> Unknown | None:
         """Record how to undo the fence, recheck the lease, then request the fence. Raises AgentError."""
         instance_id, now = holder.instance_id, self._clock.now()
-        if now < self._asked_at.get(instance_id, float("-inf")) + ASK_AGAIN_S:
+        if now < self._requested_at.get(instance_id, float("-inf")) + ASK_AGAIN_S:
             return None
         before = self._fence.undo_state(instance_id)
         if isinstance(before, Unknown):
@@ -146,25 +146,27 @@ class Fencer:
         if before and unsure is not None:
             return unsure  # never fence without a record of how to undo it
         crash_point("noted-before-fence")
-        mine = self._keeper.mine()
-        wanted = mine is not None and waited_for(self._fencing, mine.item, self.fences, self._clock.now())
+        held_lease = self._keeper.held_lease()
+        wanted = held_lease is not None and waited_for(
+            self._fencing, held_lease.item, self.fences, self._clock.now()
+        )
         if not wanted or not self._keeper.holds(epoch):
             return Unknown("this node has lost the lease, or no longer waits for the fence")
         self._journal.event("fence", node=holder.name, instance=instance_id, method=self._fencing.method)
-        self._asked_at[instance_id] = now
+        self._requested_at[instance_id] = now
         return self._fence.fence(instance_id)
 
     def _keep(self, epoch: int, holder: Holder, before: Mapping[str, str]) -> Unknown | None:
         """Save the undo data. An earlier attempt's data wins: a partial fence hides the original state."""
-        old = self._notes.of(holder.name, holder.instance_id)
+        old = self._records.of(holder.name, holder.instance_id)
         if isinstance(old, Unknown):
             return old
-        if old is not None and old.state != LET_BACK:
+        if old is not None and old.state != LIFTED:
             before = {**before, **dict(old.before)}
         kept = tuple(sorted(before.items()))
-        return self._notes.write(self._note(epoch, holder, ASKED, self._fencing.method, kept))
+        return self._records.write(self._new_record(epoch, holder, REQUESTED, self._fencing.method, kept))
 
-    def _note(
+    def _new_record(
         self, epoch: int, holder: Holder, state: str, how: str, before: tuple[tuple[str, str], ...]
     ) -> FenceRecord:
         wall = round(self._clock.wall())
@@ -185,51 +187,53 @@ class Fencer:
         self._journal.event("fenced", node=holder.name, instance=holder.instance_id, by=how)
         self._journal.phase("fenced", epoch)
         self._closed()
-        old = self._notes.of(holder.name, holder.instance_id)
+        old = self._records.of(holder.name, holder.instance_id)
         kept = old.before if isinstance(old, FenceRecord) else ()
         if not isinstance(old, Unknown):  # never overwrite undo data that could not be read
-            self._notes.write(self._note(epoch, holder, FENCED, how, kept))
+            self._records.write(self._new_record(epoch, holder, FENCED, how, kept))
 
-    def ensure(self, mine: HeldLease) -> None:
+    def ensure(self, held_lease: HeldLease) -> None:
         """Make the final check before a promotion. Raises FencePending."""
-        if waits := self.waits_for(mine):
+        if waits := self.waits_for(held_lease):
             raise self._pending(waits)
-        for holder in still_open(mine.item, self.fences) if self._fencing.on else ():
+        for holder in still_open(held_lease.item, self.fences) if self._fencing.on else ():
             why = self.fences.why_open(holder.instance_id)
-            self._journal.event("fence-passed-over", node=holder.name, epoch=mine.epoch, why=why)
-            self._keeper.mark_fenced(mine.epoch, holder.instance_id)
+            self._journal.event("fence-passed-over", node=holder.name, epoch=held_lease.epoch, why=why)
+            self._keeper.mark_fenced(held_lease.epoch, holder.instance_id)
 
-    def waits_for(self, mine: HeldLease | None) -> tuple[Holder, ...]:
-        if mine is None:
+    def waits_for(self, held_lease: HeldLease | None) -> tuple[Holder, ...]:
+        if held_lease is None:
             return ()
-        return waited_for(self._fencing, mine.item, self.fences, self._clock.now())
+        return waited_for(self._fencing, held_lease.item, self.fences, self._clock.now())
 
     def confirm(self, name: str) -> dict[str, object]:
         """Accept an operator's confirmation that node `name` is down or isolated. Raises FenceRefused."""
-        mine = self._keeper.mine()
-        waits = still_open(mine.item, self.fences) if mine is not None else ()
+        held_lease = self._keeper.held_lease()
+        waits = still_open(held_lease.item, self.fences) if held_lease is not None else ()
         found = [holder for holder in waits if holder.name == name]
-        if mine is None or not found:
+        if held_lease is None or not found:
             raise FenceRefused.about(
                 f"fence of {name}",
                 value=f"{self._me} is waiting to fence {', '.join(h.name for h in waits) or 'no node'}",
                 expected="the lease holder, and a node that it is waiting to fence",
                 hint="`failoverctl status` names both. Run the command on the node that holds the lease.",
             )
-        self._record_state(mine.epoch)
+        self._record_state(held_lease.epoch)
         for holder in found:
-            self._close(mine.epoch, holder, A_PERSON)
+            self._close(held_lease.epoch, holder, BY_OPERATOR)
         return {"ok": True, "node": name}
 
-    def problems(self, mine: HeldLease | None) -> tuple[AgentError, ...]:
-        waits = self.waits_for(mine)
+    def problems(self, held_lease: HeldLease | None) -> tuple[AgentError, ...]:
+        waits = self.waits_for(held_lease)
         return (self._pending(waits),) if waits else ()
 
     def _pending(self, waits: tuple[Holder, ...]) -> FencePending:
-        told = "; ".join(f"{h.name} ({h.instance_id}): {self.fences.why_open(h.instance_id)}" for h in waits)
+        details = "; ".join(
+            f"{h.name} ({h.instance_id}): {self.fences.why_open(h.instance_id)}" for h in waits
+        )
         return FencePending.about(
             "promotion of this node",
-            value=f"waiting for the fence of {told}",
+            value=f"waiting for the fence of {details}",
             expected="EC2 to confirm the fence",
             hint="If you are certain that the instance is down, run"
             f" `failoverctl confirm-fenced {' or '.join(h.name for h in waits)}` on this node.",

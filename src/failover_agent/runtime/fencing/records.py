@@ -11,7 +11,7 @@ from failover_agent.journal import Journal
 from failover_agent.ports import LeaseStore
 
 PREFIX = "fenced#"
-ASKED, FENCED, LET_BACK = "asked", "fenced", "lifted"  # as stored
+REQUESTED, FENCED, LIFTED = "asked", "fenced", "lifted"  # as stored
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,17 +31,17 @@ class FenceRecords:
         self._store = store
         self._journal = journal
 
-    def write(self, note: FenceRecord) -> Unknown | None:
+    def write(self, record: FenceRecord) -> Unknown | None:
         value = {
-            "instance_id": note.instance_id,
-            "state": note.state,
-            "method": note.method,
-            "by": note.by,
-            "epoch": str(note.epoch),
-            "at": str(note.at),
-            "before": json.dumps(dict(note.before), sort_keys=True),
+            "instance_id": record.instance_id,
+            "state": record.state,
+            "method": record.method,
+            "by": record.by,
+            "epoch": str(record.epoch),
+            "at": str(record.at),
+            "before": json.dumps(dict(record.before), sort_keys=True),
         }
-        answer = self._store.put_record(f"{PREFIX}{note.name}", value)
+        answer = self._store.put_record(f"{PREFIX}{record.name}", value)
         if isinstance(answer, Unknown):
             self._journal.problem("recording a fence", answer)
         else:
@@ -55,23 +55,23 @@ class FenceRecords:
         if isinstance(found, Unknown):
             self._journal.problem(where, found)
             return found
-        notes: dict[str, FenceRecord] = {}
+        records: dict[str, FenceRecord] = {}
         for key, value in found.items():
             try:
-                note = _decode(key.removeprefix(PREFIX), value)
-                notes[note.name] = note
+                record = _decode(key.removeprefix(PREFIX), value)
+                records[record.name] = record
             except (AttributeError, KeyError, ValueError) as error:
                 return Unknown(f"{key} cannot be read: {error!r}")
         self._journal.resolved(where)
-        return notes
+        return records
 
     def of(self, name: str, instance_id: str) -> FenceRecord | Unknown | None:
         """Return the record for this instance, ignoring one for another instance with the same name."""
-        notes = self.read()
-        if isinstance(notes, Unknown):
-            return notes
-        note = notes.get(name)
-        return note if note is not None and note.instance_id == instance_id else None
+        records = self.read()
+        if isinstance(records, Unknown):
+            return records
+        record = records.get(name)
+        return record if record is not None and record.instance_id == instance_id else None
 
 
 def _decode(name: str, value: Mapping[str, str]) -> FenceRecord:

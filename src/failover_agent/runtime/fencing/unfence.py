@@ -16,10 +16,10 @@ from failover_agent.core.model import Member, Unknown
 from failover_agent.errors import AgentError, FenceRefused, NodeFenced
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Fence
-from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
+from failover_agent.runtime.fencing.records import FENCED, LIFTED, REQUESTED, FenceRecord, FenceRecords
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 
-LOOK_S = 10.0
+POLL_S = 10.0
 LATE_S = 900.0  # a request with no visible effect may still be executed within this time
 
 
@@ -28,7 +28,7 @@ class Unfencer:
         self,
         fencing: Fencing,
         fence: Fence,
-        notes: FenceRecords,
+        records: FenceRecords,
         *,
         machines: Collection[str],
         keeper: LeaseKeeper,
@@ -43,45 +43,45 @@ class Unfencer:
         """
         self._fencing = fencing
         self._fence = fence
-        self._notes = notes
+        self._records = records
         self._machines = machines
         self._keeper = keeper
         self._promoted = promoted
         self._stranded = stranded
         self._clock = clock
         self._journal = journal
-        self._look_at = 0.0
+        self._next_check_at = 0.0
         self.fenced: dict[str, FenceRecord] = {}  # by node, as last read
 
     def round(self) -> None:
         """Refresh the list of fenced nodes every few seconds and, on a new primary, end their fences."""
         now = self._clock.now()
-        if not self._fencing.on or now < self._look_at:
+        if not self._fencing.on or now < self._next_check_at:
             return
-        self._look_at = now + LOOK_S
-        found = self._notes.read()
+        self._next_check_at = now + POLL_S
+        found = self._records.read()
         if isinstance(found, Unknown):
             return
         # A fenced instance that was replaced, or whose node was removed, does not come back.
-        notes = {name: note for name, note in found.items() if note.instance_id in self._machines}
-        self.fenced = {name: note for name, note in notes.items() if note.state == FENCED}
+        records = {name: record for name, record in found.items() if record.instance_id in self._machines}
+        self.fenced = {name: record for name, record in records.items() if record.state == FENCED}
         epoch = self._keeper.leading_epoch() or self._promoted()  # the term may have ended since the fence
-        for note in notes.values() if epoch else ():
-            if note.state != LET_BACK and self._keeper.holds(epoch):
-                self._end_fence(note)
+        for record in records.values() if epoch else ():
+            if record.state != LIFTED and self._keeper.holds(epoch):
+                self._end_fence(record)
         # Pacemaker may have stopped the only node that has every commit, which the other then waits for.
         # A claimant that fenced its own quorum away was stopped before it could confirm the fence.
-        for note in notes.values() if self._stranded() else ():
-            if note.state != LET_BACK:
-                self._end_fence(note)
+        for record in records.values() if self._stranded() else ():
+            if record.state != LIFTED:
+                self._end_fence(record)
 
-    def _end_fence(self, note: FenceRecord) -> None:
+    def _end_fence(self, record: FenceRecord) -> None:
         """Update the record from EC2's state: running again, fenced late, or still fenced."""
-        where = f"unfencing {note.name}"
+        where = f"unfencing {record.name}"
         try:
-            fenced = self._fence.is_fenced(note.instance_id)
+            fenced = self._fence.is_fenced(record.instance_id)
             may_unfence = fenced is True and self._fencing.undo == "automatic"
-            unsure = self._fence.undo(note.instance_id, dict(note.before)) if may_unfence else None
+            unsure = self._fence.undo(record.instance_id, dict(record.before)) if may_unfence else None
         except AgentError as error:
             self._journal.problem(where, error)
             return
@@ -90,40 +90,40 @@ class Unfencer:
             return
         self._journal.resolved(where)
         if may_unfence:
-            self._let_back(note, "the policy")
-        elif fenced and note.state == ASKED:
-            self._notes.write(replace(note, state=FENCED))
-            self.fenced[note.name] = note
-        elif not fenced and (note.state == FENCED or self._clock.wall() > note.at + LATE_S):
-            self._let_back(note, "somebody" if note.state == FENCED else "time")
+            self._mark_lifted(record, "the policy")
+        elif fenced and record.state == REQUESTED:
+            self._records.write(replace(record, state=FENCED))
+            self.fenced[record.name] = record
+        elif not fenced and (record.state == FENCED or self._clock.wall() > record.at + LATE_S):
+            self._mark_lifted(record, "somebody" if record.state == FENCED else "time")
 
     def unfence(self, member: Member) -> dict[str, object]:
         """Unfence a node at an operator's request. Raises AgentError."""
-        notes = self._notes.read()
-        if isinstance(notes, Unknown):
-            raise _unsure(member, f"the fence record cannot be read from DynamoDB ({notes.why})")
-        note = notes.get(member.name) or FenceRecord(member.name, member.instance_id, LET_BACK)
-        note = replace(note, instance_id=member.instance_id)  # the fenced one may have been replaced
-        done = self._fence.undo(note.instance_id, dict(note.before))
+        records = self._records.read()
+        if isinstance(records, Unknown):
+            raise _unsure(member, f"the fence record cannot be read from DynamoDB ({records.why})")
+        record = records.get(member.name) or FenceRecord(member.name, member.instance_id, LIFTED)
+        record = replace(record, instance_id=member.instance_id)  # the fenced one may have been replaced
+        done = self._fence.undo(record.instance_id, dict(record.before))
         if isinstance(done, Unknown):
             raise _unsure(member, f"EC2 did not answer ({done.why})")
-        self._let_back(note, "a person")
-        return {"ok": True, "node": member.name, "instance": note.instance_id}
+        self._mark_lifted(record, "a person")
+        return {"ok": True, "node": member.name, "instance": record.instance_id}
 
-    def _let_back(self, note: FenceRecord, by: str) -> None:
-        self._notes.write(replace(note, state=LET_BACK))
-        self.fenced.pop(note.name, None)
-        self._journal.event("unfenced", node=note.name, instance=note.instance_id, by=by)
+    def _mark_lifted(self, record: FenceRecord, by: str) -> None:
+        self._records.write(replace(record, state=LIFTED))
+        self.fenced.pop(record.name, None)
+        self._journal.event("unfenced", node=record.name, instance=record.instance_id, by=by)
 
     def problems(self) -> tuple[AgentError, ...]:
         return tuple(
             NodeFenced.about(
-                f"node {note.name} ({note.instance_id})",
-                value=f"fenced ({note.method}) by {note.by} in epoch {note.epoch}",
+                f"node {record.name} ({record.instance_id})",
+                value=f"fenced ({record.method}) by {record.by} in epoch {record.epoch}",
                 expected="an active cluster member",
-                hint=f"Find out why it failed, then run `failoverctl unfence {note.name}`.",
+                hint=f"Find out why it failed, then run `failoverctl unfence {record.name}`.",
             )
-            for note in tuple(self.fenced.values())
+            for record in tuple(self.fenced.values())
         )
 
 

@@ -20,7 +20,7 @@ def write_sync(lease: LeaseState, epoch: int, promise: SyncSetChange) -> bool:
             return False
         lease.prepare_renewal(lease.clock.now(), promise)
         lease.send()
-        return lease.mine is not None and lease.mine.item.sync == promise.sync
+        return lease.held_lease is not None and lease.held_lease.item.sync == promise.sync
 
 
 def write_pause(lease: LeaseState, epoch: int, since: str) -> bool:
@@ -31,7 +31,7 @@ def write_pause(lease: LeaseState, epoch: int, since: str) -> bool:
             return False
         lease.prepare_renewal(lease.clock.now(), change=lambda item: with_pause(item, since))
         lease.send()
-        return lease.mine is not None and lease.mine.item.paused == since
+        return lease.held_lease is not None and lease.held_lease.item.paused == since
 
 
 def write_stack(lease: LeaseState, epoch: int, stack: Stack) -> bool:
@@ -41,7 +41,7 @@ def write_stack(lease: LeaseState, epoch: int, stack: Stack) -> bool:
             return False
         lease.prepare_renewal(lease.clock.now(), change=lambda item: with_stack(item, stack))
         lease.send()
-        return lease.mine is not None and lease.mine.item.stack == stack
+        return lease.held_lease is not None and lease.held_lease.item.stack == stack
 
 
 def reserve_timeline(lease: LeaseState, epoch: int, number: int) -> bool:
@@ -51,7 +51,7 @@ def reserve_timeline(lease: LeaseState, epoch: int, number: int) -> bool:
             return False
         lease.prepare_renewal(lease.clock.now(), change=lambda item: item.but(reserved_timeline=number))
         lease.send()
-        return lease.mine is not None and lease.mine.item.reserved_timeline == number
+        return lease.held_lease is not None and lease.held_lease.item.reserved_timeline == number
 
 
 def write_change(lease: LeaseState, epoch: int, change: Change) -> bool:
@@ -66,8 +66,12 @@ def write_change(lease: LeaseState, epoch: int, change: Change) -> bool:
 
 def settled(lease: LeaseState, epoch: int) -> LeaseItem | None:
     """Return the lease item if the lease is valid in `epoch` and no write is pending."""
-    mine = lease.valid()
-    return mine.item if mine is not None and mine.epoch == epoch and lease.pending is None else None
+    held_lease = lease.valid()
+    return (
+        held_lease.item
+        if held_lease is not None and held_lease.epoch == epoch and lease.pending is None
+        else None
+    )
 
 
 def write_without_holder(
@@ -78,7 +82,7 @@ def write_without_holder(
     The write has a new token (L1), so observers restart their timers and a former holder's late write fails.
     """
     with lease.writing:
-        if lease.mine is not None or lease.pending is not None or promises.bound():
+        if lease.held_lease is not None or lease.pending is not None or promises.bound():
             return Unknown("this node is claiming the lease, or has promised the holder not to")
         return lease.store.write(new.but(token=lease.fresh_token()), only_if=Version(old.epoch, old.token))
 

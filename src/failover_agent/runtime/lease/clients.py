@@ -32,8 +32,10 @@ class ClientTurns:
 
     def are_ours(self) -> bool:
         """True if the lease has the clients and no pending write gives them up."""
-        mine, pending = self._lease.confirmed_and_pending()
-        return mine is not None and mine.item.clients and (pending is None or pending.item.clients)
+        held_lease, pending = self._lease.confirmed_and_pending()
+        return (
+            held_lease is not None and held_lease.item.clients and (pending is None or pending.item.clients)
+        )
 
     def are_admitted(self) -> bool:
         with self._lease.gate.lock:

@@ -37,11 +37,11 @@ class Failsafe:
 
     def round(self, lease: LeaseState) -> None:
         """Send the requests that are due, without waiting for replies. Runs on the keeper's thread."""
-        mine, now = lease.valid(), self._clock.now()
-        if mine is None or not lease.store_is_unavailable():
+        held_lease, now = lease.valid(), self._clock.now()
+        if held_lease is None or not lease.store_is_unavailable():
             return
         t = self._timings
-        if now < ask_from(mine.valid_until, t.beat_s, t.request_timeout_s):
+        if now < ask_from(held_lease.valid_until, t.beat_s, t.request_timeout_s):
             return
         names = self._of_whom(lease)
         reports = self._peers.reports()
@@ -49,8 +49,8 @@ class Failsafe:
             # One unreachable member makes the other promises useless, so do not bind the others.
             self._journal.problem(WHERE, f"no answer from {', '.join(silent)}, so the lease will expire")
             return
-        promise = self._question(lease, mine.item)
-        for name in self._due(names, mine.epoch, now):
+        promise = self._question(lease, held_lease.item)
+        for name in self._due(names, held_lease.epoch, now):
             self._workers.start(f"promise-{name}", partial(self._ask, lease, name, promise))
 
     def _question(self, lease: LeaseState, item: LeaseItem) -> Promise:
@@ -59,10 +59,10 @@ class Failsafe:
         return Promise(lease.id.cluster, item.epoch, lease.id.holder, item.sync.version, ttl_s, early)
 
     def _of_whom(self, lease: LeaseState) -> tuple[str, ...]:
-        mine, pending = lease.confirmed_and_pending()
-        if mine is None:
+        held_lease, pending = lease.confirmed_and_pending()
+        if held_lease is None:
             return ()
-        return to_ask(mine.item, pending.item if pending else mine.item, lease.id.holder.name)
+        return to_ask(held_lease.item, pending.item if pending else held_lease.item, lease.id.holder.name)
 
     def _due(self, names: tuple[str, ...], epoch: int, now: float) -> list[str]:
         with self._lock:

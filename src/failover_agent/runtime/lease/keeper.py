@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from failover_agent.core.failover.seals import counts_as_heard
+from failover_agent.core.failover.seals import counts_as_ack
 from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer, heartbeats_flow
 from failover_agent.core.lease.promises import MemberSyncState, Promise
@@ -50,7 +50,7 @@ class LeaseKeeper:
         store: LeaseStore,
         gate: Gate,
         clock: Clock,
-        notes: StateFiles,
+        state_files: StateFiles,
         fresh_token: Callable[[], str],
         journal: Journal,
         changed: Callable[[], None],
@@ -69,7 +69,7 @@ class LeaseKeeper:
             store=store,
             gate=self._gate,
             clock=clock,
-            state_file=SavedLease(notes, identity),
+            state_file=SavedLease(state_files, identity),
             fresh_token=fresh_token,
             journal=journal,
             changed=changed,
@@ -86,25 +86,25 @@ class LeaseKeeper:
 
     # Queries from the loop
 
-    def mine(self) -> HeldLease | None:
+    def held_lease(self) -> HeldLease | None:
         """The lease while it is valid, else None."""
         return self._lease.valid()
 
     def latest(self) -> LeaseItem | None:
         """The lease as this node holds it, or else as last seen. Never a basis for the gate."""
-        mine = self.mine()
-        return mine.item if mine else self.last_seen
+        held_lease = self.held_lease()
+        return held_lease.item if held_lease else self.last_seen
 
     def holds(self, epoch: int) -> bool:
-        mine = self.mine()
-        return mine is not None and mine.epoch == epoch
+        held_lease = self.held_lease()
+        return held_lease is not None and held_lease.epoch == epoch
 
     def extended_by(self) -> tuple[str, ...]:
         """Return the members whose promises keep the gate open while DynamoDB is unavailable."""
-        return self._lease.extended_by if self.mine() is not None else ()
+        return self._lease.extended_by if self.held_lease() is not None else ()
 
     def claiming(self) -> bool:
-        return self._lease.mine is None and self._lease.pending is not None
+        return self._lease.held_lease is None and self._lease.pending is not None
 
     def serving_epoch(self) -> int:
         return self._gate.serving_epoch
@@ -136,7 +136,7 @@ class LeaseKeeper:
         with lease.writing:
             now = self._clock.now()
             slept = now - self._last_round
-            if lease.mine is not None or lease.pending is not None:
+            if lease.held_lease is not None or lease.pending is not None:
                 self._ask_for_promises()  # also first: the renewal can take as long as two requests
                 self._renew_if_due(now, slept)
                 self._ask_for_promises()
@@ -145,14 +145,14 @@ class LeaseKeeper:
     def pause_s(self) -> float:
         """Return the time until the next round is due."""
         lease, now = self._lease, self._clock.now()
-        if lease.mine is None and lease.pending is None:
+        if lease.held_lease is None and lease.pending is None:
             return self._timings.beat_s
         due = lease.retry_at if lease.pending is not None else lease.next_renewal
         return max(0.0, min(due, lease.deadline()) - now)
 
     def _renew_if_due(self, now: float, slept: float) -> None:
-        lease, mine = self._lease, self._lease.mine
-        if slept > max(self._timings.ttl_s, mine.item.ttl_s if mine else 0.0):
+        lease, held_lease = self._lease, self._lease.held_lease
+        if slept > max(self._timings.ttl_s, held_lease.item.ttl_s if held_lease else 0.0):
             lease.drop(f"slept {slept:.1f} s, longer than the lease")  # N7
         elif now >= lease.deadline():
             lease.drop("could not be renewed in time")
@@ -178,7 +178,7 @@ class LeaseKeeper:
         lease = self._lease
         with lease.writing:
             now = self._clock.now()
-            if lease.mine is None or now >= lease.deadline():
+            if lease.held_lease is None or now >= lease.deadline():
                 return
             if lease.pending is None:
                 lease.prepare_renewal(now)
@@ -202,8 +202,8 @@ class LeaseKeeper:
 
     def heartbeat(self) -> Heartbeat | None:
         """Return the heartbeat to send to the members, or None if this node does not hold the lease."""
-        mine = self.mine()
-        return Heartbeat(mine.epoch, mine.item.token) if mine is not None else None
+        held_lease = self.held_lease()
+        return Heartbeat(held_lease.epoch, held_lease.item.token) if held_lease is not None else None
 
     def heartbeats_are_answered(self, by: Iterable[str]) -> bool:
         return heartbeats_flow(self._timings, by, self._lease.heartbeats_answered, self._clock.now())
@@ -216,7 +216,7 @@ class LeaseKeeper:
         lease.heartbeats_answered[answer.name] = max(
             sent_at, lease.heartbeats_answered.get(answer.name, sent_at)
         )
-        if counts_as_heard(answer, epoch):
+        if counts_as_ack(answer, epoch):
             lease.record_ack(answer, sent_at)
 
     def uncontested_lease(self) -> HeldLease | None:
@@ -225,8 +225,8 @@ class LeaseKeeper:
         Check this before any external write that cannot be made conditional on the lease.
         """
         with self._gate.lock:  # first: waiting for it may take longer than the lease
-            mine = self.mine()
-            return mine if self._clock.now() < self._lease.unchallenged_until() else None
+            held_lease = self.held_lease()
+            return held_lease if self._clock.now() < self._lease.unchallenged_until() else None
 
     def has_pending_write(self) -> bool:
         """True if the outcome of a write is unknown. The sync set must not change meanwhile (S4)."""
@@ -238,12 +238,12 @@ class LeaseKeeper:
         If the write completed between two separate reads, PostgreSQL could be set to a stale sync set.
         """
         with self._gate.lock:
-            return self.mine(), self.has_pending_write()
+            return self.held_lease(), self.has_pending_write()
 
     def sync_sets_in_force(self) -> tuple[SyncSet, ...]:
         """Return the lease's sync set, and that of a pending write, which may already be applied."""
-        mine, pending = self._lease.confirmed_and_pending()
-        items = [mine.item] if mine is not None else []
+        held_lease, pending = self._lease.confirmed_and_pending()
+        items = [held_lease.item] if held_lease is not None else []
         items += [pending.item] if pending is not None else []
         return tuple(item.sync for item in items)
 
@@ -275,7 +275,7 @@ class LeaseKeeper:
         """Claim the lease if it is unchanged since `seen`. An unanswered claim is retried by `round`."""
         lease = self._lease
         with lease.writing:
-            if lease.mine is not None or lease.pending is not None:
+            if lease.held_lease is not None or lease.pending is not None:
                 return
             old = seen.item if seen else None
             item = writes.claim(
@@ -321,7 +321,7 @@ class LeaseKeeper:
         return resume.adopt(self._lease)
 
     def promise(
-        self, asked: Promise, seen: Callable[[], tuple[tuple[int, int], int, LeaseItem | None]]
+        self, request: Promise, seen: Callable[[], tuple[tuple[int, int], int, LeaseItem | None]]
     ) -> str:
         """Promise the holder not to claim. Return "", or the reason for refusing (P1).
 
@@ -329,11 +329,14 @@ class LeaseKeeper:
         """
         lease = self._lease
 
-        def standing() -> MemberSyncState:
-            holds, claiming = lease.mine is not None, lease.mine is None and lease.pending is not None
+        def own_state() -> MemberSyncState:
+            holds, claiming = (
+                lease.held_lease is not None,
+                lease.held_lease is None and lease.pending is not None,
+            )
             return MemberSyncState(lease.id.cluster, holds, claiming, *seen())
 
-        return self.promises.give_if_possible(asked, standing)
+        return self.promises.give_if_possible(request, own_state)
 
     def record_primary_role(self) -> None:
         """Record that this node was primary in this epoch, which allows a restart in place.
@@ -341,13 +344,13 @@ class LeaseKeeper:
         The sessions of any earlier role are ended first, so the next run does not have to end them (G7).
         """
         lease = self._lease
-        if lease.mine is None or lease.mine.was_primary:
+        if lease.held_lease is None or lease.held_lease.was_primary:
             return
         with lease.writing, self._gate.lock:
-            if lease.mine is not None:
-                self._gate.clear(lease.mine.epoch)
-                lease.mine = replace(lease.mine, was_primary=True)
-                lease.state_file.save(lease.mine, lease.pending)
+            if lease.held_lease is not None:
+                self._gate.clear(lease.held_lease.epoch)
+                lease.held_lease = replace(lease.held_lease, was_primary=True)
+                lease.state_file.save(lease.held_lease, lease.pending)
 
     # The gate
 
@@ -363,8 +366,8 @@ class LeaseKeeper:
     def serve(self, epoch: int) -> None:
         """Open the gate for `epoch` and keep it open with every renewal. Raises GateFailed."""
         with self._gate.lock:
-            mine = self.uncontested_lease()
-            if mine is not None and mine.epoch == epoch:
+            held_lease = self.uncontested_lease()
+            if held_lease is not None and held_lease.epoch == epoch:
                 self._gate.serve(epoch, self._lease.unchallenged_until())
 
     def routing_epoch(self) -> int:
@@ -373,7 +376,11 @@ class LeaseKeeper:
 
     def leading_epoch(self) -> int:
         """Return the epoch in which this node is the standby leader, or 0."""
-        return mine.epoch if (mine := self._lease.mine) and mine.item.follows and self.mine() else 0
+        return (
+            held_lease.epoch
+            if (held_lease := self._lease.held_lease) and held_lease.item.follows and self.held_lease()
+            else 0
+        )
 
     def prepare_role_change(self, epoch: int) -> None:
         """Close the gate and end all sessions before a role change (G6, G7). Raises GateFailed."""

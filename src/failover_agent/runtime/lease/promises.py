@@ -34,17 +34,19 @@ class Promises:
         self._began = clock.now()
         self._given: ActivePromise | None = None
 
-    def give_if_possible(self, asked: Promise, standing: Callable[[], MemberSyncState]) -> str:
+    def give_if_possible(self, request: Promise, own_state: Callable[[], MemberSyncState]) -> str:
         """Give the promise if possible. Return "", or the reason for refusing (P1)."""
         with self.lock:
-            fresh = is_fresh_start(self._began, self._clock.now(), asked.ttl_s, None)
-            why = why_not_promise(asked, replace(standing(), fresh=fresh), self._given)
+            fresh = is_fresh_start(self._began, self._clock.now(), request.ttl_s, None)
+            why = why_not_promise(request, replace(own_state(), fresh=fresh), self._given)
             if why:
                 return f"{self._me} refuses to promise: {why}"
-            first = self._given is None or self._given.promise.epoch != asked.epoch
-            self._given = give(asked, self._clock.now(), self._given)
+            first = self._given is None or self._given.promise.epoch != request.epoch
+            self._given = give(request, self._clock.now(), self._given)
         if first:
-            self._journal.event("promised", to=asked.holder.name, epoch=asked.epoch, version=asked.version)
+            self._journal.event(
+                "promised", to=request.holder.name, epoch=request.epoch, version=request.version
+            )
         return ""
 
     def end_if_obsolete(self, item: LeaseItem) -> None:

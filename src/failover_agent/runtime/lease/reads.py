@@ -11,7 +11,7 @@ from failover_agent.journal import Journal
 from failover_agent.ports import StateFiles
 from failover_agent.runtime.lease.gate import Gatekeeper, GateRole
 
-NOTE = "reads"
+STATE_FILE = "reads"
 _CANNOT = (
     "read-only clients are refused: this kernel cannot terminate their sessions before a promotion"
     "\nHINT: Use a kernel with CONFIG_INET_DIAG_DESTROY=y (Debian's and Amazon's have it)."
@@ -19,9 +19,9 @@ _CANNOT = (
 
 
 class StandbyReadAccess:
-    def __init__(self, gate: Gatekeeper, notes: StateFiles, boot_id: str, journal: Journal) -> None:
+    def __init__(self, gate: Gatekeeper, state_files: StateFiles, boot_id: str, journal: Journal) -> None:
         self._gate = gate
-        self._notes = notes
+        self._state_files = state_files
         self._boot_id = boot_id
         self._journal = journal
 
@@ -32,9 +32,13 @@ class StandbyReadAccess:
         """
         if self._gate.epoch_as_primary():
             return
-        note = self._notes.load(NOTE)
-        if note is not None and note.get("boot_id") == self._boot_id and isinstance(note.get("epoch"), int):
-            self._gate.resume(int(str(note["epoch"])), GateRole.STANDBY)
+        saved = self._state_files.load(STATE_FILE)
+        if (
+            saved is not None
+            and saved.get("boot_id") == self._boot_id
+            and isinstance(saved.get("epoch"), int)
+        ):
+            self._gate.resume(int(str(saved["epoch"])), GateRole.STANDBY)
 
     def extend(self, now: float) -> None:
         """Keep an open gate open for readers while the agent restarts (L8). Only an agent can promote."""
@@ -61,7 +65,7 @@ class StandbyReadAccess:
         try:
             if self._gate.reading_epoch != epoch:
                 self._gate.clear(epoch, GateRole.STANDBY)
-                self._notes.save(NOTE, {"boot_id": self._boot_id, "epoch": epoch})
+                self._state_files.save(STATE_FILE, {"boot_id": self._boot_id, "epoch": epoch})
                 self._journal.event("reads-open", epoch=epoch)
             self._gate.open_for_readers(epoch, until)
             self._journal.resolved("admitting read-only clients")

@@ -74,12 +74,12 @@ class RelayedStore:
 
         names = _who(self._peers, lambda report: report.reads_store)
         self._workers.all([partial(ask, name) for name in names])
-        told = {name: answers[name] for name in names if name in answers}
-        for name, outcome in told.items():
+        outcomes = {name: answers[name] for name in names if name in answers}
+        for name, outcome in outcomes.items():
             if not isinstance(outcome, Unknown):
                 self._record_relay(name, isinstance(outcome, Refused))
                 return outcome
-        return next((o for o in told.values() if isinstance(o, Unknown) and not is_silence(o)), None)
+        return next((o for o in outcomes.values() if isinstance(o, Unknown) and not is_silence(o)), None)
 
     def _record_relay(self, name: str, refused: bool) -> None:
         if self.through != name and not refused:
@@ -103,13 +103,13 @@ class RelayedRoutes:
         own: RouteTables,
         peers: Peers,
         clock: Clock,
-        mine: Callable[[], HeldLease | None],
+        held_lease: Callable[[], HeldLease | None],
         journal: Journal,
     ) -> None:
         self._own = own
         self._peers = peers
         self._clock = clock
-        self._mine = mine
+        self._held_lease = held_lease
         self._journal = journal
 
     def table_ids(self) -> tuple[str, ...]:
@@ -117,7 +117,7 @@ class RelayedRoutes:
 
     def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
         shown = self._own.read(vips)
-        if isinstance(shown, Unknown) and not is_throttled(shown) and self._mine() is not None:
+        if isinstance(shown, Unknown) and not is_throttled(shown) and self._held_lease() is not None:
             for name in _who(self._peers, lambda report: report.reaches_ec2):
                 if (answer := self._read_through(name, vips)) is not None:
                     return answer
@@ -144,11 +144,11 @@ class RelayedRoutes:
         if answer is None or is_throttled(answer):
             return answer
         for name in _who(self._peers, lambda report: report.reaches_ec2):
-            mine = self._mine()  # checked before each call: a former holder must not ask (R1)
-            if mine is None:
+            held_lease = self._held_lease()  # checked before each call: a former holder must not ask (R1)
+            if held_lease is None:
                 return answer
-            within_s = mine.valid_until - self._clock.now()
-            change = RouteChange(table_id, vip, interface_id, mine.epoch, within_s)
+            within_s = held_lease.valid_until - self._clock.now()
+            change = RouteChange(table_id, vip, interface_id, held_lease.epoch, within_s)
             if self._peers.relay_point(name, change) is None:
                 self._journal.event("routed-through", peer=name, table=table_id)
                 return None
@@ -193,8 +193,8 @@ class Relay:
 
 
 def _who(peers: Peers, reaches: Callable[[NodeReport], bool]) -> list[str]:
-    heard = {name: h.report for name, h in sorted(peers.reports().items()) if isinstance(h, PeerReport)}
-    return [name for name, report in heard.items() if reaches(report)]
+    reports = {name: h.report for name, h in sorted(peers.reports().items()) if isinstance(h, PeerReport)}
+    return [name for name, report in reports.items() if reaches(report)]
 
 
 def _renewed_through(name: str) -> AgentError:

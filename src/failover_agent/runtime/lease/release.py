@@ -17,7 +17,7 @@ def release(
     with lease.writing:
         released = _forget_when_settled(lease) and _give(lease, offered_to, data_lost, change)
         with lease.gate.lock:
-            lease.mine = lease.pending = None
+            lease.held_lease = lease.pending = None
         if not released:
             lease.delete_state_file()
     lease.changed()
@@ -28,8 +28,12 @@ def resolve_write_and_check_barred(lease: LeaseState, successor: str) -> bool:
     """True if `successor` may not claim (N4). Resolves a pending write first, which may exclude it."""
     with lease.writing:
         _settle(lease)
-        mine = lease.valid()
-        return mine is not None and bool(mine.item.may_claim) and successor not in mine.item.may_claim
+        held_lease = lease.valid()
+        return (
+            held_lease is not None
+            and bool(held_lease.item.may_claim)
+            and successor not in held_lease.item.may_claim
+        )
 
 
 def _forget_when_settled(lease: LeaseState) -> bool:
@@ -49,13 +53,15 @@ def _settle(lease: LeaseState) -> None:
 
 
 def _give(lease: LeaseState, offered_to: str, data_lost: bool, change: Change | None) -> bool:
-    mine = lease.valid()
-    if mine is None:
+    held_lease = lease.valid()
+    if held_lease is None:
         return False
-    item = writes.release(mine.item, offered_to, lease.fresh_token(), lease.server_state, data_lost=data_lost)
+    item = writes.release(
+        held_lease.item, offered_to, lease.fresh_token(), lease.server_state, data_lost=data_lost
+    )
     item = item.but(ttl_s=min(item.ttl_s, lease.timings.ttl_s))  # an offer is not extended (L8)
     item = change(item) if change else item
-    condition = Version(mine.epoch, mine.item.token)
+    condition = Version(held_lease.epoch, held_lease.item.token)
     while lease.valid() is not None:
         outcome = lease.store.write(item, only_if=condition)
         if not isinstance(outcome, Unknown):

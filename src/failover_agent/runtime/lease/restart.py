@@ -16,8 +16,8 @@ ATTEMPTS = 4  # a write that was already pending takes one
 def extend(lease: LeaseState) -> bool:
     """Write the extended lease. False if this node serves no clients, and so is not worth waiting for."""
     with lease.writing:
-        mine = lease.valid()
-        if mine is None or lease.gate.serving_epoch != mine.epoch:
+        held_lease = lease.valid()
+        if held_lease is None or lease.gate.serving_epoch != held_lease.epoch:
             return _is_extended(lease)  # by the previous run: a renewal would close its gate
         lease.restarts = True
         renewed = False
@@ -30,7 +30,7 @@ def extend(lease: LeaseState) -> bool:
                 renewed = True
             lease.send()
     open_for_s = round(lease.unchallenged_until() - lease.clock.now(), 3)
-    lease.journal.event("leaving", epoch=mine.epoch, open_for_s=open_for_s)
+    lease.journal.event("leaving", epoch=held_lease.epoch, open_for_s=open_for_s)
     return True
 
 
@@ -39,15 +39,15 @@ def is_under_way(lease: LeaseState) -> bool:
 
     It must drive the gate, which a lower ttl would otherwise close, and have connected to DynamoDB.
     """
-    mine = lease.mine
-    if mine is None or not _is_extended(lease):
+    held_lease = lease.held_lease
+    if held_lease is None or not _is_extended(lease):
         return False
-    return lease.gate.serving_epoch != mine.epoch or isinstance(lease.store.read(), Unknown)
+    return lease.gate.serving_epoch != held_lease.epoch or isinstance(lease.store.read(), Unknown)
 
 
 def _is_extended(lease: LeaseState) -> bool:
     """True if the previous run's lease has more time left than a renewal would grant."""
-    mine = lease.mine
-    if mine is None or mine.item.holder == lease.id.holder:
+    held_lease = lease.held_lease
+    if held_lease is None or held_lease.item.holder == lease.id.holder:
         return False
-    return mine.valid_until - lease.clock.now() > lease.timings.ttl_s
+    return held_lease.valid_until - lease.clock.now() > lease.timings.ttl_s

@@ -20,39 +20,39 @@ def adopt(lease: LeaseState) -> bool:
     left = lease.state_file.load()
     if left is None:
         return False
-    mine, pending = left
+    held_lease, pending = left
     with lease.writing:
-        if lease.clock.now() < mine.valid_until:
-            _resume(lease, mine, pending)
+        if lease.clock.now() < held_lease.valid_until:
+            _resume(lease, held_lease, pending)
         else:
-            _resume_by_renewal(lease, mine, pending)
-    if lease.mine is not None:
-        lease.journal.event("lease-adopted", epoch=lease.mine.epoch)
-        if lease.mine.was_primary:
-            lease.gate.resume(lease.mine.epoch, GateRole.PRIMARY)
-    return lease.mine is not None
+            _resume_by_renewal(lease, held_lease, pending)
+    if lease.held_lease is not None:
+        lease.journal.event("lease-adopted", epoch=lease.held_lease.epoch)
+        if lease.held_lease.was_primary:
+            lease.gate.resume(lease.held_lease.epoch, GateRole.PRIMARY)
+    return lease.held_lease is not None
 
 
-def _resume(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
+def _resume(lease: LeaseState, held_lease: HeldLease, pending: Pending | None) -> None:
     with lease.gate.lock:
-        lease.mine, lease.pending = mine, pending
+        lease.held_lease, lease.pending = held_lease, pending
         # Only a lower ttl shortens the lease (L3): promises may have extended it past an old write (P1).
-        if pending is not None and pending.item.ttl_s < mine.item.ttl_s:
+        if pending is not None and pending.item.ttl_s < held_lease.item.ttl_s:
             lease.shorten(lease.ends(pending))
 
 
-def _resume_by_renewal(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
+def _resume_by_renewal(lease: LeaseState, held_lease: HeldLease, pending: Pending | None) -> None:
     """Try one conditional renewal of an expired lease. If its token is unchanged, no node has claimed."""
     current = lease.store.read()
-    known = {mine.item.token, pending.item.token if pending else mine.item.token}
-    if not isinstance(current, LeaseItem) or current.epoch != mine.epoch or current.token not in known:
+    known = {held_lease.item.token, pending.item.token if pending else held_lease.item.token}
+    if not isinstance(current, LeaseItem) or current.epoch != held_lease.epoch or current.token not in known:
         return
     lease.gate.shut()  # it may have followed the pending write, whose ttl this renewal can lower (L3, L8)
     item = lease.renewal_of(current, Server(ServerState.ABSENT))
     lease.pending = Pending(item, Version(current.epoch, current.token), lease.clock.now())
     lease.send()
-    if lease.mine is None:
+    if lease.held_lease is None:
         lease.pending = None  # one attempt: if it is applied after all, it simply expires
     else:
-        lease.mine = replace(lease.mine, was_primary=mine.was_primary)
-        lease.state_file.save(lease.mine, None)
+        lease.held_lease = replace(lease.held_lease, was_primary=held_lease.was_primary)
+        lease.state_file.save(lease.held_lease, None)

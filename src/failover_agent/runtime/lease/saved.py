@@ -9,7 +9,7 @@ from failover_agent.core.snapshot import HeldLease
 from failover_agent.json_values import NotUnderstood, decode_item, encode
 from failover_agent.ports import StateFiles
 
-NOTE = "lease"
+STATE_FILE = "lease"
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,57 +35,57 @@ class Pending:
 
 
 class SavedLease:
-    def __init__(self, notes: StateFiles, identity: Identity) -> None:
-        self._notes = notes
+    def __init__(self, state_files: StateFiles, identity: Identity) -> None:
+        self._state_files = state_files
         self._id = identity
 
-    def save(self, mine: HeldLease | None, pending: Pending | None) -> None:
+    def save(self, held_lease: HeldLease | None, pending: Pending | None) -> None:
         """Save the lease and the pending write durably. Raises AgentError."""
-        self._notes.save(
-            NOTE,
+        self._state_files.save(
+            STATE_FILE,
             {
                 "boot_id": self._id.boot_id,
                 "cluster": self._id.cluster,
                 "name": self._id.holder.name,
                 "instance_id": self._id.holder.instance_id,
-                "item": encode(mine.item) if mine else None,
-                "valid_until": mine.valid_until if mine else 0.0,
-                "was_primary": mine.was_primary if mine else False,
-                "beat_sent": mine.beat_sent if mine else 0.0,
-                "promised": dict(mine.promised) if mine else {},
+                "item": encode(held_lease.item) if held_lease else None,
+                "valid_until": held_lease.valid_until if held_lease else 0.0,
+                "was_primary": held_lease.was_primary if held_lease else False,
+                "beat_sent": held_lease.beat_sent if held_lease else 0.0,
+                "promised": dict(held_lease.promised) if held_lease else {},
                 "pending": encode(pending.item) if pending else None,
                 "first_sent": pending.first_sent if pending else 0.0,
             },
         )
 
     def forget(self) -> None:
-        self._notes.forget(NOTE)
+        self._state_files.forget(STATE_FILE)
 
     def load(self) -> tuple[HeldLease, Pending | None] | None:
         """Return the lease saved by a previous run in the same boot and instance (L2), or None."""
-        note = self._notes.load(NOTE)
-        if note is None or not isinstance(item := note.get("item"), dict):
+        saved = self._state_files.load(STATE_FILE)
+        if saved is None or not isinstance(item := saved.get("item"), dict):
             return None
         ours = (self._id.boot_id, self._id.cluster, self._id.holder.name, self._id.holder.instance_id)
-        if ours != tuple(note.get(key) for key in ("boot_id", "cluster", "name", "instance_id")):
+        if ours != tuple(saved.get(key) for key in ("boot_id", "cluster", "name", "instance_id")):
             return None
         try:
-            mine = HeldLease(
+            held_lease = HeldLease(
                 decode_item(item),
-                float(str(note["valid_until"])),
-                bool(note["was_primary"]),
-                float(str(note.get("beat_sent", 0.0))),
-                _promised(note.get("promised")),
+                float(str(saved["valid_until"])),
+                bool(saved["was_primary"]),
+                float(str(saved.get("beat_sent", 0.0))),
+                _promised(saved.get("promised")),
             )
-            if not isinstance(sent := note["pending"], dict):
-                return mine, None
-            version = Version(mine.epoch, mine.item.token)
-            return mine, Pending(decode_item(sent), version, float(str(note["first_sent"])))
+            if not isinstance(sent := saved["pending"], dict):
+                return held_lease, None
+            version = Version(held_lease.epoch, held_lease.item.token)
+            return held_lease, Pending(decode_item(sent), version, float(str(saved["first_sent"])))
         except (KeyError, TypeError, ValueError, NotUnderstood):  # written by another version
             return None
 
 
-def _promised(noted: object) -> tuple[tuple[str, float], ...]:
+def _promised(saved: object) -> tuple[tuple[str, float], ...]:
     """Decode the saved promises; older agents saved none. Raises ValueError."""
-    plain = noted if isinstance(noted, dict) else {}
+    plain = saved if isinstance(saved, dict) else {}
     return tuple(sorted((str(name), float(str(until))) for name, until in plain.items()))

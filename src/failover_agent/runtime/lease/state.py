@@ -85,7 +85,7 @@ class LeaseState:
         self.journal = journal
         self.changed = changed
         self.writing = threading.RLock()
-        self.mine: HeldLease | None = None  # as last confirmed, valid or not
+        self.held_lease: HeldLease | None = None  # as last confirmed, valid or not
         self.pending: Pending | None = None
         self.claims = False  # the pending write is a claim
         self.restarts = False  # the agent is about to restart, so renewals are extended (L8)
@@ -107,18 +107,18 @@ class LeaseState:
 
     def valid(self) -> HeldLease | None:
         """The lease while it is valid, else None."""
-        mine = self.mine
-        return mine if mine is not None and self.clock.now() < mine.valid_until else None
+        held_lease = self.held_lease
+        return held_lease if held_lease is not None and self.clock.now() < held_lease.valid_until else None
 
     def confirmed_and_pending(self) -> tuple[HeldLease | None, Pending | None]:
         """Return the lease and the pending write atomically: a successful write changes both."""
         with self.gate.lock:
-            return self.mine, self.pending
+            return self.held_lease, self.pending
 
     def deadline(self) -> float:
-        mine, pending = self.confirmed_and_pending()
-        if mine is not None:
-            return mine.valid_until
+        held_lease, pending = self.confirmed_and_pending()
+        if held_lease is not None:
+            return held_lease.valid_until
         return self.ends(pending) if pending is not None else self.clock.now()
 
     def ends(self, pending: Pending) -> float:
@@ -128,16 +128,21 @@ class LeaseState:
 
     def unchallenged_until(self) -> float:
         """Return until when no node can have claimed, under the current item or the pending one (F6)."""
-        mine, pending = self.confirmed_and_pending()
-        if mine is None:
+        held_lease, pending = self.confirmed_and_pending()
+        if held_lease is None:
             return self.clock.now()
         # A claim names the token that it missed, so each item counts from its own sending (F5).
-        items = [(mine.item, mine.beat_sent), *([(pending.item, pending.first_sent)] if pending else [])]
+        items = [
+            (held_lease.item, held_lease.beat_sent),
+            *([(pending.item, pending.first_sent)] if pending else []),
+        ]
         unchallenged = min(
-            unchallenged_until(item, mine.valid_until, sent, self.answered, self.timings, dict(mine.promised))
+            unchallenged_until(
+                item, held_lease.valid_until, sent, self.answered, self.timings, dict(held_lease.promised)
+            )
             for item, sent in items
         )
-        return min(self.permitted_until(mine.item), self.permitted_until(items[-1][0]), unchallenged)
+        return min(self.permitted_until(held_lease.item), self.permitted_until(items[-1][0]), unchallenged)
 
     def permitted_until(self, item: LeaseItem) -> float:
         """Return the end of the write permission (X1). Without one it is 0: deadlines become integers."""
@@ -149,11 +154,11 @@ class LeaseState:
 
         Runs on the thread that receives the reply, so a renewal in progress does not hold up the gate.
         """
-        heard = HeartbeatAck(sent_at, report.suspects_after_s or self.timings.suspect_after_s)
+        ack = HeartbeatAck(sent_at, report.suspects_after_s or self.timings.suspect_after_s)
         with self.gate.lock:
             before = self.answered.get(report.name)
             if before is None or before.sent_at < sent_at:
-                self.answered[report.name] = heard
+                self.answered[report.name] = ack
                 self.update_gate_deadline()
 
     def store_is_unavailable(self) -> bool:
@@ -171,11 +176,11 @@ class LeaseState:
     def extend_by_promises(self, epoch: int, until: float, by: tuple[str, ...]) -> bool:
         """Extend a lease that is still valid, because all possible claimants have promised (P1, P3)."""
         with self.gate.lock:
-            mine = self.valid()
-            if mine is None or mine.epoch != epoch or not self.store_is_unavailable():
+            held_lease = self.valid()
+            if held_lease is None or held_lease.epoch != epoch or not self.store_is_unavailable():
                 return False
-            if until > mine.valid_until:
-                self.mine = replace(mine, valid_until=until)
+            if until > held_lease.valid_until:
+                self.held_lease = replace(held_lease, valid_until=until)
                 self.update_gate_deadline()
         if self.extended_by != by:
             self.extended_by = by
@@ -204,10 +209,10 @@ class LeaseState:
         change: Change | None = None,
     ) -> None:
         """Make the next renewal pending. `change` applies further modifications to the item."""
-        mine = self.mine
-        if mine is None:
+        held_lease = self.held_lease
+        if held_lease is None:
             return  # dropped since the caller checked: `send` then has nothing to send
-        old = mine.item
+        old = held_lease.item
         item = self.renewal_of(old, self.server_state)
         if promise is not None:
             item = item.but(
@@ -229,13 +234,13 @@ class LeaseState:
             item = item.but(ttl_s=ttl_s, suspect_after_s=ttl_s, early_claimants=())
         pending = Pending(item, Version(old.epoch, old.token), now)
         with self.gate.lock:
-            if self.mine is None:
+            if self.held_lease is None:
                 return
             self.shorten(self.ends(pending))
             self.pending = pending
             more_may_claim = promise is not None or not {*item.early_claimants} <= {*old.early_claimants}
             if more_may_claim or item.suspect_after_s < old.suspect_after_s:
-                self._bound_gate(mine.epoch)
+                self._bound_gate(held_lease.epoch)
 
     def _bound_gate(self, epoch: int) -> None:
         """Shorten the gate's deadline if the pending write would let others claim sooner (F6)."""
@@ -246,10 +251,10 @@ class LeaseState:
     def shorten(self, limit: float) -> None:
         """Apply a lower ttl locally before DynamoDB can show it (L3)."""
         with self.gate.lock:
-            assert self.mine is not None
-            if limit < self.mine.valid_until:
-                self.mine = replace(self.mine, valid_until=limit)
-                self.gate.shorten(self.mine.epoch, min(limit, self.unchallenged_until()))
+            assert self.held_lease is not None
+            if limit < self.held_lease.valid_until:
+                self.held_lease = replace(self.held_lease, valid_until=limit)
+                self.gate.shorten(self.held_lease.epoch, min(limit, self.unchallenged_until()))
 
     def send(self) -> None:
         """Send the pending write once."""
@@ -281,7 +286,7 @@ class LeaseState:
         with self.gate.lock:
             if self.pending is not pending:
                 return  # dropped while the reply was in flight: a dropped lease stays dropped (N7)
-            old, self.pending = self.mine, None
+            old, self.pending = self.held_lease, None
             renewed_until = self.ends(pending)
             # Keep the time gained by promises: a late write may grant none of its own.
             until = max(renewed_until, old.valid_until) if old is not None else renewed_until
@@ -291,9 +296,9 @@ class LeaseState:
                 return
             same = old if old is not None and old.epoch == pending.item.epoch else None
             kept, promised = (same.was_primary, same.promised) if same is not None else (False, ())
-            self.mine = HeldLease(pending.item, until, kept, pending.first_sent, promised)
+            self.held_lease = HeldLease(pending.item, until, kept, pending.first_sent, promised)
             if self.restarts and not self._save(None):  # the next run must know the gate's deadline (L8)
-                self.mine, self.pending, self.retry_at = old, pending, now + RETRY_S
+                self.held_lease, self.pending, self.retry_at = old, pending, now + RETRY_S
                 return
             if old is not None:
                 self._measure(old)
@@ -327,9 +332,9 @@ class LeaseState:
 
     def update_gate_deadline(self) -> None:
         with self.gate.lock:
-            mine, until = self.valid(), self.unchallenged_until()
-            if mine is not None and self.clock.now() < until:  # else the kernel has already closed it
-                self.gate.move_deadline(mine.epoch, until)
+            held_lease, until = self.valid(), self.unchallenged_until()
+            if held_lease is not None and self.clock.now() < until:  # else the kernel has already closed it
+                self.gate.move_deadline(held_lease.epoch, until)
 
     def gate_is_behind(self) -> bool:
         """True if the gate has timed out although it should be open: renewing it failed (G5)."""
@@ -340,9 +345,9 @@ class LeaseState:
     def drop(self, why: str) -> None:
         """Close the gate, then forget the lease."""
         with self.gate.lock:  # so that nothing reopens it between the two steps
-            held = self.mine
+            held = self.held_lease
             self.gate.shut()
-            self.mine = self.pending = None
+            self.held_lease = self.pending = None
             self.extended_by = ()
         self.journal.resolved(REACHING_STORE)
         self.delete_state_file()
@@ -361,7 +366,7 @@ class LeaseState:
 
     def _save(self, pending: Pending | None) -> bool:
         try:
-            self.state_file.save(self.mine, pending)
+            self.state_file.save(self.held_lease, pending)
         except AgentError as error:
             self.journal.problem("updating the lease's state file", error)
             return False

@@ -10,12 +10,12 @@ from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.pacemaker.requests import DONE, FAILED, NOT_RUNNING, Answer, Verb
 
 ROUTE_S = 50.0  # below the operation's timeout in Pacemaker's configuration
-LOOK_S = 0.1
+POLL_S = 0.1
 
 
 def answer(context: AgentContext, router: PrimaryRouter, what: str, node: str) -> Answer:
     if what in get_args(Verb):
-        return context.pacemaker.order(cast(Verb, what))
+        return context.pacemaker.execute(cast(Verb, what))
     if what == "fence-off":
         return context.pacemaker_fence.off(node)
     if what == "fence-status":
@@ -25,7 +25,7 @@ def answer(context: AgentContext, router: PrimaryRouter, what: str, node: str) -
     is_closed_by_us = context.upgrades.is_open() or context.restores.is_recent(ROUTE_S)
     if what == "route-monitor" and is_closed_by_us and router.routes.failure is None:
         return DONE  # the routes stay as they are during an upgrade or restore, although no gate is open
-    if context.keeper.mine() and not context.keeper.clients.are_ours():
+    if context.keeper.held_lease() and not context.keeper.clients.are_ours():
         return DONE  # the routes are the other generation's (T1)
     if what != "route-monitor":
         _wait_until_routed(context, router)
@@ -41,4 +41,4 @@ def _wait_until_routed(context: AgentContext, router: PrimaryRouter) -> None:
     until = clock.now() + ROUTE_S
     context.routes_waker.set()
     while not router.is_routed() and clock.now() < until:
-        clock.wait(threading.Event(), LOOK_S)
+        clock.wait(threading.Event(), POLL_S)

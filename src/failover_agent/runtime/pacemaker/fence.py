@@ -15,13 +15,13 @@ from failover_agent.errors import AgentError, FenceRefused
 from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence, Pacemaker
-from failover_agent.runtime.fencing.fence import A_PERSON
-from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
+from failover_agent.runtime.fencing.fence import BY_OPERATOR
+from failover_agent.runtime.fencing.records import FENCED, LIFTED, REQUESTED, FenceRecord, FenceRecords
 from failover_agent.runtime.pacemaker.requests import DONE, FAILED, Answer
 
 IT_RUNS = Answer(2)
-LOOK_S = 0.2
-SILENT_LOOK_S = 1.0  # while EC2 does not answer
+POLL_S = 0.2
+SILENT_POLL_S = 1.0  # while EC2 does not answer
 ASK_AGAIN_S = 10.0
 FENCE_S = 840.0  # EC2 can take minutes to stop an instance; below `stonith-timeout`
 METHOD = "stop-instance"
@@ -33,7 +33,7 @@ class FenceForPacemaker:
         me: Member,
         others: Mapping[str, Member],
         fence: Fence,
-        notes: FenceRecords,
+        records: FenceRecords,
         *,
         pacemaker: Pacemaker,
         decides: Callable[[], bool],
@@ -43,7 +43,7 @@ class FenceForPacemaker:
         self._me = me
         self._others = others
         self._fence = fence
-        self._notes = notes
+        self._records = records
         self._pacemaker = pacemaker
         self._decides = decides  # true while Pacemaker controls failover
         self._clock = clock
@@ -72,11 +72,11 @@ class FenceForPacemaker:
         member = self._others.get(name)
         if member is None:
             return self._unknown(name)
-        until, asked_at, why = self._clock.now() + FENCE_S, float("-inf"), "not requested yet"
+        until, requested_at, why = self._clock.now() + FENCE_S, float("-inf"), "not requested yet"
         while self._decides() and self._clock.now() < until:
             off = self._fence.is_fenced(member.instance_id)
             if off is True:
-                self._record_fenced(member, asked=asked_at > float("-inf"))
+                self._record_fenced(member, was_requested=requested_at > float("-inf"))
                 self._journal.event("fenced", node=name, instance=member.instance_id, by="Pacemaker")
                 return DONE
             if isinstance(off, Unknown):
@@ -84,14 +84,14 @@ class FenceForPacemaker:
                     return DONE  # or it would be stopped once EC2 is back, whatever its role by then
                 why = off.why
             may_ask = off is False or is_throttled(off)  # only the confirmation needs a read
-            if may_ask and self._clock.now() >= asked_at + ASK_AGAIN_S:
-                asked_at = self._clock.now()
+            if may_ask and self._clock.now() >= requested_at + ASK_AGAIN_S:
+                requested_at = self._clock.now()
                 try:
                     answer = self._ask(member)
                 except AgentError as error:
                     return Answer(FAILED, str(error.args[0]))
                 why = answer.why if answer else "requested but not yet confirmed"
-            self._clock.wait(threading.Event(), SILENT_LOOK_S if isinstance(off, Unknown) else LOOK_S)
+            self._clock.wait(threading.Event(), SILENT_POLL_S if isinstance(off, Unknown) else POLL_S)
         return Answer(FAILED, why if self._decides() else "the agents control failover now")
 
     def is_acknowledged(self, name: str) -> bool:
@@ -111,18 +111,18 @@ class FenceForPacemaker:
             )
         if membership == "lost":
             self._pacemaker.confirm_off(name)
-            self._journal.event("fenced", node=name, by=A_PERSON)
+            self._journal.event("fenced", node=name, by=BY_OPERATOR)
         return {"ok": True, "node": name}
 
-    def _record_fenced(self, member: Member, *, asked: bool) -> None:
+    def _record_fenced(self, member: Member, *, was_requested: bool) -> None:
         """Record the fence only if it was requested: an instance that an operator stopped stays stopped."""
-        old = self._notes.of(member.name, member.instance_id)
-        if asked or (isinstance(old, FenceRecord) and old.state == ASKED):
-            self._note(member, FENCED)
+        old = self._records.of(member.name, member.instance_id)
+        if was_requested or (isinstance(old, FenceRecord) and old.state == REQUESTED):
+            self._write_record(member, FENCED)
 
     def _ask(self, member: Member) -> Unknown | None:
         """Record how to undo the fence, then request it. Raises AgentError."""
-        unsure = self._note(member, ASKED)
+        unsure = self._write_record(member, REQUESTED)
         if unsure is not None:
             return unsure
         crash_point("noted-before-ordered-fence")
@@ -134,14 +134,16 @@ class FenceForPacemaker:
             return Answer(FAILED, f"{name} cannot fence itself")
         return Answer(FAILED, f"there is no node {name!r}; the others are {', '.join(sorted(self._others))}")
 
-    def _note(self, member: Member, state: str) -> Unknown | None:
+    def _write_record(self, member: Member, state: str) -> Unknown | None:
         """Record the fence for a later unfence. Only missing undo data delays it, not a DynamoDB outage."""
-        old = self._notes.of(member.name, member.instance_id)
-        kept = dict(old.before) if isinstance(old, FenceRecord) and old.state != LET_BACK else {}
+        old = self._records.of(member.name, member.instance_id)
+        kept = dict(old.before) if isinstance(old, FenceRecord) and old.state != LIFTED else {}
         before = kept or self._fence.undo_state(member.instance_id)
         if isinstance(before, Unknown):
             return before
         by, wall = self._me.name, round(self._clock.wall())
         undone_by = tuple(sorted(before.items()))
-        self._notes.write(FenceRecord(member.name, member.instance_id, state, METHOD, by, 0, wall, undone_by))
+        self._records.write(
+            FenceRecord(member.name, member.instance_id, state, METHOD, by, 0, wall, undone_by)
+        )
         return None

@@ -26,11 +26,11 @@ from primacy.common.threads import Workers
 
 Verb = Literal["start", "stop", "promote", "demote", "monitor"]
 
-NOTE = "pacemaker"  # key in run_dir
+STATE_FILE = "pacemaker"  # key in run_dir
 SET_SCORE_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves no resource (D2)
 HAND_OVER_S = 1.0  # from the offer of the lease until the successor serves
 BEGINS_S = 10.0  # for a newly started agent to take its first snapshot
-LOOK_S = 0.02  # poll interval while waiting for an action to complete
+POLL_S = 0.02  # poll interval while waiting for an action to complete
 MOVE_S = 10.0  # Pacemaker normally decides within a second or two
 PROMOTE_S, STOP_S = 45.0, 30.0  # below the operations' timeouts in Pacemaker's configuration
 
@@ -50,7 +50,7 @@ class PacemakerRequests:
     def __init__(
         self,
         pacemaker: Pacemaker,
-        notes: StateFiles,
+        state_files: StateFiles,
         *,
         postgres: Postgres,
         keeper: LeaseKeeper,
@@ -60,7 +60,7 @@ class PacemakerRequests:
         wake: Callable[[], None],
     ) -> None:
         self._pacemaker = pacemaker
-        self._notes = notes
+        self._state_files = state_files
         self._postgres = postgres
         self._keeper = keeper
         self._clock = clock
@@ -68,31 +68,33 @@ class PacemakerRequests:
         self._journal = journal
         self._wake = wake
         self._lock = threading.Lock()
-        self._said: tuple[int, float] | None = None  # the score, and when
+        self._last_score: tuple[int, float] | None = None  # the score, and when
         self._setting_score = False
         self._offered: tuple[int, float] | None = None  # the last epoch that ended in an offer, and when
         self._seen: Snapshot | None = None
-        self.told, self.followed = self._recall()
+        self.last_request, self.followed = self._recall()
 
     def _recall(self) -> tuple[PacemakerRequest | None, int]:
         """Load the state that a previous run saved. It and its timestamps date from this boot."""
-        page = self._notes.load(NOTE) or {}
+        page = self._state_files.load(STATE_FILE) or {}
         role, at, followed = page.get("role"), page.get("at"), page.get("followed")
         known = role in ("stopped", "standby", "primary") and isinstance(at, float)
-        told = PacemakerRequest(role, at) if known else None  # type: ignore[arg-type]  # checked above
-        return told, followed if isinstance(followed, int) else 0
+        request = PacemakerRequest(role, at) if known else None  # type: ignore[arg-type]  # checked above
+        return request, followed if isinstance(followed, int) else 0
 
-    def _note(self) -> None:
+    def _save(self) -> None:
         """Save the state, and again if it changed meanwhile: two saves can finish in either order."""
         saved = None
-        while (state := (self.told, self.followed)) != saved:
-            told, followed = saved = state
+        while (state := (self.last_request, self.followed)) != saved:
+            request, followed = saved = state
             page: dict[str, object] = {"followed": followed}
-            self._notes.save(NOTE, page if told is None else page | {"role": told.role, "at": told.at})
+            self._state_files.save(
+                STATE_FILE, page if request is None else page | {"role": request.role, "at": request.at}
+            )
 
-    def _try_to_note(self) -> None:
+    def _try_to_save(self) -> None:
         try:
-            self._note()
+            self._save()
             self._journal.resolved("saving Pacemaker's last request")
         except AgentError as error:
             self._journal.problem("saving Pacemaker's last request", error)
@@ -105,13 +107,13 @@ class PacemakerRequests:
             follows = core.follows(seen)
             if follows is not None and follows != self.followed:
                 self.followed = follows
-                self._try_to_note()
+                self._try_to_save()
             if not self._keeps_still(seen):
                 self._offer(core.score(seen))
-        elif self.told is not None and seen.item() is not None:
+        elif self.last_request is not None and seen.item() is not None:
             # Stale since the agents took over: it must not apply when Pacemaker is in control again.
-            self.told, self.followed = None, 0
-            self._try_to_note()
+            self.last_request, self.followed = None, 0
+            self._try_to_save()
 
     def ask_to_move(self, target: str) -> None:
         """Ask Pacemaker to move the primary role to `target`, and wait until it demotes this node.
@@ -121,7 +123,9 @@ class PacemakerRequests:
         if not self.decides():
             return
         self._pacemaker.set_score(core.OFFERED, target)
-        if not self._wait(lambda: self.told is not None and self.told.role != "primary", MOVE_S):
+        if not self._wait(
+            lambda: self.last_request is not None and self.last_request.role != "primary", MOVE_S
+        ):
             raise PacemakerUnable.about(
                 f"switchover to {target}",
                 value=f"Pacemaker has not moved the primary within {MOVE_S:g} s",
@@ -160,7 +164,7 @@ class PacemakerRequests:
         if item is not None and item.offered_to:
             if self._offered is None or self._offered[0] != item.epoch:
                 self._offered = (item.epoch, seen.now)
-            if item.offered_to == seen.me.name and core.it_has_not_promoted_me(seen):
+            if item.offered_to == seen.me.name and core.pacemaker_has_not_promoted_me(seen):
                 return False
         return self._offered is not None and seen.now < self._offered[1] + HAND_OVER_S
 
@@ -169,7 +173,9 @@ class PacemakerRequests:
         now = self._clock.now()
         with self._lock:
             if self._setting_score or (
-                self._said and self._said[0] == score and now < self._said[1] + SET_SCORE_AGAIN_S
+                self._last_score
+                and self._last_score[0] == score
+                and now < self._last_score[1] + SET_SCORE_AGAIN_S
             ):
                 return
             self._setting_score = True
@@ -178,9 +184,9 @@ class PacemakerRequests:
     def _set_score(self, score: int) -> None:
         try:
             self._pacemaker.set_score(score)
-            if self._said is None or self._said[0] != score:
+            if self._last_score is None or self._last_score[0] != score:
                 self._journal.event("score", score=score)
-            self._said = (score, self._clock.now())
+            self._last_score = (score, self._clock.now())
             self._journal.resolved("sending the promotion score to Pacemaker")
         except AgentError as error:
             self._journal.problem("sending the promotion score to Pacemaker", error)
@@ -189,25 +195,25 @@ class PacemakerRequests:
 
     # Requests from Pacemaker
 
-    def order(self, verb: Verb) -> Answer:
+    def execute(self, verb: Verb) -> Answer:
         """Execute an action, directly or through the rules. Returns before Pacemaker's timeout."""
         self._wait(lambda: self._seen is not None, BEGINS_S)
         seen = self._seen
         if seen is None:
             return Answer(FAILED, "the agent has just started")
         if seen.item() is not None and not core.pacemaker_decides(seen):
-            return self._not_asked(verb, seen)
+            return self._answer_while_agents_decide(verb, seen)
         if verb == "monitor":
             return self._monitor(seen)
         wanted = _WANTED[verb]
         if verb == "start" and (runs := self._runs()) is not None:
             wanted = runs  # a running server counts as started, and keeps its role
-        if self.told is None or self.told.role != wanted:
+        if self.last_request is None or self.last_request.role != wanted:
             self._journal.event("pacemaker", orders=verb)
-        self.told = PacemakerRequest(wanted, self._clock.now())
-        self._note()
+        self.last_request = PacemakerRequest(wanted, self._clock.now())
+        self._save()
         crash_point("ordered-before-done")
-        self._said = None  # Pacemaker may have restarted and lost the score
+        self._last_score = None  # Pacemaker may have restarted and lost the score
         self._wake()
         if verb == "start":
             return DONE
@@ -218,11 +224,11 @@ class PacemakerRequests:
         return DONE if done else Answer(FAILED, f"PostgreSQL has not left its role within {STOP_S:g} s")
 
     def _runs(self) -> Role | None:
-        if self.told is None:
-            return "primary" if self._keeper.mine() is not None else None
-        return None if self.told.role == "stopped" else self.told.role
+        if self.last_request is None:
+            return "primary" if self._keeper.held_lease() is not None else None
+        return None if self.last_request.role == "stopped" else self.last_request.role
 
-    def _not_asked(self, verb: Verb, seen: Snapshot) -> Answer:
+    def _answer_while_agents_decide(self, verb: Verb, seen: Snapshot) -> Answer:
         """Answer while the agents control failover: report the current role and change nothing."""
         role = core.ocf_role(seen)
         if verb == "monitor":
@@ -233,36 +239,38 @@ class PacemakerRequests:
 
     def _monitor(self, seen: Snapshot) -> Answer:
         now = self._clock.now()
-        if self.told is None:
+        if self.last_request is None:
             role = core.ocf_role(seen)
             if role != "stopped":
-                self.told = PacemakerRequest(role, now)  # a newly started Pacemaker adopts the current role
-                self._note()
+                self.last_request = PacemakerRequest(
+                    role, now
+                )  # a newly started Pacemaker adopts the current role
+                self._save()
             return _shown(role)
-        self.told = replace(self.told, at=now)
+        self.last_request = replace(self.last_request, at=now)
         lost = core.another_holds_the_lease(seen)
-        return DONE if self.told.role == "primary" and lost else _shown(self.told.role)
+        return DONE if self.last_request.role == "primary" and lost else _shown(self.last_request.role)
 
     def _wait(self, done: Callable[[], bool], limit_s: float) -> bool:
         until = self._clock.now() + limit_s
         while not done():
             if self._clock.now() >= until:
                 return False
-            self._clock.wait(threading.Event(), LOOK_S)
+            self._clock.wait(threading.Event(), POLL_S)
         return True
 
     def _serves(self) -> bool:
-        mine = self._keeper.mine()
-        return mine is not None and self._keeper.serving_epoch() == mine.epoch
+        held_lease = self._keeper.held_lease()
+        return held_lease is not None and self._keeper.serving_epoch() == held_lease.epoch
 
     def _is_no_primary(self) -> bool:
-        if self._keeper.mine() is not None:
+        if self._keeper.held_lease() is not None:
             return False
         server = self._postgres.observe()
         return isinstance(server, Server) and server.state is not ServerState.PRIMARY
 
     def _is_stopped(self) -> bool:
-        if self._keeper.mine() is not None:
+        if self._keeper.held_lease() is not None:
             return False
         server = self._postgres.observe()
         return isinstance(server, Server) and server.state in (ServerState.STOPPED, ServerState.ABSENT)

@@ -67,38 +67,38 @@ class SealCollector:
             )
 
     def _is_for(self, item: LeaseItem) -> bool:
-        mine = self._item
-        return mine is not None and _which(mine) == _which(item)
+        own_item = self._item
+        return own_item is not None and _which(own_item) == _which(item)
 
     def gather(self, seen: LeaseSeen, members: tuple[str, ...]) -> None:
         """Ask the members that have not sealed yet, without waiting for their replies."""
         item = seen.item
-        asked = Seal(item.cluster, item.epoch, item.sync.version, "", against=item.last_holder)
+        request = Seal(item.cluster, item.epoch, item.sync.version, "", against=item.last_holder)
         with self._lock:
             if not self._is_for(item):
                 self._forget(item)
                 self._journal.event(
-                    "campaign", epoch=asked.epoch, version=asked.version, against=asked.against
+                    "campaign", epoch=request.epoch, version=request.version, against=request.against
                 )
             self._would.clear()
-            if why := self._sealer.vote(asked):
+            if why := self._sealer.vote(request):
                 self._why_not[self._me] = why
                 return  # a node that would not seal does not ask others to
             names = [n for n in members if n not in self._asking and n not in self._seals]
             self._asking.update(names)
         for name in names:
-            self._workers.start(f"vote-{name}", partial(self._vote, name, item, asked))
+            self._workers.start(f"vote-{name}", partial(self._vote, name, item, request))
 
     # In the background
 
-    def _vote(self, name: str, item: LeaseItem, asked: Seal) -> None:
+    def _vote(self, name: str, item: LeaseItem, request: Seal) -> None:
         why: str | Unknown = Unknown(MISTAKE)
         try:
-            why = self._sealer.vote(asked) if name == self._me else self._peers.ask_vote(name, asked)
+            why = self._sealer.vote(request) if name == self._me else self._peers.ask_vote(name, request)
         finally:
-            self._count_vote(name, item, asked, why)
+            self._count_vote(name, item, request, why)
 
-    def _count_vote(self, name: str, item: LeaseItem, asked: Seal, why: str | Unknown) -> None:
+    def _count_vote(self, name: str, item: LeaseItem, request: Seal, why: str | Unknown) -> None:
         with self._lock:
             if not self._is_for(item):
                 return
@@ -113,12 +113,12 @@ class SealCollector:
             sealing = self._would - self._asking - set(self._seals)
             self._asking |= sealing
         for other in sorted(sealing):
-            self._workers.start(f"seal-{other}", partial(self._seal, other, item, asked))
+            self._workers.start(f"seal-{other}", partial(self._seal, other, item, request))
 
-    def _seal(self, name: str, item: LeaseItem, asked: Seal) -> None:
+    def _seal(self, name: str, item: LeaseItem, request: Seal) -> None:
         answer: Sealed | Unknown = Unknown(MISTAKE)
         try:
-            answer = self._own_seal(asked) if name == self._me else self._peers.ask_seal(name, asked)
+            answer = self._own_seal(request) if name == self._me else self._peers.ask_seal(name, request)
         finally:
             self._keep_seal(name, item, answer)
 
@@ -132,16 +132,16 @@ class SealCollector:
                 return
             self._why_not.pop(name, None)
             self._seals[name] = answer
-            self._note_when_enough(item)
+            self._record_when_enough(item)
         self._came()
 
-    def _own_seal(self, asked: Seal) -> Sealed | Unknown:
+    def _own_seal(self, request: Seal) -> Sealed | Unknown:
         try:
-            return self._sealer.seal(asked)
+            return self._sealer.seal(request)
         except AgentError as error:
             return Unknown(str(error.args[0]), error)
 
-    def _note_when_enough(self, item: LeaseItem) -> None:
+    def _record_when_enough(self, item: LeaseItem) -> None:
         seals = counted(item, self._seals.values())
         if len(seals) < seals_needed(item.sync) or self._enough_since < math.inf:
             return

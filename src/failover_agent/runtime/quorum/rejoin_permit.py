@@ -40,7 +40,7 @@ class RejoinPermit:
         self._lock = threading.Lock()
         self._granted: tuple[str, float] = ("", 0.0)  # the rejoining node, and when its permit expires
         self._granted_epoch = 0
-        self._asked_epoch = 0
+        self._epoch_of_requests = 0
         self._maybe_rejoining_at: dict[str, float] = {}  # its last such report, or the epoch's first request
         self._refused_at: dict[str, float] = {}  # when each node was last refused; never: -inf
         self._left_at: dict[str, float] = {}  # since when each node is kept out of the sync set
@@ -61,16 +61,21 @@ class RejoinPermit:
             return self._take(self._me, self._clock.now(), self._request_timeout_s)
 
     def _take(self, name: str, now: float, for_s: float) -> bool:
-        if (mine := self._keeper.mine()) is None:
+        if (held_lease := self._keeper.held_lease()) is None:
             return False
-        if self._asked_epoch != mine.epoch:
-            self._asked_epoch, self._maybe_rejoining_at = mine.epoch, dict.fromkeys(self._others, now)
+        if self._epoch_of_requests != held_lease.epoch:
+            self._epoch_of_requests, self._maybe_rejoining_at = (
+                held_lease.epoch,
+                dict.fromkeys(self._others, now),
+            )
         had_it = self._granted[0] == name != self._me
         if not had_it and self._is_taken(now):
             return False
-        if not (had_it and self._granted_epoch == mine.epoch) and self._left_by_another_holder(name, now):
+        if not (had_it and self._granted_epoch == held_lease.epoch) and self._left_by_another_holder(
+            name, now
+        ):
             return False
-        self._granted, self._granted_epoch = (name, now + for_s), mine.epoch
+        self._granted, self._granted_epoch = (name, now + for_s), held_lease.epoch
         return True
 
     def _is_taken(self, now: float) -> bool:
@@ -81,8 +86,10 @@ class RejoinPermit:
         """Start removing the node from the sync set. True once nothing relies on its data."""
         self._left_at[name] = now
         self._sync_set.begin_removal(name)
-        mine = self._keeper.mine()
-        return mine is not None and (mine.item.mode == "async" or self._sync_set.is_clear_of(name))
+        held_lease = self._keeper.held_lease()
+        return held_lease is not None and (
+            held_lease.item.mode == "async" or self._sync_set.is_clear_of(name)
+        )
 
     def round(self) -> None:
         """Readmit nodes to the sync set once they are healthy and streaming.
@@ -105,28 +112,28 @@ class RejoinPermit:
         It requests the permit from within its job. So a report without a job that arrives more than one
         request timeout later means that the job has succeeded.
         """
-        heard = self._peers.reports().get(owner)
-        if not isinstance(heard, PeerReport) or heard.at <= granted_at + self._request_timeout_s:
+        peer = self._peers.reports().get(owner)
+        if not isinstance(peer, PeerReport) or peer.at <= granted_at + self._request_timeout_s:
             return False
-        server, report = heard.report.server, heard.report
+        server, report = peer.report.server, peer.report
         whole = isinstance(server, Server) and server.state is ServerState.STANDBY
         return whole and not report.doing and not report.rejoins
 
     def _streams(self, name: str) -> bool:
-        heard = self._peers.reports().get(name)
+        peer = self._peers.reports().get(name)
         return (
-            isinstance(heard, PeerReport)
-            and isinstance(heard.report.server, Server)
-            and heard.report.server.streaming
-            and heard.report.server.upstream == self._me
+            isinstance(peer, PeerReport)
+            and isinstance(peer.report.server, Server)
+            and peer.report.server.streaming
+            and peer.report.server.upstream == self._me
         )
 
     def _left_by_another_holder(self, name: str, now: float) -> bool:
-        heard = self._peers.reports()
+        peers = self._peers.reports()
         for other in self._others:
             if other == name:
                 continue
-            answer = heard.get(other)
+            answer = peers.get(other)
             if isinstance(answer, PeerReport):
                 if answer.report.rejoins:
                     self._maybe_rejoining_at[other] = now

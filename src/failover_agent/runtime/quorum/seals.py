@@ -22,15 +22,15 @@ from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Postgres, StateFiles
 from failover_agent.runtime.lease.promises import Promises
 
-NOTE = "seal"  # both in state_dir: they must survive a reboot
+STATE_FILE = "seal"  # both in state_dir: they must survive a reboot
 INCARNATION = "incarnation"
 
 
 class Incarnation:
     """The ID of this node's copy of the data. It changes whenever the data is replaced (S5)."""
 
-    def __init__(self, notes: StateFiles, fresh: Callable[[], str]) -> None:
-        self._notes = notes
+    def __init__(self, state_files: StateFiles, fresh: Callable[[], str]) -> None:
+        self._state_files = state_files
         self._fresh = fresh
         self._lock = threading.Lock()
         self._known = ""
@@ -39,16 +39,16 @@ class Incarnation:
         """Return the ID. Raises AgentError if it cannot be saved: a volatile ID would prove nothing."""
         with self._lock:
             if not self._known:
-                note = self._notes.load(INCARNATION) or {}
-                self._known = str(note.get("id", "")) or self._make()
+                saved = self._state_files.load(INCARNATION) or {}
+                self._known = str(saved.get("id", "")) or self._make()
             return self._known
 
     def _make(self) -> str:
         made = self._fresh()
-        self._notes.save(INCARNATION, {"id": made})
+        self._state_files.save(INCARNATION, {"id": made})
         return made
 
-    def told(self) -> str:
+    def reported(self) -> str:
         """Return the ID for a report, or "" if it cannot be saved."""
         try:
             return self.now()
@@ -58,7 +58,7 @@ class Incarnation:
     def end(self) -> None:
         """Discard the ID. Call before modifying the data directory, whatever the outcome may be."""
         with self._lock:
-            self._notes.forget(INCARNATION)
+            self._state_files.forget(INCARNATION)
             self._known = ""
 
 
@@ -67,7 +67,7 @@ class Sealer:
         self,
         me: str,
         postgres: Postgres,
-        notes: StateFiles,
+        state_files: StateFiles,
         incarnation: Incarnation,
         clock: Clock,
         timings: Timings,
@@ -77,7 +77,7 @@ class Sealer:
         self._me = me
         self._promises = promises
         self._postgres = postgres
-        self._notes = notes
+        self._state_files = state_files
         self._incarnation = incarnation
         self._clock = clock
         self._timings = timings
@@ -89,12 +89,14 @@ class Sealer:
         self._seen: LeaseSeen | None = None
         self._holding = False
         self._renounced = ""  # the token that this node has tried to claim early
-        self._heard_at: dict[str, float] = {}  # last contact with each node that said it holds the lease
+        self._last_contact_at: dict[
+            str, float
+        ] = {}  # last contact with each node that said it holds the lease
 
     def begin(self) -> None:
         """Reapply the previous run's seal before PostgreSQL can be started (F3)."""
-        note = self._notes.load(NOTE)
-        self._seal = _from_note(note) if note is not None else None
+        saved = self._state_files.load(STATE_FILE)
+        self._seal = _from_state_file(saved) if saved is not None else None
         self._hold()
 
     def against(self) -> str:
@@ -111,19 +113,19 @@ class Sealer:
 
     def update(self, seen: Snapshot) -> None:
         """Store the parts of the snapshot that votes depend on."""
-        self._holding = seen.mine is not None
+        self._holding = seen.held_lease is not None
         self._seen = seen.lease if isinstance(seen.lease, LeaseSeen) else None
-        for heard in seen.heard:
-            if heard.report.holds_lease:
-                self._set_last_contact(heard.report.name, heard.at)
+        for peer in seen.peer_reports:
+            if peer.report.holds_lease:
+                self._set_last_contact(peer.report.name, peer.at)
 
     def may_claim_early(self, seen: LeaseSeen) -> bool:
         """True if this node could claim a lease in async mode before it expires (F7). Changes nothing."""
         if not seen.item.early_claimants:
             return False
-        heard_at, now = self._heard_at.get(seen.item.last_holder), self._clock.now()
+        last_contact_at, now = self._last_contact_at.get(seen.item.last_holder), self._clock.now()
         is_free_to_act = not self._promises.why_not_act(self._timings.ttl_s, seen.item)  # P1
-        return is_free_to_act and may_claim_early(seen, self._me, now, heard_at, self._timings)
+        return is_free_to_act and may_claim_early(seen, self._me, now, last_contact_at, self._timings)
 
     def renounce(self, seen: LeaseSeen) -> bool:
         """Stop supporting the holder, before an early claim. False if it has been heard meanwhile (F7)."""
@@ -153,7 +155,7 @@ class Sealer:
         try:
             self._postgres.unblock_peer()
             crash_point("uncut-before-note")
-            self._notes.forget(NOTE)
+            self._state_files.forget(STATE_FILE)
         except AgentError as error:
             self._journal.problem("ending the seal", error)
             return
@@ -186,15 +188,15 @@ class Sealer:
         seen, own = self._seen, self._timings
         return suspects_after_s(seen.item, own) if seen is not None else own.shortest_suspect_after_s
 
-    def heard_at(self, holder: str) -> float:
+    def last_contact_at(self, holder: str) -> float:
         """Return the time of the last contact with `holder`, or -inf if there was none."""
-        return self._heard_at.get(holder, -math.inf)
+        return self._last_contact_at.get(holder, -math.inf)
 
     def _set_last_contact(self, holder: str, at: float) -> None:
         with self._hearing:
-            self._heard_at[holder] = max(at, self._heard_at.get(holder, at))
+            self._last_contact_at[holder] = max(at, self._last_contact_at.get(holder, at))
 
-    def vote(self, asked: Seal) -> str:
+    def vote(self, request: Seal) -> str:
         """Return why this node would refuse to seal, or "" if it would seal. Changes nothing (F1)."""
         seen, now = self._seen, self._clock.now()
         if self._holding:
@@ -205,46 +207,50 @@ class Sealer:
             return f"{self._me} cannot read the lease"
         if self._me not in seen.item.sync.members:
             return f"{self._me} is not in the sync set"
-        return why_not_seal(seen, now, self._heard_at.get(asked.against), self._timings, asked)
+        return why_not_seal(seen, now, self._last_contact_at.get(request.against), self._timings, request)
 
-    def seal(self, asked: Seal) -> Sealed:
+    def seal(self, request: Seal) -> Sealed:
         """Seal durably and return the end of this node's WAL. Raises PeerRefused or PostgresFailed.
 
         Several members often ask within 0.1 s, and all get the first reply: whatever this node acknowledged
         was flushed before its WAL receiver exited. `_hold` keeps the block; the next run seals again (F3).
         """
         with self._lock:
-            mine = replace(asked, incarnation=self._incarnation.now())
-            if self._answer is not None and self._answer.seal == mine == self._seal:
+            own_seal = replace(request, incarnation=self._incarnation.now())
+            if self._answer is not None and self._answer.seal == own_seal == self._seal:
                 return self._answer
-            if self._seal != mine:
-                self._take_up(mine, asked)
+            if self._seal != own_seal:
+                self._take_up(own_seal, request)
                 crash_point("noted-before-cut")
-            position = self._postgres.block_peer(mine.against)
+            position = self._postgres.block_peer(own_seal.against)
             crash_point("cut-before-answer")
-            self._answer = Sealed(self._me, mine, position.timeline, position.lsn)
+            self._answer = Sealed(self._me, own_seal, position.timeline, position.lsn)
         self._journal.event(
-            "sealed", against=mine.against, epoch=mine.epoch, version=mine.version, lsn=position.lsn
+            "sealed",
+            against=own_seal.against,
+            epoch=own_seal.epoch,
+            version=own_seal.version,
+            lsn=position.lsn,
         )
         return self._answer
 
-    def _take_up(self, mine: Seal, asked: Seal) -> None:
+    def _take_up(self, own_seal: Seal, request: Seal) -> None:
         """Show the seal before saving it: after the vote, no reply may count as support for the holder."""
         before = self._seal
         with self._promises.lock, self._hearing:  # also excludes a promise between the vote and the seal
-            if why := self.vote(asked):
+            if why := self.vote(request):
                 raise PeerRefused(f"{self._me} refuses to seal: {why}", hint="Retry if the outage lasts.")
-            self._seal = mine
+            self._seal = own_seal
         try:
-            self._notes.save(NOTE, asdict(mine))
+            self._state_files.save(STATE_FILE, asdict(own_seal))
         except AgentError:
             self._seal = before
             raise
 
 
-def _from_note(note: object) -> Seal:
+def _from_state_file(saved: object) -> Seal:
     """Decode a seal. Raises KeyError or ValueError if corrupt: crashing is safer than losing a seal."""
-    plain = note if isinstance(note, dict) else {}
+    plain = saved if isinstance(saved, dict) else {}
     return Seal(
         str(plain["cluster"]),
         int(str(plain["epoch"])),

@@ -44,7 +44,7 @@ AFTER_FAILURE_S = 1.0  # before retrying a change that PostgreSQL refused
 MOST_STEPS = 8  # one change takes at most five (tests/unit/core/test_quorum_plan.py)
 
 
-NOT_LOOKED = SyncProgress(False, "the first check of which standbys are streaming")
+NOT_OBSERVED = SyncProgress(False, "the first check of which standbys are streaming")
 
 
 class SyncSetManager:
@@ -63,11 +63,13 @@ class SyncSetManager:
         self._journal = journal
         self._leave_after_s = leave_after_s
         self._most_members = most_members
-        self.progress = NOT_LOOKED
-        self.reported = NOT_LOOKED  # for operators: a renewal in flight delays changes (S4), but undoes none
+        self.progress = NOT_OBSERVED
+        self.reported = (
+            NOT_OBSERVED  # for operators: a renewal in flight delays changes (S4), but undoes none
+        )
         self._once_renewed: SyncProgress | None = None  # of the current round
         self._silent_since: dict[str, float] = {}
-        self._heard_at: dict[str, float] = {}  # from each standby's agent, or the first check
+        self._last_contact_at: dict[str, float] = {}  # from each standby's agent, or the first check
         self._blocked: blocked_commits.Blocked | None = None
         self._leaving: set[str] = set()  # another thread may add to it at any time
         self._left_out: set[str] = set()  # `_leaving` as of the start of the last round
@@ -75,7 +77,7 @@ class SyncSetManager:
         self._barrier: Barrier | None = None
         self._at: SyncState | None = None  # as last observed
         self._failed_at = float("-inf")
-        self._waits_for_nobody = False  # async mode: checked once, because only the agent changes it
+        self._has_no_sync_standbys = False  # async mode: checked once, because only the agent changes it
 
     def begin_removal(self, name: str) -> None:
         """Remove `name` from the sync set, starting with the next round."""
@@ -90,32 +92,35 @@ class SyncSetManager:
 
     def is_clear_of(self, name: str) -> bool:
         """True if a round that started after `leaves(name)` found the node absent from every sync set."""
-        looked = self._at
+        observed = self._at
         known = name in self._leaving and name in self._left_out
-        return known and looked is not None and is_clear_of(name, looked)
+        return known and observed is not None and is_clear_of(name, observed)
 
     def has_drained(self, name: str) -> bool:
         """True if the last round saw the node drained, and absent from every sync set (S10)."""
-        known, looked = name in self._drained, self._at
+        known, observed = name in self._drained, self._at
         return (
-            known and looked is not None and is_clear_of(name, looked) and name not in looked.wanted.members
+            known
+            and observed is not None
+            and is_clear_of(name, observed)
+            and name not in observed.wanted.members
         )
 
     def forget(self) -> None:
         """Reset the state, because PostgreSQL on this node is not a primary."""
-        self.progress = self.reported = NOT_LOOKED
+        self.progress = self.reported = NOT_OBSERVED
         self._at = self._barrier = self._blocked = None
-        self._heard_at = {}
-        self._waits_for_nobody = False
+        self._last_contact_at = {}
+        self._has_no_sync_standbys = False
 
     def round(self, seen: Snapshot, server: Server) -> SyncProgress:
         """Move (S, k) towards the mode's target. `server` is this primary as last observed.
 
         Every query and change has a timeout. A change that PostgreSQL refuses is retried after a delay.
         """
-        mine = self._keeper.mine()
-        is_async = mine is not None and mine.item.mode == "async"
-        if is_async and self._waits_for_nobody:
+        held_lease = self._keeper.held_lease()
+        is_async = held_lease is not None and held_lease.item.mode == "async"
+        if is_async and self._has_no_sync_standbys:
             return self.progress
         if self._clock.now() - self._failed_at >= AFTER_FAILURE_S:
             leaving, self._once_renewed = self._leaving.copy(), None
@@ -123,33 +128,38 @@ class SyncSetManager:
             self.reported = self._once_renewed or self.progress
             self._left_out = leaving
             self._drained = {report.name for report in seen.fresh() if report.drained}
-            self._waits_for_nobody = is_async and self.progress.in_place
+            self._has_no_sync_standbys = is_async and self.progress.in_place
         return self.progress
 
     def _round(self, seen: Snapshot, leaving: set[str], promoted_at: int | Unknown) -> SyncProgress:
-        progress = NOT_LOOKED
+        progress = NOT_OBSERVED
         for _step in range(MOST_STEPS):
-            mine, unsettled = self._keeper.lease_and_pending()
-            looked = self._postgres.sync()
-            if mine is None or isinstance(looked, Unknown):
+            held_lease, unsettled = self._keeper.lease_and_pending()
+            observed = self._postgres.sync()
+            if held_lease is None or isinstance(observed, Unknown):
                 self._at = None
-                return SyncProgress(False, looked.why if isinstance(looked, Unknown) else "the lease")
-            if mine.item.mode == "async" and looked.written.k == mine.item.sync.k == 0:
+                return SyncProgress(False, observed.why if isinstance(observed, Unknown) else "the lease")
+            if held_lease.item.mode == "async" and observed.written.k == held_lease.item.sync.k == 0:
                 self._at = None
                 return SyncProgress()  # leave an operator's own synchronous_standby_names alone
-            standbys = self._standbys(seen, mine, looked, leaving, promoted_at)
+            standbys = self._standbys(seen, held_lease, observed, leaving, promoted_at)
             choice = choose(
-                mine.item.mode, seen.me.az, standbys, looked.shown, self._leave_after_s, self._most_members
+                held_lease.item.mode,
+                seen.me.az,
+                standbys,
+                observed.shown,
+                self._leave_after_s,
+                self._most_members,
             )
-            self._at = self._standing(seen, mine, unsettled, looked, choice)
+            self._at = self._sync_state(seen, held_lease, unsettled, observed, choice)
             self._complain(self._at)
             step = next_step(self._at)
-            if self.progress == NOT_LOOKED and self._stands(looked):
-                return _progress(InPlace(), choice, looked)  # open first; any change can follow online
-            progress = _progress(step, choice, looked)
+            if self.progress == NOT_OBSERVED and self._stands(observed):
+                return _progress(InPlace(), choice, observed)  # open first; any change can follow online
+            progress = _progress(step, choice, observed)
             if unsettled and self._awaits_only_a_renewal(self._at):
-                self._once_renewed = _progress(InPlace(), choice, looked)
-            if not self._take(step, seen, mine):
+                self._once_renewed = _progress(InPlace(), choice, observed)
+            if not self._take(step, seen, held_lease):
                 break
         return progress
 
@@ -158,47 +168,51 @@ class SyncSetManager:
         unchanged = all(sync == at.sync for sync in self._keeper.sync_sets_in_force())
         return unchanged and next_step(replace(at, unsettled=False)) == InPlace()
 
-    def _stands(self, looked: SyncSeen) -> bool:
+    def _stands(self, observed: SyncSeen) -> bool:
         """True if PostgreSQL's sync set matches the current and any pending item; never in a new epoch.
 
         This lets a restarted agent keep its clients' sessions, even if a standby is about to join the set.
         """
         counted_on = self._keeper.sync_sets_in_force()
-        agreed = all(of_item(sync) == looked.shown == looked.written for sync in counted_on)
-        return looked.shown.k > 0 and looked.proved and bool(counted_on) and agreed
+        agreed = all(of_item(sync) == observed.shown == observed.written for sync in counted_on)
+        return observed.shown.k > 0 and observed.proved and bool(counted_on) and agreed
 
     def _standbys(
         self,
         seen: Snapshot,
-        mine: HeldLease,
-        looked: SyncSeen,
+        held_lease: HeldLease,
+        observed: SyncSeen,
         leaving: set[str],
         promoted_at: int | Unknown,
     ) -> list[Standby]:
         now, found = self._clock.now(), []
-        self._blocked = blocked_commits.observe(self._blocked, looked, now)
+        self._blocked = blocked_commits.observe(self._blocked, observed, now)
         for member in seen.others:
-            if member.name in looked.flushed:
+            if member.name in observed.flushed:
                 self._silent_since.pop(member.name, None)
                 silent_s = 0.0
             else:
                 # Absent at the first check counts as briefly absent, so that the standby cannot enter.
                 silent_s = now - self._silent_since.setdefault(member.name, now) or MOMENT_S
-            if self._has_failed(seen, member.name, looked, silent_s, now):
+            if self._has_failed(seen, member.name, observed, silent_s, now):
                 silent_s = math.inf
-            fit = member.name not in leaving and self._fits(seen, member.name, mine, looked, promoted_at)
+            fit = member.name not in leaving and self._fits(
+                seen, member.name, held_lease, observed, promoted_at
+            )
             report = seen.report_of(member.name)
             drained, differs = bool(report and report.drained), bool(report and report.differs)
             found.append(Standby(member.name, member.az, fit, silent_s, drained, differs))
         return found
 
-    def _has_failed(self, seen: Snapshot, name: str, looked: SyncSeen, silent_s: float, now: float) -> bool:
+    def _has_failed(self, seen: Snapshot, name: str, observed: SyncSeen, silent_s: float, now: float) -> bool:
         """True if commits wait for the standby in vain, or would if it joined: its walsender may remain."""
-        reported = (heard.at for heard in seen.heard if heard.report.name == name)
-        heard_at = max(self._heard_at.get(name, now), self._keeper.heartbeat_sent_at(name), *reported)
-        self._heard_at[name] = heard_at
-        gone_s, suspect_after_s = max(silent_s, now - heard_at), seen.timings.shortest_suspect_after_s
-        if name not in looked.shown.members:
+        reported = (peer.at for peer in seen.peer_reports if peer.report.name == name)
+        last_contact_at = max(
+            self._last_contact_at.get(name, now), self._keeper.heartbeat_sent_at(name), *reported
+        )
+        self._last_contact_at[name] = last_contact_at
+        gone_s, suspect_after_s = max(silent_s, now - last_contact_at), seen.timings.shortest_suspect_after_s
+        if name not in observed.shown.members:
             return gone_s >= suspect_after_s
         return blocked_commits.has_failed(self._blocked, now, gone_s, suspect_after_s, self._leave_after_s)
 
@@ -206,42 +220,44 @@ class SyncSetManager:
         self,
         seen: Snapshot,
         name: str,
-        mine: HeldLease,
-        looked: SyncSeen,
+        held_lease: HeldLease,
+        observed: SyncSeen,
         promoted_at: int | Unknown,
     ) -> bool:
         """True if the standby is eligible. A missing report keeps a member in, but a newcomer out (S2)."""
         report = seen.report_of(name)
-        if report is not None and report.nofailover and not report.stands_back:
+        if report is not None and report.nofailover and not report.in_cooldown:
             return False
-        known = dict(zip(mine.item.sync.members, mine.item.sync.incarnations, strict=False)).get(name)
+        known = dict(zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False)).get(
+            name
+        )
         if known and report is not None and report.incarnation != known:
             return False  # another data directory: it must leave the item, then re-enter (S5)
         if not known and (report is None or not report.incarnation):
             return False  # a later seal from it could not be matched to this copy of the data
-        if name in looked.shown.members:
+        if name in observed.shown.members:
             return True
         if isinstance(promoted_at, Unknown):
             self._journal.problem("adding standbys to the sync set", promoted_at)
             return False
         if not is_on_line(report, seen.server):
             return False  # a WAL receiver also reports positions on other timelines, which prove nothing
-        return looked.flushed.get(name, 0) >= promoted_at
+        return observed.flushed.get(name, 0) >= promoted_at
 
-    def _standing(
-        self, seen: Snapshot, mine: HeldLease, unsettled: bool, looked: SyncSeen, choice: Choice
+    def _sync_state(
+        self, seen: Snapshot, held_lease: HeldLease, unsettled: bool, observed: SyncSeen, choice: Choice
     ) -> SyncState:
-        sync = mine.item.sync
+        sync = held_lease.item.sync
         return SyncState(
             sync,
             unsettled,
-            looked.shown,
-            looked.written,
+            observed.shown,
+            observed.written,
             self._barrier,
-            looked.flushed,
+            observed.flushed,
             choice.wanted,
-            sealed_members(seen.fresh(), mine.epoch, sync.version),
-            looked.proved,
+            sealed_members(seen.fresh(), held_lease.epoch, sync.version),
+            observed.proved,
         )
 
     def _complain(self, now: SyncState) -> None:
@@ -250,7 +266,7 @@ class SyncSetManager:
         else:
             self._journal.problem("the sync set", why)
 
-    def _take(self, step: Step, seen: Snapshot, mine: HeldLease) -> bool:
+    def _take(self, step: Step, seen: Snapshot, held_lease: HeldLease) -> bool:
         """Execute the step. True if the state should be checked again at once."""
         if isinstance(step, SetPostgres):
             self._barrier = None
@@ -266,12 +282,15 @@ class SyncSetManager:
             return True
         if isinstance(step, WriteItem):
             sync = SyncSet(
-                step.sync.members, step.sync.k, step.sync.version, self._incarnations(seen, mine, step.sync)
+                step.sync.members,
+                step.sync.k,
+                step.sync.version,
+                self._incarnations(seen, held_lease, step.sync),
             )
-            mode = mine.item.mode
-            may_claim = may_claim_after(mode, seen.me.name, sync.members, mine.item.may_claim)
+            mode = held_lease.item.mode
+            may_claim = may_claim_after(mode, seen.me.name, sync.members, held_lease.item.may_claim)
             promise = SyncSetChange(sync, may_claim, mode)
-            landed = self._keeper.write_sync(mine.epoch, promise)
+            landed = self._keeper.write_sync(held_lease.epoch, promise)
             if landed:
                 crash_point("item-before-waits")
                 self._journal.event(
@@ -280,9 +299,9 @@ class SyncSetManager:
             return landed
         return False
 
-    def _incarnations(self, seen: Snapshot, mine: HeldLease, sync: SyncSet) -> tuple[str, ...]:
+    def _incarnations(self, seen: Snapshot, held_lease: HeldLease, sync: SyncSet) -> tuple[str, ...]:
         """Return the members' incarnations: as recorded for existing ones, as reported for new ones."""
-        known = dict(zip(mine.item.sync.members, mine.item.sync.incarnations, strict=False))
+        known = dict(zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False))
         reports = {r.name: r.incarnation for r in seen.fresh()}
         return tuple(known.get(name) or reports.get(name, "") for name in sync.members)
 
@@ -304,14 +323,14 @@ def began_at(server: Server) -> int | Unknown:
     return server.history[-1].lsn + 1
 
 
-def _progress(step: Step, choice: Choice, looked: SyncSeen) -> SyncProgress:
+def _progress(step: Step, choice: Choice, observed: SyncSeen) -> SyncProgress:
     waits: dict[type[Step], str] = {
         ResendWrite: "a lease update to be confirmed",
         SetPostgres: "PostgreSQL to apply the sync set",
         WriteItem: "DynamoDB",
     }
-    away = tuple(name for name in looked.shown.members if name not in looked.flushed)
-    hang = away if len(looked.shown.members) - len(away) < looked.shown.k else ()
+    away = tuple(name for name in observed.shown.members if name not in observed.flushed)
+    hang = away if len(observed.shown.members) - len(away) < observed.shown.k else ()
     in_place, waiting_for = False, waits.get(type(step), "")
     if isinstance(step, InPlace):
         in_place, waiting_for = choice.enough, ", ".join(choice.waiting_for)
@@ -319,4 +338,4 @@ def _progress(step: Step, choice: Choice, looked: SyncSeen) -> SyncProgress:
         waiting_for = f"{', '.join(step.behind)} to flush earlier commits"
     elif isinstance(step, Recheck):
         waiting_for = step.why
-    return SyncProgress(in_place, waiting_for, hang, looked.waiting, looked.longest_wait_s)
+    return SyncProgress(in_place, waiting_for, hang, observed.waiting, observed.longest_wait_s)

@@ -16,30 +16,30 @@ from failover_agent.runtime.context import AgentContext
 
 def answer_partner(
     context: AgentContext,
-    order: OperatorRequest,
+    request: OperatorRequest,
     report: Callable[[], NodeReport],
     execute: Callable[[OperatorRequest], dict[str, object]],
 ) -> dict[str, object]:
     """Answer a request from the partner. The lease is read now, because its age counts for the asker (X1)."""
-    regions, step = context.regions, order.text("step")
-    names = (order.text("from"), order.text("for"))
-    if regions is None or order.kind != "region" or names != (regions.partner.cluster, regions.cluster):
+    regions, step = context.regions, request.text("step")
+    names = (request.text("from"), request.text("for"))
+    if regions is None or request.kind != "region" or names != (regions.partner.cluster, regions.cluster):
         return {"ok": False, "why": f"{context.me} of {context.settings.cluster} has no partner {names[0]!r}"}
     if step == "switchover":
-        return execute(order)
+        return execute(request)
     if step != "look":
         return {"ok": False, "why": f"the partner may not order {step!r}"}
-    if order.words.get("wake") is True:
+    if request.words.get("wake") is True:
         regions.waker.set()
     item = context.ports.store.read()
     if isinstance(item, Unknown):
         return {"ok": False, "why": f"it cannot read its lease: {item.why}"}
     obstacle = regions.obstacle(context.settings.most_members)
-    answer = PartnerAnswer(_told(item) if item else None, report(), obstacle)
+    answer = PartnerAnswer(_partner_lease(item) if item else None, report(), obstacle)
     return {"ok": True, "answer": encode(answer)}
 
 
-def _told(item: LeaseItem) -> PartnerLease:
+def _partner_lease(item: LeaseItem) -> PartnerLease:
     holder = item.holder.name if item.holder else ""
     return PartnerLease(
         item.system_identifier, item.pairing, holder, item.timeline, item.highest_timeline, item.lsn
@@ -47,12 +47,12 @@ def _told(item: LeaseItem) -> PartnerLease:
 
 
 def partner_status(
-    context: AgentContext, item: LeaseItem | None, mine: NodeReport
+    context: AgentContext, item: LeaseItem | None, own_report: NodeReport
 ) -> dict[str, object] | None:
     if context.regions is None:
         return None
     view, own = context.regions.view(), item.pairing if item else None
-    reports = (mine, *(heard.report for heard in context.peer_reports()))
+    reports = (own_report, *(peer.report for peer in context.peer_reports()))
     holder = next((report for report in reports if report.holds_lease), None)
     writes = own is not None and own.state == "writer"
     leader, primary = (view.holder, holder) if writes else (holder, view.holder)

@@ -36,7 +36,7 @@ from primacy.common.threads import Workers
 HOLDER_READ_S = 1.0  # also after a failed read
 UNSERVED_S = 60.0  # without a witness, silence permits writing only this soon after the cluster last served
 MOST_CHARACTERS = 300  # of a reason; one that cannot be decoded quotes the entire answer
-NOTE = "permission"
+STATE_FILE = "permission"
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,7 @@ class Regions:
         members: Peers,
         keeper: LeaseKeeper,
         clock: Clock,
-        notes: StateFiles,
+        state_files: StateFiles,
         workers: Workers,
         journal: Journal,
         margin_s: float,
@@ -65,13 +65,13 @@ class Regions:
         wake: Callable[[], None],
     ) -> None:
         self.cluster, self.partner, self._members = cluster, partner, members
-        self._keeper, self._clock, self._notes, self._workers = keeper, clock, notes, workers
+        self._keeper, self._clock, self._state_files, self._workers = keeper, clock, state_files, workers
         self._journal, self._margin_s, self._wake = journal, margin_s, wake
         self._scope = {"boot_id": boot_id, "partner": partner.cluster, "witness": bool(partner.witness)}
         parity = terms.parity_of(cluster, partner.cluster)
         self._lock = threading.Lock()
         self._view = PartnerView(partner.cluster, parity, has_witness=partner.witness is not None)
-        self._answered_at = self._asked_at = self._holder_at = self._witness_at = -math.inf
+        self._answered_at = self._lease_read_at = self._holder_at = self._witness_at = -math.inf
         self._served_at, self._started_at = -math.inf, clock.now()
         self._waits: tuple[int, int, float] = (0, 0, 0.0)  # epoch, term, and since when it takes over
         self._epoch = 0  # in which this node last held the lease
@@ -90,9 +90,9 @@ class Regions:
 
     def begin(self) -> None:
         """Resume the previous run's permission, so that a restart of the agent closes no gate (L8)."""
-        note = self._notes.load(NOTE) or {}
-        term, until = note.get("term"), note.get("until")
-        if self._scope.items() <= note.items() and isinstance(term, int) and isinstance(until, float):
+        saved = self._state_files.load(STATE_FILE) or {}
+        term, until = saved.get("term"), saved.get("until")
+        if self._scope.items() <= saved.items() and isinstance(term, int) and isinstance(until, float):
             self._view = replace(self._view, highest_term=term, permitted_until=until)
 
     def permitted_until(self, item: LeaseItem) -> float:
@@ -109,10 +109,10 @@ class Regions:
                 running_s=now - self._started_at,
             )
 
-    def add_to(self, seen: Snapshot, order: OperatorRequest | None) -> Snapshot:
+    def add_to(self, seen: Snapshot, request: OperatorRequest | None) -> Snapshot:
         """Add the view to a snapshot, and time what only the loop sees."""
         self._seen = seen
-        own, epoch = (seen.mine.item.pairing, seen.mine.epoch) if seen.mine else (None, 0)
+        own, epoch = (seen.held_lease.item.pairing, seen.held_lease.epoch) if seen.held_lease else (None, 0)
         if epoch and epoch != self._epoch:
             self._epoch = epoch
             self.waker.set()
@@ -123,8 +123,8 @@ class Regions:
             self._served_at = seen.now
         waited_s = seen.now - self._waits[2] if is_taking else 0.0
         term = own.term if own else 0  # an order that names a term holds only in that one (X6)
-        step = order.text("step") if order and order.words.get("term", term) == term else ""
-        return seen.but(partner=replace(self.view(), waited_s=waited_s, order=step))
+        step = request.text("step") if request and request.words.get("term", term) == term else ""
+        return seen.but(partner=replace(self.view(), waited_s=waited_s, requested_step=step))
 
     def obstacle(self, most_members: int) -> Obstacle | None:
         """Return why this holder would lack the standbys to serve (X7)."""
@@ -142,22 +142,22 @@ class Regions:
         if self.partner.witness is None and began - self._served_at <= UNSERVED_S:
             self._learn(0, began)
 
-    def told_permission(self) -> dict[str, object]:
+    def report_permission(self) -> dict[str, object]:
         view = self.view()
         left_s = max(0.0, view.permitted_until - self._clock.now())
         return {"term": view.highest_term, "taken_term": view.taken_term, "left_s": left_s}
 
     def _borrow_permission(self, name: str) -> None:
         """Count a member's reads as this holder's own, if only this node is cut off from both (P4)."""
-        sent_at, order = self._clock.now(), OperatorRequest("region", {"step": "permission"})
-        told = self._members.forward(name, order, REQUEST_S, again=True)
-        match told:
+        sent_at, request = self._clock.now(), OperatorRequest("region", {"step": "permission"})
+        response = self._members.forward(name, request, REQUEST_S, again=True)
+        match response:
             case {"term": int(term), "taken_term": int(taken), "left_s": float(left_s)} if left_s > 0:
                 self._learn(taken, sent_at, is_taken=True, for_s=0.0)
                 self._learn(term, sent_at, for_s=left_s)
 
     def pause_s(self) -> float:
-        is_urgent = self._keeper.mine() is not None or not (self.hears_partner or self.hears_witness)
+        is_urgent = self._keeper.held_lease() is not None or not (self.hears_partner or self.hears_witness)
         return HOLDER_READ_S if is_urgent else READ_S
 
     def poll(self, *, wake: bool = False) -> PartnerAnswer | Unknown:
@@ -170,23 +170,23 @@ class Regions:
             others = (m.name for m in self.partner.members if m.name != first)
             self._workers.all([partial(lambda n: answers.append(self._ask(n, wake)), n) for n in others])
         best = max(answers, key=lambda a: (_is_from_the_holder(a), isinstance(a, PartnerAnswer)))
-        self._note_answer("partner", best)
+        self._log_answer("partner", best)
         return best
 
     def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
         """Send the order `region` to a node of the partner."""
-        order = OperatorRequest("region", {**words, "from": self.cluster, "for": self.partner.cluster})
-        return self.partner.peers.forward(name, order, within_s, again=words["step"] == "look")
+        request = OperatorRequest("region", {**words, "from": self.cluster, "for": self.partner.cluster})
+        return self.partner.peers.forward(name, request, within_s, again=words["step"] == "look")
 
     def _ask(self, name: str, wake: bool) -> PartnerAnswer | Unknown:
         sent_at = self._clock.now()
-        told = self.send(name, {"step": "look", "wake": wake}, REQUEST_S)
-        if isinstance(told, Unknown):
-            return Unknown(f"{name}: {told.why}")
+        response = self.send(name, {"step": "look", "wake": wake}, REQUEST_S)
+        if isinstance(response, Unknown):
+            return Unknown(f"{name}: {response.why}")
         try:
-            answer = decode(PartnerAnswer, told.get("answer"))
+            answer = decode(PartnerAnswer, response.get("answer"))
         except NotUnderstood as error:
-            return Unknown(f"{name}: {told.get('why', error)}"[:MOST_CHARACTERS])
+            return Unknown(f"{name}: {response.get('why', error)}"[:MOST_CHARACTERS])
         answer = replace(answer, report=replace(answer.report, name=name))
         theirs = answer.lease.pairing if answer.lease else None
         if theirs is not None and theirs.partner != self.cluster:
@@ -199,8 +199,8 @@ class Regions:
     def _remember(self, answer: PartnerAnswer, sent_at: float) -> None:
         with self._lock:
             before, self._answered_at = self._view, self._clock.now()
-            if sent_at >= self._asked_at:
-                self._view, self._asked_at = replace(self._view, lease=answer.lease), sent_at
+            if sent_at >= self._lease_read_at:
+                self._view, self._lease_read_at = replace(self._view, lease=answer.lease), sent_at
             if _is_from_the_holder(answer) and sent_at >= self._holder_at:
                 self._view, self._holder_at = replace(self._view, holder=answer.report), sent_at
                 if isinstance(server := answer.report.server, Server) and server.received_lsn:
@@ -214,7 +214,7 @@ class Regions:
         found, item = self.read_witness(), self._keeper.latest()
         if item and item.pairing and terms.wrote_last(item.pairing, self._view):
             self.record_end(item.pairing.term, found)
-        if self._keeper.mine() and not self.hears_witness and not self.hears_partner:
+        if self._keeper.held_lease() and not self.hears_witness and not self.hears_partner:
             self._workers.all([partial(self._borrow_permission, name) for name in self._members.reports()])
 
     def record_end(self, term: int, found: Witness | Unknown | None) -> None:
@@ -230,7 +230,7 @@ class Regions:
         assert self.partner.witness is not None, "asked only of a pair with a witness"
         sent_at = self._clock.now()
         found = witness.read(self.partner.witness)
-        self._note_answer("witness", found or Unknown("its item is missing"))
+        self._log_answer("witness", found or Unknown("its item is missing"))
         if isinstance(found, Witness):
             with self._lock:
                 if sent_at >= self._witness_at:
@@ -238,7 +238,7 @@ class Regions:
             self._learn(found.term, sent_at, is_taken=True)
         return found
 
-    def _note_answer(self, whom: str, answer: object) -> None:
+    def _log_answer(self, whom: str, answer: object) -> None:
         """Log when answers stop or resume. Only a longer silence is a problem (`core.regions.problems`)."""
         answers = not isinstance(answer, Unknown)
         if self._answered.get(whom) != answers:
@@ -272,7 +272,9 @@ class Regions:
 
     def _save(self, view: PartnerView) -> None:
         try:
-            self._notes.save(NOTE, {**self._scope, "term": view.highest_term, "until": view.permitted_until})
+            self._state_files.save(
+                STATE_FILE, {**self._scope, "term": view.highest_term, "until": view.permitted_until}
+            )
             self._journal.resolved("saving the write permission")
         except AgentError as error:  # the next run only has to read again
             self._journal.problem("saving the write permission", error)

@@ -10,7 +10,7 @@ from failover_agent.core.regions.partner import PartnerAnswer, Witness
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import DetachIncomplete, PartnerDetached
 from failover_agent.ports import witness
-from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
+from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, log_request
 from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.lease.state import Change
 from failover_agent.runtime.regions.steps import AGAIN, Step
@@ -29,7 +29,7 @@ def attach(step: Step) -> dict[str, object]:
         return {"changed": _restore_witness(step, step.attached()), "term": step.attached().term}
     _check_this_cluster(step, item)
     theirs = _ask_partner(step).lease
-    if theirs is not None and step.asked.order.words.get("again") is True:
+    if theirs is not None and step.call.request.words.get("again") is True:
         if why := terms.why_not_again(item, theirs, parity):
             hint = "Nothing was changed. After a major upgrade, run `primacy upgrade --partner INVENTORY`."
             raise step.refused(f"{step.partner} {why}", "a standby cluster with this cluster's data", hint)
@@ -49,9 +49,11 @@ def attach(step: Step) -> dict[str, object]:
         step.regions.take_without_witness(term)
 
     def is_written() -> bool:
-        mine = step.held_lease()
-        if not mine.item.is_paired and step.regions.view().permitted_until > mine.valid_until:
-            step.context.keeper.write_change(mine.epoch, lambda old: terms.attached(old, step.partner, term))
+        held_lease = step.held_lease()
+        if not held_lease.item.is_paired and step.regions.view().permitted_until > held_lease.valid_until:
+            step.context.keeper.write_change(
+                held_lease.epoch, lambda old: terms.attached(old, step.partner, term)
+            )
         return step.held_lease().item.is_paired
 
     step.wait(is_written, WRITE_S, "the lease does not name the pair")
@@ -69,12 +71,13 @@ def _check_this_cluster(step: Step, item: LeaseItem) -> None:
         "Pacemaker chooses its primary": item.stack != "agents",
         "a major upgrade is in progress": item.is_upgrading or context.upgrades.is_open(),
         "it has two generations": context.generations.other is not None or not item.clients,
-        "a restore is in progress": context.restores.order is not None and not context.restores.order.is_over,
+        "a restore is in progress": context.restores.request is not None
+        and not context.restores.request.is_over,
     }
     if why := next((reason for reason, holds in busy.items() if holds), ""):
         raise step.refused(why, "a cluster that can be paired", f"{AGAIN} when that has ended.")
-    heard = {member.name: context.ask(member.name) for member in context.settings.others}
-    if unready := [name for name, h in heard.items() if h is None or h.report.partner != step.partner]:
+    peers = {member.name: context.ask(member.name) for member in context.settings.others}
+    if unready := [name for name, h in peers.items() if h is None or h.report.partner != step.partner]:
         raise step.refused(
             f"{', '.join(unready)} does not answer, or does not know of {step.partner}",
             "the partner in every node's agent.yml",
@@ -107,16 +110,16 @@ def detach(step: Step) -> dict[str, object]:
     if item.pairing is None or not item.is_paired:
         return {"changed": False, "promoted": False, "primary": step.primary()}
     own = step.attached()
-    if item.follows and step.asked.order.words.get("as_writer") is True:
+    if item.follows and step.call.request.words.get("as_writer") is True:
         hint = f"Nothing was changed. Run the command in {step.partner}."
         raise step.refused("this is the standby cluster", "the writer, for --as-writer", hint)
-    told: dict[str, object] = {}
-    wants_copy = step.asked.order.words.get("independent_copy") is True
-    if wants_copy and (not item.follows or step.asked.order.words.get("partner_is_gone")):
+    result: dict[str, object] = {}
+    wants_copy = step.call.request.words.get("independent_copy") is True
+    if wants_copy and (not item.follows or step.call.request.words.get("partner_is_gone")):
         hint = "Nothing was changed. Run the command without --independent-copy, or with that flag alone."
         raise step.refused("--independent-copy does not apply", "a standby cluster, and no other flag", hint)
-    if step.asked.order.words.get("partner_is_gone") is True:
-        told = _leave_partner(step, own, follows=item.follows)
+    if step.call.request.words.get("partner_is_gone") is True:
+        result = _leave_partner(step, own, follows=item.follows)
     elif item.follows:
         if not wants_copy:
             _refuse_unseen_writer(step, own)
@@ -124,7 +127,7 @@ def detach(step: Step) -> dict[str, object]:
         _mark_witness_ended(step, own)
     else:
         _end_as_writer(step, own)
-    return {"changed": True, "promoted": item.follows, "primary": step.primary()} | told
+    return {"changed": True, "promoted": item.follows, "primary": step.primary()} | result
 
 
 def _refuse_unseen_writer(step: Step, own: Pairing) -> None:
@@ -156,12 +159,12 @@ def _is_detached(step: Step) -> bool:
     return item is not None and item.pairing is not None and item.pairing.state == "detached"
 
 
-def _promote(step: Step, order: OperatorRequest) -> None:
+def _promote(step: Step, request: OperatorRequest) -> None:
     context = step.context
     step.running_standby()
-    ticket = context.pending.place(order)
+    ticket = context.pending.place(request)
     if ticket is None:
-        raise step.refused("another region command is in progress", "one at a time", LOOK_FIRST)
+        raise step.refused("another region command is in progress", "one at a time", CHECK_STATUS_FIRST)
     context.wake()
     try:
         step.wait(
@@ -234,12 +237,14 @@ def _outwait_writer(step: Step, term: int, change: Change) -> None:
     """Write the term to the lease, and to the witness if that answers; then wait as a takeover does (X2)."""
     regions, clock = step.regions, step.context.ports.clock
     step.running_standby()
-    log_order(step.context, step.asked.order, step.held_lease().epoch)
+    log_request(step.context, step.call.request, step.held_lease().epoch)
     step.context.keeper.write_change(step.held_lease().epoch, change)
 
     def check_term() -> None:
         if step.attached().term != term:
-            raise step.refused(f"the lease does not name term {term}", "this cluster's last term", LOOK_FIRST)
+            raise step.refused(
+                f"the lease does not name term {term}", "this cluster's last term", CHECK_STATUS_FIRST
+            )
         if terms.partner_has_left(regions.view()):  # it follows no term any more
             raise step.refused(f"{step.partner} has detached too", "one writer", PartnerDetached.remedy)
 

@@ -13,11 +13,11 @@ from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, DetachIncomplete, PartnerDetached, RegionRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import witness
-from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext
+from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, Command, CommandContext
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.regions import Regions
 
-LOOK_S = 0.1
+POLL_S = 0.1
 AGAIN = "Nothing was changed. Run the command again"
 
 
@@ -26,24 +26,24 @@ class Step:
     """One `region` command, on the lease holder."""
 
     command: Command
-    asked: CommandContext
+    call: CommandContext
     regions: Regions
 
     @property
     def context(self) -> AgentContext:
-        return self.asked.context
+        return self.call.context
 
     @property
     def partner(self) -> str:
         return self.regions.partner.cluster
 
     def refused(self, why: str, expected: str, hint: str) -> AgentError:
-        return self.command.refused(self.asked.order, why, expected=expected, hint=hint, error=RegionRefused)
+        return self.command.refused(self.call.request, why, expected=expected, hint=hint, error=RegionRefused)
 
     def held_lease(self) -> HeldLease:
-        if (mine := self.context.keeper.mine()) is None:
-            raise self.refused(f"{self.context.me} has lost the lease", "a lease holder", LOOK_FIRST)
-        return mine
+        if (held_lease := self.context.keeper.held_lease()) is None:
+            raise self.refused(f"{self.context.me} has lost the lease", "a lease holder", CHECK_STATUS_FIRST)
+        return held_lease
 
     def attached(self) -> Pairing:
         """Return this cluster's part in the pair. Raises RegionRefused if there is no pair."""
@@ -85,7 +85,9 @@ class Step:
         crash_point("witness-before-lease")
         if self.regions.read_witness() != new and written is not True:
             why = written.why if isinstance(written, Unknown) else "the partner has changed it"
-            raise self.refused(f"the witness did not confirm the write ({why})", "a confirmation", LOOK_FIRST)
+            raise self.refused(
+                f"the witness did not confirm the write ({why})", "a confirmation", CHECK_STATUS_FIRST
+            )
 
     def wait(
         self, is_done: Callable[[], object], limit_s: float, what: str, hint: Callable[[], str] | None = None
@@ -94,26 +96,26 @@ class Step:
         until = clock.now() + limit_s
         while not is_done():
             if clock.now() >= until:
-                told = hint() if hint else LOOK_FIRST
-                raise self.refused(f"{what} after {limit_s:g} s", "a completed command", told)
-            clock.wait(threading.Event(), LOOK_S)
+                remedy = hint() if hint else CHECK_STATUS_FIRST
+                raise self.refused(f"{what} after {limit_s:g} s", "a completed command", remedy)
+            clock.wait(threading.Event(), POLL_S)
 
     def why_none_serves(self) -> str:
         """Return the hint for a promotion after which no node serves."""
         found = self.regions.obstacle(self.context.settings.most_members)
-        return f"Here, {found.why}: {found.remedy}." if found else LOOK_FIRST
+        return f"Here, {found.why}: {found.remedy}." if found else CHECK_STATUS_FIRST
 
     def primary(self) -> str:
         """Return the node of this cluster that serves clients; empty if none."""
         if self.context.keeper.serving_epoch():
             return self.context.me
-        reports: list[NodeReport] = [heard.report for heard in self.context.peer_reports()]
+        reports: list[NodeReport] = [peer.report for peer in self.context.peer_reports()]
         return next((report.name for report in reports if report.serving), "")
 
     def primary_server(self) -> Server | None:
         name, context = self.primary(), self.context
-        heard = (h.report.server for h in context.peer_reports() if h.report.name == name)
-        server = context.ports.postgres.observe() if name == context.me else next(heard, None)
+        servers = (h.report.server for h in context.peer_reports() if h.report.name == name)
+        server = context.ports.postgres.observe() if name == context.me else next(servers, None)
         return server if isinstance(server, Server) else None
 
 

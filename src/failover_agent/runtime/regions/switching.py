@@ -8,10 +8,10 @@ from failover_agent.core.model import Pairing, Server, Unknown
 from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
 from failover_agent.core.replication.lsn import parse, show
-from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
+from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
 from failover_agent.runtime.actions.handover import HandedOver
-from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
-from failover_agent.runtime.commands.switchover import ORDER_S, TARGET_SERVES_S, checkpoint_first
+from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, log_request
+from failover_agent.runtime.commands.switchover import HANDOVER_TIMEOUT_S, TARGET_SERVES_S, checkpoint_first
 from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.regions.steps import AGAIN, Step
 
@@ -21,43 +21,45 @@ CHECK_LASTS_S = 2.0  # after a longer checkpoint, the partner is asked again
 
 def switch_over(step: Step) -> dict[str, object]:
     """Make the standby cluster the writer, and return once it serves clients."""
-    own, cluster, order = step.attached(), step.regions.cluster, step.asked.order
+    own, cluster, request = step.attached(), step.regions.cluster, step.call.request
     writer, standby = (step.partner, cluster) if own.state == "standby" else (cluster, step.partner)
-    if order.text("to") not in ("", writer, standby):
-        why = f"{order.text('to')!r} is not a cluster of this pair"
+    if request.text("to") not in ("", writer, standby):
+        why = f"{request.text('to')!r} is not a cluster of this pair"
         raise step.refused(why, f"{standby} or {writer}", f"Specify --to {standby}.")
     if own.state == "taking over":
         raise step.refused(f"{cluster} is taking over", "a writer", f"{AGAIN} when it serves.")
-    if order.text("to") == writer:
+    if request.text("to") == writer:
         return {"changed": False, "writer": writer, "term": own.term}
     return _hand_over(step, own) if own.state == "writer" else _ask_writer(step)
 
 
 def _ask_writer(step: Step) -> dict[str, object]:
-    order, answer = step.asked.order, step.regions.poll()
-    if isinstance(answer, Unknown) or order.text("from"):
+    request, answer = step.call.request, step.regions.poll()
+    if isinstance(answer, Unknown) or request.text("from"):
         why = answer.why if isinstance(answer, Unknown) else "neither cluster is the writer"
         hint = "Nothing was changed. If the writer's region is lost, run `failoverctl region takeover`."
         raise step.refused(f"no writer answers ({why})", "a writer", hint)
-    words = {**order.words, "to": step.regions.cluster}
-    told = step.regions.send(answer.report.name, words, step.command.within_s - 5)
-    if isinstance(told, Unknown) or "ok" not in told:
-        why = told.why if isinstance(told, Unknown) else str(told.get("why"))
-        raise step.refused(f"{answer.report.name} does not answer ({why})", "an answer", LOOK_FIRST)
-    return dict(told)
+    words = {**request.words, "to": step.regions.cluster}
+    response = step.regions.send(answer.report.name, words, step.command.within_s - 5)
+    if isinstance(response, Unknown) or "ok" not in response:
+        why = response.why if isinstance(response, Unknown) else str(response.get("why"))
+        raise step.refused(f"{answer.report.name} does not answer ({why})", "an answer", CHECK_STATUS_FIRST)
+    return dict(response)
 
 
 def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
     context = step.context
     _refuse_unready(step, own)
     checked_at = context.ports.clock.now()
-    log_order(context, step.asked.order, step.held_lease().epoch)
+    log_request(context, step.call.request, step.held_lease().epoch)
     checkpoint_first(context, stops_cleanly=True)
     if context.ports.clock.now() - checked_at > CHECK_LASTS_S:
         _refuse_unready(step, own)
-    lost = lost_by_promotion(context.slots.told, NOTHING_TOLD)
-    late = step.refused(f"the handover has not ended after {ORDER_S:g} s", "a new term", LOOK_FIRST)
-    done = step.command.wait_for_round(step.asked, ORDER_S, late).result
+    lost = lost_by_promotion(context.slots.retained_wal, NOTHING_RETAINED)
+    late = step.refused(
+        f"the handover has not ended after {HANDOVER_TIMEOUT_S:g} s", "a new term", CHECK_STATUS_FIRST
+    )
+    done = step.command.wait_for_round(step.call, HANDOVER_TIMEOUT_S, late).result
     assert isinstance(done, HandedOver), "a request without error has a result"
     primary = _await_primary(step)
     return {
@@ -137,9 +139,9 @@ def take_over(step: Step) -> dict[str, object]:
         is_untold = again["changed"] and not again["loss"]
         return again | {"loss": _as_promoted(step, loss, highest)} if is_untold else again
     step.refuse_ended(own)  # the partner may just have answered so
-    if step.asked.order.words.get("accept_loss") is not True:
+    if step.call.request.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
-    log_order(step.context, step.asked.order, step.held_lease().epoch)
+    log_request(step.context, step.call.request, step.held_lease().epoch)
     began, view = step.context.ports.clock.now(), regions.view()
     is_ours = own.state != "standby" and view.highest_term <= own.term
     term = own.term if is_ours else terms.term_to_take(own, view.highest_term, view.parity)
@@ -149,21 +151,21 @@ def take_over(step: Step) -> dict[str, object]:
         step.write_witness(Witness(term), before)
     step.wait(lambda: _serves(step, term), TAKEOVER_S, "no node serves", step.why_none_serves)
     took_s = round(step.context.ports.clock.now() - began, 3)
-    told = {
+    result = {
         "changed": True,
         "writer": regions.cluster,
         "term": term,
         "primary": step.primary(),
         "took_s": took_s,
     }
-    return told | {"loss": _as_promoted(step, loss, highest)}
+    return result | {"loss": _as_promoted(step, loss, highest)}
 
 
 def _take_without_witness(step: Step, own: Pairing, term: int) -> None:
     """Write the term to the lease first. One that only this agent knew of might begin days later."""
     change = if_paired_as(own, lambda item: terms.following(item, term, step.regions.view().parity))
     if term > own.term and not step.context.keeper.write_change(step.held_lease().epoch, change):
-        raise step.refused("DynamoDB did not confirm the new term", "a confirmation", LOOK_FIRST)
+        raise step.refused("DynamoDB did not confirm the new term", "a confirmation", CHECK_STATUS_FIRST)
     if step.attached().term == term:
         step.regions.take_without_witness(term)
 
@@ -174,7 +176,7 @@ def _serves(step: Step, term: int) -> bool:
         return False
     if item.pairing.term > term:
         why = f"another takeover or a detach has begun term {item.pairing.term}"
-        raise step.refused(why, "one command at a time", LOOK_FIRST)
+        raise step.refused(why, "one command at a time", CHECK_STATUS_FIRST)
     return (item.pairing.state, item.pairing.term) == ("writer", term) and bool(step.primary())
 
 

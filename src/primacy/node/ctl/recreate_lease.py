@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from failover_agent import config as configuration
-from failover_agent.core.failover.promotion import HISTORY, Promotion, TimelineStart, from_notes, to_note
+from failover_agent.core.failover.promotion import HISTORY, Promotion, TimelineStart, from_records, to_record
 from failover_agent.core.lease.lease_writes import may_claim_after, schema_version, with_stack
 from failover_agent.core.model import Absent, LeaseItem, Pairing, Unknown, Version, WriteAccepted
 from failover_agent.core.regions.terms import following, parity_of
@@ -126,7 +126,7 @@ def restore_promotions(store: LeaseStore, status: Json, without: Collection[str]
         is_latest = epoch == max({*promoted, *recorded}) and timeline >= last_timeline
         has_followed = (node["timeline"] or 0) > timeline
         if epoch not in recorded and (is_latest or has_followed):
-            note = to_note(Promotion(epoch, node["name"], TimelineStart(timeline, fork, digest)))
+            note = to_record(Promotion(epoch, node["name"], TimelineStart(timeline, fork, digest)))
             if isinstance(answer := store.put_record(f"{HISTORY}{epoch}", note), Unknown):
                 raise _refused(answer.why, AGAIN)
 
@@ -193,7 +193,7 @@ def _promoted(status: Json, without: Collection[str]) -> dict[int, Json]:
 
 def _recorded(store: LeaseStore) -> dict[int, int]:
     """Return the timeline of each epoch in the history of promotions. Raises Failure."""
-    if isinstance(history := from_notes(store.records(HISTORY)), Unknown):
+    if isinstance(history := from_records(store.records(HISTORY)), Unknown):
         raise _refused(history.why, AGAIN)
     return {epoch: promotion.began.timeline for epoch, promotion in history.items()}
 

@@ -2,7 +2,7 @@
 
 upgrade_postgresql.yml runs `read` on the upgraded nodes, and passes the output in base64 to `store` on that
 standby, once its agent has stopped. The agent applies the roles before it admits clients
-(`failover_agent.runtime.carry_over`), and `findings` prints what it did.
+(`failover_agent.runtime.saved_roles`), and `findings` prints what it did.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.data_dir.on_disk import read_control
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.rebuild import after_restore
-from failover_agent.core.backup.restoring import CARRY_OVER
+from failover_agent.core.backup.restoring import ROLES_STATE_FILE
 from failover_agent.core.model import LeaseItem, Unknown
 from failover_agent.errors import AgentError, UpgradeFailed, UpgradeRefused
 from primacy.node.upgrade.go_back import lease_store
@@ -37,11 +37,11 @@ def store(
     notes, identifier = JsonStateFiles(plan.state_dir), read_control(plan).system_identifier
     if lease.system_identifier == identifier:  # it has gone back, and may have served since
         return
-    saved = notes.load(CARRY_OVER) or {}
+    saved = notes.load(ROLES_STATE_FILE) or {}
     if read or saved.get("key") != identifier or "before" not in saved:
         before = json.loads(read) if read else {"why": "no upgraded server answered"}
         saved = {"key": identifier, "before": before}
-    notes.save(CARRY_OVER, {**saved, "restores_roles": restores_roles})
+    notes.save(ROLES_STATE_FILE, {**saved, "restores_roles": restores_roles})
 
 
 def main() -> None:
@@ -59,7 +59,7 @@ def main() -> None:
         elif step == "store":
             store(plan, lease_store(settings).read(), base64.b64decode(sys.stdin.read()), args.restore_roles)
         else:
-            findings = (JsonStateFiles(plan.state_dir).load(CARRY_OVER) or {}).get("findings")
+            findings = (JsonStateFiles(plan.state_dir).load(ROLES_STATE_FILE) or {}).get("findings")
             if not isinstance(findings, list):
                 raise UpgradeFailed("the roles were not carried over", hint="Run playbooks/site.yml.")
             print(*findings, sep="\n")

@@ -17,7 +17,7 @@ def plan(tmp_path: Path) -> PostgresPlan:
 
 
 def test_the_next_life_knows_what_the_last_one_saw_of_that_system_alone(plan: PostgresPlan) -> None:
-    SeenTimeline(plan).note("s1", 3)
+    SeenTimeline(plan).save("s1", 3)
 
     assert SeenTimeline(plan).of("s1") == 3
     assert SeenTimeline(plan).of("s2") == 0, "another cluster's volume may lie there now"
@@ -25,8 +25,8 @@ def test_the_next_life_knows_what_the_last_one_saw_of_that_system_alone(plan: Po
 
 def test_the_last_word_counts_and_nothing_is_left_once_it_is_forgotten(plan: PostgresPlan) -> None:
     seen = SeenTimeline(plan)
-    seen.note("s1", 3)
-    seen.note("s1", 4)
+    seen.save("s1", 3)
+    seen.save("s1", 4)
     assert SeenTimeline(plan).of("s1") == 4
 
     seen.forget()
@@ -43,6 +43,6 @@ def test_what_cannot_be_read_says_nothing(plan: PostgresPlan, text: str) -> None
 def test_a_disk_that_refuses_the_note_leaves_everything_as_it_was(plan: PostgresPlan) -> None:
     (plan.state_dir / "seen-timeline").mkdir()
     seen = SeenTimeline(plan)
-    seen.note("s1", 3)
+    seen.save("s1", 3)
 
     assert seen.of("s1") == 0

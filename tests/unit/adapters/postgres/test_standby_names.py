@@ -11,9 +11,9 @@ from tests.support.postgres_plan import PLAN
 from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
 from failover_agent.adapters.postgres.server.settings import agent_config, written_waits
 from failover_agent.core.model import Unknown
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, waits
 
-LISTS = [NOBODY, waits(["db2"], 1), waits(["db2", "db3"], 1), waits(["db2", "db3", "db4"], 2)]
+LISTS = [NO_QUORUM, waits(["db2"], 1), waits(["db2", "db3"], 1), waits(["db2", "db3", "db4"], 2)]
 
 
 @pytest.mark.parametrize("wait", LISTS)
@@ -27,7 +27,7 @@ def test_what_is_written_is_read_back(wait: CommitQuorum, tmp_path: Path) -> Non
 
 def test_it_is_any_and_the_names_are_quoted() -> None:
     assert standby_names(waits(["db-3", "db-2"], 1)) == 'ANY 1 ("db-2", "db-3")'
-    assert standby_names(NOBODY) == ""
+    assert standby_names(NO_QUORUM) == ""
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_a_name_that_could_end_the_quotes_is_refused(name: str) -> None:
 
 def test_a_file_that_is_not_there_waits_for_nobody_and_a_strange_one_is_unknown(tmp_path: Path) -> None:
     plan = replace(PLAN, agent_config_file=tmp_path / "agent.conf")
-    assert written_waits(plan) == NOBODY
+    assert written_waits(plan) == NO_QUORUM
 
     plan.agent_config_file.write_text("primary_conninfo = ''\n")
     assert isinstance(written_waits(plan), Unknown)

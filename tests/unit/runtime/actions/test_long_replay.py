@@ -59,7 +59,7 @@ def test_replay_that_does_not_move_is_timed_from_when_it_was_last_seen_to(world:
     if slept:
         observer.forget()
 
-    still_s = observer.look(world.clock.now(), 0.0).replay_still_s
+    still_s = observer.observe(world.clock.now(), 0.0).replay_still_s
 
     assert (still_s >= 1.5) is not slept
 

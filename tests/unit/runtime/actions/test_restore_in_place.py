@@ -200,14 +200,14 @@ def test_a_node_that_slept_gives_its_standby_the_whole_time_to_stream_again(worl
     world.lagging.add("db2")
     world.run(2)
     node = world.nodes["db2"]
-    assert node.agent.observer.look(world.clock.now(), 0.0).unstreamed_s >= 1.5
+    assert node.agent.observer.observe(world.clock.now(), 0.0).unstreamed_s >= 1.5
     world.freeze("db2")
     world.run(60)
     world.thaw("db2")
     world.run(0.5)
 
     assert "woke" in world.rules_of("db2")
-    assert node.agent.observer.look(world.clock.now(), 0.0).unstreamed_s <= 1.0
+    assert node.agent.observer.observe(world.clock.now(), 0.0).unstreamed_s <= 1.0
 
 
 def test_only_one_node_at_a_time_gets_its_turn_to_rejoin(world: World) -> None:

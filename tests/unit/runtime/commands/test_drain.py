@@ -8,7 +8,7 @@ from tests.support.world import World
 
 from failover_agent.core.model import Endpoint, Mode
 from failover_agent.core.network.endpoints import CALM_S
-from failover_agent.core.replication.quorum import NOBODY, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, waits
 from failover_agent.core.replication.sync_choice import Standby, choose
 
 READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
@@ -87,7 +87,7 @@ def test_strict_mode_falls_back_on_a_drained_standby_and_quorum_mode_does_not() 
     standbys = [Standby("db2", "b", fit=True, drained=True), Standby("db3", "c", fit=True, silent_s=11)]
 
     assert choose("strict", "a", standbys, waits(["db3"], 1), 10).wanted == waits(["db2"], 1)
-    assert choose("quorum", "a", standbys, waits(["db3"], 1), 10).wanted == NOBODY
+    assert choose("quorum", "a", standbys, waits(["db3"], 1), 10).wanted == NO_QUORUM
 
 
 def test_the_primary_is_not_drained() -> None:

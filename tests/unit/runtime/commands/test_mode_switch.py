@@ -10,7 +10,7 @@ from tests.support.requests import give, place
 from tests.support.world import World
 
 from failover_agent.core.model import Mode
-from failover_agent.core.replication.quorum import NOBODY, complaint, of_item, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, complaint, of_item, waits
 from failover_agent.errors import AgentError, CommitsWait, ModeRefused, SyncSetAwaited
 from failover_agent.runtime.commands.pending import Ticket
 
@@ -65,7 +65,7 @@ def test_back_to_async_the_store_is_told_first(before: Mode) -> None:
     assert told == ["mode", "waits-for"]
     item = world.lease()
     assert (item.mode, item.schema_version, item.may_claim) == ("async", 1, ())
-    assert of_item(item.sync) == world.postgres("db1").waits == NOBODY
+    assert of_item(item.sync) == world.postgres("db1").waits == NO_QUORUM
     assert status(world)["sync"] is None
 
 
@@ -75,7 +75,7 @@ def test_there_and_back_again_in_one_epoch_leaves_nobody_waited_for() -> None:
     world.run(2)
     assert world.postgres("db1").waits == BOTH
     switch(world, "async")
-    assert world.postgres("db1").waits == NOBODY
+    assert world.postgres("db1").waits == NO_QUORUM
 
 
 def test_an_order_for_the_mode_there_is_changes_nothing() -> None:
@@ -125,7 +125,9 @@ def test_a_switch_is_ended_by_the_next_life(before: Mode, after: Mode) -> None:
 
     assert (world.died, world.lease().mode) == (["db1"], after)
     assert (
-        of_item(world.lease().sync) == world.postgres("db1").waits == (BOTH if after == "quorum" else NOBODY)
+        of_item(world.lease().sync)
+        == world.postgres("db1").waits
+        == (BOTH if after == "quorum" else NO_QUORUM)
     )
 
 
@@ -139,7 +141,7 @@ def test_a_switch_whose_answer_was_lost_is_settled_before_it_counts() -> None:
     world.lost_answers.clear()
     world.run(2)
     assert (ticket.done.is_set(), ticket.before, world.lease().mode) == (True, "quorum", "async")
-    assert world.postgres("db1").waits == NOBODY
+    assert world.postgres("db1").waits == NO_QUORUM
 
 
 def test_the_mode_that_the_lease_names_survives_a_failover_and_another_configuration() -> None:

@@ -233,7 +233,7 @@ def test_a_pause_that_lands_while_the_loop_looks_is_not_overlooked(world: World)
     keeper = world.nodes["db1"].agent.keeper
     world.lost_answers.add("db1")
     assert not keeper.may_be_paused()
-    mine = keeper.mine()
+    mine = keeper.held_lease()
     assert mine is not None
     keeper.write_pause(mine.epoch, "2026-11-29T00:00:00Z")
     assert keeper.has_pending_write()

@@ -218,8 +218,13 @@ def test_pacemaker_and_hung_storage_are_obstacles_and_a_delay_or_a_pause_is_anno
         return seen.but(lease=replace(seen.lease, item=item.but(**changes)))  # type: ignore[type-var]
 
     assert (obstacle(seen, False), consequences(seen)) == (None, [])
-    assert obstacle(leased(stack="pacemaker").but(told=PacemakerRequest("standby", seen.now)), True) is None
-    assert obstacle(leased(stack="pacemaker").but(told=PacemakerRequest("stopped", seen.now)), True)
+    assert (
+        obstacle(leased(stack="pacemaker").but(pacemaker_request=PacemakerRequest("standby", seen.now)), True)
+        is None
+    )
+    assert obstacle(
+        leased(stack="pacemaker").but(pacemaker_request=PacemakerRequest("stopped", seen.now)), True
+    )
     assert obstacle(seen.but(health=replace(seen.health, hung=True)), True)
     assert len(consequences(leased(paused="2026-01-01T00:00:00Z").but(replay_delay_min=60))) == 2
 

@@ -197,7 +197,7 @@ def test_an_old_agent_is_named_before_anything_stops(
 def test_an_order_from_a_generation_that_is_not_the_other_is_refused(world: Generations) -> None:
     for sender in ({"from": 3, "to": 1}, {"from": 2, "to": 3}):
         order = OperatorRequest("turn", {"step": "close", **sender})
-        assert world.nodes["db1"].agent.order(order, from_member=True)["ok"] is False
+        assert world.nodes["db1"].agent.handle_request(order, from_member=True)["ok"] is False
     assert world.writers() == [1]
 
 

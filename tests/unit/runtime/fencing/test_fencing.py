@@ -296,9 +296,9 @@ def test_a_fenced_machine_that_was_replaced_or_whose_node_has_left_is_no_problem
     name: str, instance: str
 ) -> None:
     world = cluster("db1", "db2")
-    note = FenceRecord(name, instance, FENCED, "stop-instance", "db1", epoch=1)
+    record = FenceRecord(name, instance, FENCED, "stop-instance", "db1", epoch=1)
     context = world.nodes["db1"].agent.context
-    assert FenceRecords(context.ports.store, context.journal).write(note) is None
+    assert FenceRecords(context.ports.store, context.journal).write(record) is None
     world.cloud.stopped.add(instance)  # a terminated machine looks the same for an hour
 
     world.run(30)
@@ -309,8 +309,8 @@ def test_a_fenced_machine_that_was_replaced_or_whose_node_has_left_is_no_problem
 
 def test_unfencing_a_replaced_node_does_not_start_its_former_instance() -> None:
     world = cluster("db1", "db2")
-    agent, note = world.nodes["db1"].agent, FenceRecord("db2", "i-before", FENCED, "stop-instance", "db1")
-    FenceRecords(agent.context.ports.store, agent.context.journal).write(note)
+    agent, record = world.nodes["db1"].agent, FenceRecord("db2", "i-before", FENCED, "stop-instance", "db1")
+    FenceRecords(agent.context.ports.store, agent.context.journal).write(record)
     world.cloud.stopped.add("i-before")
 
     assert give(agent, "unfence", name="db2")["instance"] == "i-db2"

@@ -60,7 +60,7 @@ def test_another_boot_never_adopts_the_lease_even_with_the_note_of_the_last(worl
     world.nodes["db1"].run_files.pages.update(note)
     world.start_agent("db1")
 
-    assert world.nodes["db1"].agent.keeper.mine() is None
+    assert world.nodes["db1"].agent.keeper.held_lease() is None
 
 
 def test_another_instance_of_the_same_name_never_adopts_the_lease(world: World) -> None:
@@ -69,4 +69,4 @@ def test_another_instance_of_the_same_name_never_adopts_the_lease(world: World) 
     page["instance_id"] = "i-of-the-snapshot"
     world.start_agent("db1")
 
-    assert world.nodes["db1"].agent.keeper.mine() is None
+    assert world.nodes["db1"].agent.keeper.held_lease() is None

@@ -128,8 +128,10 @@ def test_where_anybody_may_claim_nobody_is_asked() -> None:
     world.no_api.add("db1")
     world.store.write(item.but(may_claim=()), only_if=Version(item.epoch, item.token))
     lease = world.nodes["db1"].agent.keeper._lease
-    assert lease.mine is not None
-    lease.mine = type(lease.mine)(item.but(may_claim=()), lease.mine.valid_until, was_primary=True)
+    assert lease.held_lease is not None
+    lease.held_lease = type(lease.held_lease)(
+        item.but(may_claim=()), lease.held_lease.valid_until, was_primary=True
+    )
     world.run(1.0 + world.timings.ttl_s)
 
     assert world.said("promised") == []
@@ -149,7 +151,7 @@ def test_a_refused_renewal_ends_it_at_once_and_no_promise_helps() -> None:
     world.run(0.2)
 
     assert not world.acknowledges("db1")
-    assert world.nodes["db1"].agent.keeper.mine() is None
+    assert world.nodes["db1"].agent.keeper.held_lease() is None
 
 
 def test_the_write_under_way_keeps_its_token_while_promises_carry() -> None:
@@ -313,7 +315,7 @@ def test_a_holder_that_was_paused_past_its_promises_drops_before_it_asks_again()
     world.run(0.2)
 
     assert not world.nodes["db1"].gate.is_open()
-    assert world.nodes["db1"].agent.keeper.mine() is None
+    assert world.nodes["db1"].agent.keeper.held_lease() is None
 
 
 def test_the_next_life_of_the_holders_agent_goes_on_by_promises() -> None:

@@ -95,7 +95,7 @@ class Setup:
             store=self.link,
             gate=self.gate,
             clock=self.clock,
-            notes=self.notes,
+            state_files=self.notes,
             fresh_token=lambda: f"{life}.{next(numbers)}",
             journal=Journal(self.clock.wall, self._hear),
             changed=lambda: None,
@@ -110,7 +110,7 @@ class Setup:
         self.keeper.claim(None)
         self.keeper.record_primary_role()
         self.keeper.serve(1)
-        assert self.keeper.mine() is not None
+        assert self.keeper.held_lease() is not None
         return self.keeper
 
     def challenger_may_act_at(self) -> float:
@@ -141,7 +141,7 @@ def test_the_holders_right_ends_before_any_challengers_begins(
         s.clock.time += pause
         s.link.deliver_zombies()
         keeper.round()
-        mine = keeper.mine()
+        mine = keeper.held_lease()
         if mine is not None:
             assert mine.valid_until < s.challenger_may_act_at()
         if s.gate.is_open():
@@ -165,7 +165,7 @@ def test_a_shorter_ttl_in_the_next_life_binds_before_the_store_may_show_it(
     s.link.plan = plan
     for pause in pauses:
         s.keeper.round()
-        if (mine := s.keeper.mine()) is not None:
+        if (mine := s.keeper.held_lease()) is not None:
             assert mine.valid_until < s.challenger_may_act_at()
         if s.gate.is_open():
             assert s.gate.openings[-1].end < s.challenger_may_act_at()
@@ -201,7 +201,7 @@ def test_validity_counts_from_the_first_sending_not_from_the_retry() -> None:
     s.clock.time += 1
     keeper.round()
 
-    mine = keeper.mine()
+    mine = keeper.held_lease()
     assert mine is not None
     assert mine.valid_until == sent + BALANCED.ttl_s - BALANCED.margin_s
 
@@ -248,7 +248,7 @@ def test_a_refused_renewal_shuts_the_gate_at_once() -> None:
     s.clock.time += 1
     keeper.round()
 
-    assert keeper.mine() is None
+    assert keeper.held_lease() is None
     assert not s.gate.is_open()
 
 
@@ -260,7 +260,7 @@ def test_silence_extends_nothing_and_ends_the_lease() -> None:
         s.clock.time += 0.1
         keeper.round()
 
-    assert keeper.mine() is None
+    assert keeper.held_lease() is None
     assert "lease-lost" in s.said
     assert not s.gate.is_open()
 
@@ -271,7 +271,7 @@ def test_a_keeper_that_slept_longer_than_the_ttl_drops_before_it_renews() -> Non
     s.clock.time += BALANCED.ttl_s + 0.1
     keeper.round()
 
-    assert keeper.mine() is None
+    assert keeper.held_lease() is None
     assert any("slept" in str(why) for why in s.reasons)
 
 
@@ -287,7 +287,7 @@ def test_a_gate_that_cannot_be_renewed_costs_the_lease() -> None:
         s.clock.time += 0.1
         keeper.round()
 
-    assert keeper.mine() is None
+    assert keeper.held_lease() is None
 
 
 def test_the_gate_opens_only_for_the_epoch_it_was_asked_for_and_never_after_a_loss() -> None:
@@ -306,7 +306,7 @@ def test_an_ambiguous_claim_is_settled_by_the_rounds() -> None:
     s = Setup()
     s.link.plan = [(0.01, 0.01, "answer lost")]
     s.keeper.claim(None)
-    assert s.keeper.mine() is None
+    assert s.keeper.held_lease() is None
     assert s.keeper.claiming()
 
     s.clock.time += 0.2
@@ -348,7 +348,7 @@ def test_the_next_life_retries_the_unsettled_write_and_then_brings_its_own_nonce
     assert isinstance(item, LeaseItem)
     assert item.holder == Holder("db1", "i-1", "life 2")
     assert (item.epoch, item.lsn) == (1, 77)
-    mine = second.keeper.mine()
+    mine = second.keeper.held_lease()
     assert mine is not None
     assert mine.was_primary
 
@@ -374,7 +374,7 @@ def test_a_life_that_comes_late_goes_on_only_from_its_own_last_token() -> None:
 
     second = Setup(life=2, before=first).keeper
     assert second.adopt()
-    mine = second.mine()
+    mine = second.held_lease()
     assert mine is not None
     assert mine.was_primary
 

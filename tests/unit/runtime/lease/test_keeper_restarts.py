@@ -75,10 +75,10 @@ def test_who_leaves_on_purpose_leaves_the_renewal_that_has_just_landed() -> None
     timings = PROFILES["balanced"]
     first = Setup()
     keeper = first.hold()
-    noted_until = keeper.mine()
+    noted_until = keeper.held_lease()
     first.clock.time += timings.beat_s
     keeper.leave(for_good=True)
-    renewed = keeper.mine()
+    renewed = keeper.held_lease()
     assert noted_until is not None
     assert renewed is not None
 
@@ -88,7 +88,7 @@ def test_who_leaves_on_purpose_leaves_the_renewal_that_has_just_landed() -> None
 
     assert second.keeper.adopt()
     second.keeper.round()
-    mine = second.keeper.mine()
+    mine = second.keeper.held_lease()
     assert mine is not None
     assert mine.valid_until == renewed.valid_until > noted_until.valid_until
 
@@ -107,7 +107,7 @@ def test_a_lease_that_another_thread_drops_while_its_renewal_is_made_is_not_rene
     setup.clock.time += PROFILES["balanced"].beat_s
     keeper.round()
 
-    assert keeper.mine() is None
+    assert keeper.held_lease() is None
     assert not keeper.has_pending_write()
     assert setup.link.landed_at == landed
 
@@ -128,7 +128,7 @@ def test_an_answer_that_comes_after_the_lease_was_dropped_does_not_bring_it_back
     keeper.round()
 
     assert setup.link.landed_at, "it did land"
-    assert keeper.mine() is None
+    assert keeper.held_lease() is None
     assert not keeper.has_pending_write()
     assert not keeper.uncontested_lease()
 

@@ -107,8 +107,8 @@ def test_what_is_carried_is_the_askers_own_write_unchanged() -> None:
     lease = world.nodes["db1"].agent.keeper._lease
     world.run(5)
 
-    assert lease.mine is not None
-    assert lease.mine.item in writes_of(world, "db2")
+    assert lease.held_lease is not None
+    assert lease.held_lease.item in writes_of(world, "db2")
 
 
 def test_a_peer_that_carried_holds_nothing_and_writes_nothing() -> None:
@@ -117,7 +117,7 @@ def test_a_peer_that_carried_holds_nothing_and_writes_nothing() -> None:
     world.run(20)
 
     db2 = world.nodes["db2"].agent
-    assert db2.keeper.mine() is None
+    assert db2.keeper.held_lease() is None
     assert world.postgres("db2").state is ServerState.STANDBY
 
 
@@ -130,7 +130,7 @@ def test_a_refusal_through_a_peer_ends_the_lease_at_once() -> None:
     world.store.write(stranger, only_if=Version(item.epoch, item.token))
     world.run(1.1)
 
-    assert world.nodes["db1"].agent.keeper.mine() is None
+    assert world.nodes["db1"].agent.keeper.held_lease() is None
     assert not world.nodes["db1"].gate.is_open()
 
 

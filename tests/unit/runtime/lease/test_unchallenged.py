@@ -17,7 +17,7 @@ def gate_ends(world: World, name: str = "db1") -> float:
 def silent_store(world: World) -> float:
     """db1 cannot reach the store any more; when its last beat that landed was sent."""
     world.no_api.add("db1")
-    mine = world.nodes["db1"].agent.keeper.mine()
+    mine = world.nodes["db1"].agent.keeper.held_lease()
     assert mine is not None
     return mine.beat_sent
 
@@ -102,17 +102,17 @@ def test_who_is_sealed_is_no_proof_that_nobody_claims() -> None:
 def test_who_has_read_of_another_epoch_or_of_none_is_no_proof_that_nobody_claimed() -> None:
     world = quorum("db1", "db2", "db3", k=1)
     db3 = world.nodes["db3"].agent
-    assert db3.report_to("db1", 1).noted == 1
+    assert db3.report_to("db1", 1).acknowledged_epoch == 1
 
     world.freeze("db1")
     world.run_until(lambda: world.lease().epoch == 2)
     world.run_until(lambda: db3.report().sealed == (0, 0) and db3.observer.last_epoch == 2)
-    assert db3.report_to("db1", 1).noted == 0
+    assert db3.report_to("db1", 1).acknowledged_epoch == 0
 
     world.stop_agent("db3")
     world.no_api.add("db3")
     world.start_agent("db3")
-    assert world.nodes["db3"].agent.report_to("db1", 1).noted == 0
+    assert world.nodes["db3"].agent.report_to("db1", 1).acknowledged_epoch == 0
 
 
 def test_a_holder_that_slept_through_a_claim_does_not_open_beside_the_claimant() -> None:
@@ -134,7 +134,7 @@ def test_a_gate_that_shut_opens_again_with_the_next_beat_and_the_lease_was_kept(
     silent_store(world)
     world.run(GATE_S + 0.5)
     assert not world.acknowledges("db1")
-    assert world.nodes["db1"].agent.keeper.mine() is not None
+    assert world.nodes["db1"].agent.keeper.held_lease() is not None
 
     world.no_api.clear()
     world.run(BALANCED.request_timeout_s)

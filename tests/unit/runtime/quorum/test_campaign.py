@@ -65,7 +65,7 @@ def test_a_look_ends_when_the_primary_is_missed_and_not_some_time_later(before_s
     world.run(SUSPECT_S - 2 * AHEAD_S)
     world.clock.time = missed - before_s
 
-    seen = db2.observer.look(world.clock.time, 0.0)
+    seen = db2.observer.observe(world.clock.time, 0.0)
     db2.context.sealer.update(seen)
 
     assert (seen.now >= missed) is waits
@@ -78,7 +78,7 @@ def test_a_look_waits_for_nobody_whose_beat_came_in_time() -> None:
     world.clock.time += SUSPECT_S - AHEAD_S / 2
     before = world.clock.time
 
-    assert db2.observer.look(before, 0.0).now == before
+    assert db2.observer.observe(before, 0.0).now == before
 
 
 def test_the_member_that_is_ahead_claims_whoever_ranks_first() -> None:
@@ -100,11 +100,11 @@ def test_who_was_sealed_for_another_looks_at_once_whether_to_claim_itself() -> N
     world.freeze("db1")
     item, db2 = world.lease(), world.nodes["db2"].agent
     db2.context.seal_collector.gather = lambda *_: None  # type: ignore[method-assign]  # it is asked, and asks nobody
-    asked = Seal("c", item.epoch, item.sync.version, "", against="db1")
-    world.run_until(lambda: db2.vote(asked) == "", limit_s=FAST_S)
+    request = Seal("c", item.epoch, item.sync.version, "", against="db1")
+    world.run_until(lambda: db2.vote(request) == "", limit_s=FAST_S)
     db2.context.waker.clear()
 
-    db2.seal(asked)
+    db2.seal(request)
 
     assert db2.context.waker.is_set()
 
@@ -312,10 +312,10 @@ def test_a_member_whose_asking_ended_in_a_mistake_of_ours_is_asked_again() -> No
     """A dead holder's item never changes: who counted as asked for it for ever could never help."""
     world = quorum("db1", "db2", "db3", k=1)
     campaign, seen = world.nodes["db2"].agent.context.seal_collector, LeaseSeen(world.lease(), 0.0, 0.0)
-    asked: list[str] = []
+    request: list[str] = []
 
     def mistaken(name: str, _asked: Seal) -> str | Unknown:
-        asked.append(name)
+        request.append(name)
         raise ZeroDivisionError
 
     campaign._sealer = cast(Sealer, SimpleNamespace(vote=lambda _asked: ""))
@@ -324,5 +324,5 @@ def test_a_member_whose_asking_ended_in_a_mistake_of_ours_is_asked_again() -> No
         with pytest.raises(ZeroDivisionError):
             campaign.gather(seen, ("db3",))
 
-    assert asked == ["db3", "db3"]
+    assert request == ["db3", "db3"]
     assert dict(campaign.gathered(seen).why_not)["db3"] == MISTAKE

@@ -28,7 +28,7 @@ def three() -> World:
     return world
 
 
-def asked(world: World) -> Seal:
+def request(world: World) -> Seal:
     item = world.lease()
     return Seal("c", item.epoch, item.sync.version, "", against="db1")
 
@@ -45,11 +45,11 @@ def lost_primary() -> World:
 
 def seal(world: World, name: str) -> Sealed | Unknown:
     other = next(n for n in world.nodes if n not in (name, "db1"))
-    return world.nodes[other].agent.context.ports.peers.ask_seal(name, asked(world))
+    return world.nodes[other].agent.context.ports.peers.ask_seal(name, request(world))
 
 
 def vote(world: World, name: str) -> str:
-    return world.nodes[name].agent.vote(asked(world))
+    return world.nodes[name].agent.vote(request(world))
 
 
 # Votes
@@ -70,7 +70,7 @@ def test_whoever_hears_the_primary_refuses_and_so_does_the_primary() -> None:
     assert vote(world, "db2").startswith("db1 ")
     assert vote(world, "db1") == "db1 holds the lease itself"
     with pytest.raises(PeerRefused):
-        world.nodes["db2"].agent.seal(asked(world))
+        world.nodes["db2"].agent.seal(request(world))
     assert world.postgres("db2").cut == ""
 
 

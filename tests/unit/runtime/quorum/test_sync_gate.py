@@ -9,7 +9,7 @@ from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
 from failover_agent.core.model import Mode
-from failover_agent.core.replication.quorum import NOBODY, complaint, of_item, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, complaint, of_item, waits
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 
 
@@ -36,7 +36,7 @@ def test_a_new_quorum_cluster_goes_on_with_whom_there_is() -> None:
         world.lagging.add(name)
 
     world.run_until(lambda: world.acknowledges("db1"))
-    assert of_item(world.lease().sync) == world.postgres("db1").waits == NOBODY
+    assert of_item(world.lease().sync) == world.postgres("db1").waits == NO_QUORUM
     assert world.lease().may_claim == ("db1",)
 
 
@@ -52,7 +52,7 @@ def test_after_a_switchover_the_others_vouch_for_the_new_primary(mode: Mode) -> 
     assert (item.holder and item.holder.name, item.mode) == ("db2", mode)
     assert of_item(item.sync) == world.postgres("db2").waits == waits(["db1", "db3"], 1)
     assert item.may_claim == ("db2", "db1", "db3")
-    assert world.postgres("db1").waits == NOBODY, "who follows waits for nobody (S7)"
+    assert world.postgres("db1").waits == NO_QUORUM, "who follows waits for nobody (S7)"
 
 
 @pytest.mark.parametrize("mode", ["quorum", "strict"])
@@ -60,7 +60,7 @@ def test_a_restart_in_place_goes_on_waiting_for_whom_the_lease_counts_on(mode: M
     world = three(mode)
     place(world.nodes["db1"].agent, "pause", pause=True)  # nobody inherits
     world.run_until(lambda: bool(world.lease().paused))
-    world.postgres("db1").waits = NOBODY  # whatever the file says, the lease counts
+    world.postgres("db1").waits = NO_QUORUM  # whatever the file says, the lease counts
     world.postmaster_dies("db1")
     world.run_until(lambda: world.postgres("db1").state.value == "primary")
 

@@ -21,7 +21,7 @@ from failover_agent.core.model import (
     Unknown,
     Version,
 )
-from failover_agent.core.replication.quorum import NOBODY, SyncSeen, complaint, of_item, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, SyncSeen, complaint, of_item, waits
 from failover_agent.runtime.lease.state import SyncSetChange
 from failover_agent.runtime.quorum.sync_set import SyncSetManager, is_on_line
 
@@ -83,7 +83,7 @@ def test_in_mode_async_nobody_vouches_and_older_agents_read_the_item() -> None:
 
     item = holder.world.lease()
     assert (item.mode, item.schema_version, item.may_claim) == ("async", 1, ())
-    assert of_item(item.sync) == holder.world.postgres("db1").waits == NOBODY
+    assert of_item(item.sync) == holder.world.postgres("db1").waits == NO_QUORUM
     assert holder.orders == []
 
 
@@ -132,7 +132,7 @@ def test_with_nobody_left_quorum_goes_on_alone_and_only_the_holder_may_claim() -
     holder.world.power_off("db3")
 
     assert holder.rounds(8) == IN_PLACE
-    assert of_item(holder.item) == holder.world.postgres("db1").waits == NOBODY
+    assert of_item(holder.item) == holder.world.postgres("db1").waits == NO_QUORUM
     assert holder.world.lease().may_claim == ("db1",)
     assert holder.orders[-2:] == ["item /0", "postgres /0"]
 

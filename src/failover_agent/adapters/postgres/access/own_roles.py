@@ -19,7 +19,7 @@ TIMEOUT_S = 5.0
 # Enough connections for all members at once, plus `failoverctl doctor` on each.
 _SESSIONS = 20
 
-_LOOK = """
+_QUERY = """
 SELECT (SELECT coalesce(jsonb_object_agg(rolname, jsonb_build_object(
                  'login', rolcanlogin, 'replication', rolreplication, 'password', coalesce(rolpassword, ''),
                  'ends', coalesce(rolvaliduntil < 'infinity', false), 'limited', rolconnlimit >= 0,
@@ -43,17 +43,17 @@ class OwnRoles:
         compared = passwords.catch_up(self._plan, self._ask_member, others) or not others
         passwords.catch_up(self._plan, self._ask_member, self._plan.partners)
         functions = ", ".join(f"'pg_catalog.{function}'" for function in REWIND_FUNCTIONS)
-        look = _LOOK.replace("FUNCTIONS", functions)
-        row = self._sql.together("roles", lambda ask: ask(look), TIMEOUT_S, commits=False)
+        query = _QUERY.replace("FUNCTIONS", functions)
+        row = self._sql.together("roles", lambda ask: ask(query), TIMEOUT_S, commits=False)
         roles, limit = row or ({}, -1)
         needed = dict(self._needed(roles, int(limit), compared))
 
-        def carry_out(ask: Ask) -> None:
+        def execute(ask: Ask) -> None:
             for statement in needed:
                 ask(statement)
 
         if needed:
-            self._sql.together("roles", carry_out, TIMEOUT_S)
+            self._sql.together("roles", execute, TIMEOUT_S)
         return tuple(needed.values())
 
     def _needed(self, roles: Mapping[str, Any], limit: int, compared: bool) -> Iterator[tuple[str, str]]:

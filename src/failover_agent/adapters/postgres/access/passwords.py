@@ -37,7 +37,7 @@ def own(plan: PostgresPlan, role: str) -> Password:
     return Password(settings.read_secret(path), changed_at_ns)
 
 
-def told(plan: PostgresPlan) -> dict[str, object]:
+def for_peers(plan: PostgresPlan) -> dict[str, object]:
     """Return this node's passwords by role, for another member's agent. Raises PostgresFailed."""
     return {role: encode(own(plan, role)) for role in (REPLICATOR, REWINDER)}
 
@@ -51,8 +51,8 @@ def catch_up(plan: PostgresPlan, ask: AskMember, members: Iterable[str]) -> bool
                 theirs = decode(Password, answer.get(role))
             except NotUnderstood:  # an older agent tells none
                 continue
-            mine = own(plan, role)
-            if theirs.changed_at_ns > mine.changed_at_ns and theirs.text != mine.text:
+            current = own(plan, role)
+            if theirs.changed_at_ns > current.changed_at_ns and theirs.text != current.text:
                 _store(plan, role, theirs)
     settings.write_passfile(plan)
     return bool(answers)

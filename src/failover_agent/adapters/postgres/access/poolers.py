@@ -16,9 +16,9 @@ from primacy.common.wait import poll
 
 CHANNEL, WATCH = "primacy_handover", "primacy_pool_watch"  # as in pool_watch/login.py
 TIMEOUT_S = 1.0  # for all statements, in addition to the time allowed for transactions
-LOOK_EVERY_S = 0.005
+POLL_S = 0.005
 # By then a pooler has paused. A remaining idle session is another client on its host, with nothing to lose.
-HEARD_S = 0.1
+NOTIFY_S = 0.1
 
 # Each watcher queries the notifying session by its PID (`pool_watch/login.py`), which must exist until then.
 _UNHEARD = f"""
@@ -47,12 +47,12 @@ def pause(sql: LocalSql, limit_s: float, hold_s: float = 0.0) -> int | None:
             return None
         ask(f"NOTIFY {CHANNEL}, '{hold_s:.0f}'" if hold_s else f"NOTIFY {CHANNEL}")
         began = time.monotonic()
-        for _ in poll(limit_s, LOOK_EVERY_S):  # PostgreSQL sends no notification when a session ends
+        for _ in poll(limit_s, POLL_S):  # PostgreSQL sends no notification when a session ends
             every, busy = ask(_SESSIONS) or (0, 0)
             waited = time.monotonic() - began
             # A switchover is short, and does not wait for a slow watcher. A long hold is worth the wait.
-            unheard = unheard & _unheard(ask) if unheard and (hold_s or waited <= HEARD_S) else set()
-            left = int(busy if waited > HEARD_S else every) + len(unheard)
+            unheard = unheard & _unheard(ask) if unheard and (hold_s or waited <= NOTIFY_S) else set()
+            left = int(busy if waited > NOTIFY_S else every) + len(unheard)
             if not left or waited >= limit_s:
                 break
         return left
@@ -64,7 +64,7 @@ def end_clients(sql: LocalSql, limit_s: float) -> None:
     """See `ports.Postgres.end_client_sessions`."""
 
     def steps(ask: Ask) -> object:
-        for _ in poll(limit_s, LOOK_EVERY_S):
+        for _ in poll(limit_s, POLL_S):
             if not (left := (ask(_END_CLIENTS) or (None,))[0]):
                 break
         return left

@@ -24,10 +24,10 @@ Ask = Callable[[str], "tuple[Any, ...] | None"]
 
 CONNECT_TIMEOUT_S = 2
 # A status query must not wait for a lock or a standby's acknowledgement, and must not return stale data.
-_LOOK_TIMEOUT_MS = 700
+_STATE_TIMEOUT_MS = 700
 _TURN_S = 0.02  # to wait for the persistent connection; about what a new one costs
 
-LOOK = """
+STATE_QUERY = """
 SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        CASE WHEN r.yes THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
             ELSE pg_current_wal_flush_lsn() END - '0/0'::pg_lsn AS received,
@@ -84,17 +84,17 @@ class LocalSql:
 
     def __init__(self, plan: PostgresPlan) -> None:
         self._plan = plan
-        self._look_at = LOOK.format(held=held_column(plan.version))
+        self._statement = STATE_QUERY.format(held=held_column(plan.version))
         self._bounded = TimeoutPool("postgres", most=4)
         self._kept: Polling | None = None  # for LOOK
         self._turn = threading.Lock()
-        self._asked_again: Polling | None = None
+        self._persistent: Polling | None = None
 
-    def look(self, timeout_s: float) -> Any:  # a row of LOOK, or NotYet
+    def observe(self, timeout_s: float) -> Any:  # a row of LOOK, or NotYet
         """Return one row of LOOK. Raises CallTimedOut if the server hangs, psycopg.Error on an error."""
         has_turn = self._turn.acquire(timeout=_TURN_S)
         try:
-            return self._bounded.call(self._look, timeout_s)
+            return self._bounded.call(self._observe, timeout_s)
         except CallTimedOut:
             self._kept = None  # the hung worker closes it when it returns
             raise
@@ -102,12 +102,12 @@ class LocalSql:
             if has_turn:
                 self._turn.release()
 
-    def _look(self) -> Any:
+    def _observe(self) -> Any:
         kept, self._kept = self._kept, None
         try:
             if kept is None or kept.connection.closed:
-                kept = Polling(self._connect(_LOOK_TIMEOUT_MS, autocommit=True))
-            row = kept.row(self._look_at)
+                kept = Polling(self._connect(_STATE_TIMEOUT_MS, autocommit=True))
+            row = kept.row(self._statement)
         except psycopg.Error as error:
             if kept is not None:
                 kept.connection.close()
@@ -150,7 +150,7 @@ class LocalSql:
         """Return the first row of a read-only query on a persistent connection. Raises PostgresFailed."""
 
         def run() -> tuple[Any, ...] | None:
-            kept, self._asked_again = self._asked_again, None
+            kept, self._persistent = self._persistent, None
             if kept is None or _has_news(kept.connection):
                 kept = Polling(self._connect(int(timeout_s * 1000), autocommit=True))
             try:
@@ -158,7 +158,7 @@ class LocalSql:
             except psycopg.Error:
                 kept.connection.close()
                 raise
-            self._asked_again = kept
+            self._persistent = kept
             return tuple(row) if row else None
 
         return self._in_time(what, run, timeout_s)

@@ -16,7 +16,7 @@ def _mark(plan: PostgresPlan) -> Path:
     return plan.state_dir / "rewind-begun.json"
 
 
-def note_rewind(plan: PostgresPlan, upstream: str, kept: str) -> None:
+def mark_rewind(plan: PostgresPlan, upstream: str, kept: str) -> None:
     """Write the marker durably, before the data directory is first changed. Raises PostgresFailed."""
     text = json.dumps({"data_dir": str(plan.data_dir), "upstream": upstream, "kept": kept})
     try:

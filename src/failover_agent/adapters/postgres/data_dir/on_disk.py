@@ -45,7 +45,7 @@ _SHORT_HEADER, _LONG_HEADER = 24, 40
 _ALIGN = 8
 _CONTROL_BYTES = 8192
 # A record may span segments. This many hold the longest possible one (1 GB).
-_LOOK_BACK_SEGMENTS = 70
+_SEARCHED_SEGMENTS = 70
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,7 +248,7 @@ def end_on(plan: PostgresPlan, control: ControlFile, timeline: int, known: int =
     Raises DataDirectoryRefused, OSError, TookTooLong.
     """
     segments = [s for s in written_segments(plan.wal_dir, control.segment_bytes) if s.timeline == timeline]
-    for segment in reversed(segments[-_LOOK_BACK_SEGMENTS:]):
+    for segment in reversed(segments[-_SEARCHED_SEGMENTS:]):
         end = _last_end(plan, control, segment, segments[-1], known)
         if end:
             return end

@@ -30,7 +30,7 @@ class SeenTimeline:
         system, timeline = self._known
         return timeline if system == system_identifier else 0
 
-    def note(self, system_identifier: str, timeline: int) -> None:
+    def save(self, system_identifier: str, timeline: int) -> None:
         """Record the timeline durably. If the write fails, the previous value remains."""
         if timeline == self.of(system_identifier):
             return
@@ -54,7 +54,7 @@ class SeenTimeline:
 
     def _read(self) -> tuple[str, int]:
         try:
-            noted = json.loads(self._path.read_text())
-            return str(noted["system"]), int(noted["timeline"])
+            saved = json.loads(self._path.read_text())
+            return str(saved["system"]), int(saved["timeline"])
         except (OSError, ValueError, KeyError, TypeError):
             return "", 0

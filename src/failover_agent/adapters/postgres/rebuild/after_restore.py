@@ -177,8 +177,13 @@ class _Work:
 
     def revert(self) -> None:
         """Report the changes of roles as differences, because they are rolled back."""
-        for kind, note in {"changed": "", "members": "", "created": " (new)", "closed": " (dropped)"}.items():
-            self.found["reverted"] += [name + note for name in self.found.pop(kind)]
+        for kind, suffix in {
+            "changed": "",
+            "members": "",
+            "created": " (new)",
+            "closed": " (dropped)",
+        }.items():
+            self.found["reverted"] += [name + suffix for name in self.found.pop(kind)]
 
     def findings(self) -> Iterable[str]:
         return (_FINDINGS[kind].format(", ".join(names)) for kind, names in self.found.items() if names)

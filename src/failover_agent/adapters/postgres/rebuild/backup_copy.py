@@ -77,8 +77,8 @@ class BackupCopies:
             return source
         if source.backup == self._last():
             return Source("", f"backup {source.backup} was restored here before, and is lost or unusable")
-        order = Restoring(chosen["stanza"], chosen["config"], source.backup, "", primary.timeline)
-        executor = Executor(order, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")
+        restoring = Restoring(chosen["stanza"], chosen["config"], source.backup, "", primary.timeline)
+        executor = Executor(restoring, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")
         if executor.tablespaces() != primary.tablespaces:
             return Source("", f"backup {source.backup} has other tablespaces than the primary")
         locations = {oid: Path(name) for oid, name in primary.tablespaces.items()}
@@ -90,7 +90,7 @@ class BackupCopies:
         if self._ask(upstream).timeline != primary.timeline:
             raise _failed(f"{upstream} has switched to another timeline meanwhile")
         settings.put_standby_signal(plan, place)
-        files.write_durably(self._note, source.backup)
+        files.write_durably(self._marker, source.backup)
         self._forget()
         take_place(plan, place)
         forget_rewind(plan)
@@ -142,13 +142,13 @@ class BackupCopies:
             raise _failed(error.args[0]) from error
 
     @property
-    def _note(self) -> Path:
+    def _marker(self) -> Path:
         """The state file that names the last restored backup, so that an unusable copy is not repeated."""
         return self._plan.state_dir / "copied-backup"
 
     def _last(self) -> str:
         try:
-            return self._note.read_text()
+            return self._marker.read_text()
         except FileNotFoundError:
             return ""
 

@@ -62,7 +62,7 @@ class Position:
 
 @dataclass(frozen=True, slots=True)
 class Executor:
-    order: Restoring
+    request: Restoring
     data_dir: Path
     user: str
     lock_dir: Path
@@ -81,7 +81,7 @@ class Executor:
                 progress(f"{found[1]} %")
 
         # With any other timeline, pgBackRest refuses a backup that is not in the history of the latest.
-        recovery = ("--type=standby", "--target-timeline=current", f"--set={self.order.backup}")
+        recovery = ("--type=standby", "--target-timeline=current", f"--set={self.request.backup}")
         self._pgbackrest(*self._repository(), *delta, *recovery, *options, "restore", on_line=on_line)
         settings = self.data_dir / "postgresql.auto.conf"
         own = settings.read_text(errors="surrogateescape").partition(_GENERATED)[0]
@@ -90,11 +90,13 @@ class Executor:
 
     def tablespaces(self) -> dict[str, str]:
         """Return the backup's tablespace locations, by OID. Raises PostgresFailed."""
-        info = self._pgbackrest(*self._repository(), f"--set={self.order.backup}", "--output=json", "info")
+        info = self._pgbackrest(*self._repository(), f"--set={self.request.backup}", "--output=json", "info")
         try:
             (backup,) = json.loads(info.out)[0]["backup"]
         except (ValueError, LookupError) as error:
-            raise _failed("info", f"backup {self.order.backup} cannot be read: {info.out[-300:]}") from error
+            raise _failed(
+                "info", f"backup {self.request.backup} cannot be read: {info.out[-300:]}"
+            ) from error
         return {str(one["oid"]): one["destination"] for one in backup.get("tablespace") or ()}
 
     def _remove_other_tablespaces(self) -> None:
@@ -125,24 +127,24 @@ class Executor:
 
     def recovery_settings(self) -> dict[str, str]:
         """Return the recovery settings. A request from release 24e36fc has a time and no LSN."""
-        order = self.order
-        fetch = (*FETCH, order.wal if order.end_lsn else "all")
-        ours = shlex.join((*fetch, order.whole_before, str(FETCH_TRIES))).replace("%", "%%")
+        request = self.request
+        fetch = (*FETCH, request.wal if request.end_lsn else "all")
+        ours = shlex.join((*fetch, request.whole_before, str(FETCH_TRIES))).replace("%", "%%")
         theirs = shlex.join((*self._command(), "--log-level-stderr=error")).replace("%", "%%")
-        target = {"recovery_target_time": order.until.replace("Z", "+00")}
+        target = {"recovery_target_time": request.until.replace("Z", "+00")}
         return {
             "recovery_min_apply_delay": "0",
             "restore_command": f'{ours} %f "%p" {theirs}',
-            **({"recovery_target_lsn": lsn.show(order.last_lsn)} if order.end_lsn else target),
+            **({"recovery_target_lsn": lsn.show(request.last_lsn)} if request.end_lsn else target),
             "recovery_target_inclusive": "on",
-            "recovery_target_timeline": order.recovery_timeline or str(order.timeline),
+            "recovery_target_timeline": request.recovery_timeline or str(request.timeline),
             "recovery_target_action": "pause",
         }
 
     def await_recovery(self, query: Query, is_running: Callable[[], bool], progress: Progress) -> Position:
         """Wait until recovery pauses or ends. Raises PostgresFailed, with the position that it reached."""
         position, advanced_at, last_activity = Position(), time.monotonic(), tuple[int, ...]()
-        limit_s = STANDBY_STALLED_S if self.order.by else STALLED_S
+        limit_s = STANDBY_STALLED_S if self.request.by else STALLED_S
         while is_running():
             with contextlib.suppress(PostgresFailed):  # it accepts no connections before it is consistent
                 row = query(_POSITION)
@@ -167,10 +169,12 @@ class Executor:
 
     def verify(self, query: Query, position: Position) -> None:
         """Verify that the data is exactly what was planned. Raises RestoreFailed and PostgresFailed."""
-        if position.lsn < self.order.end_lsn:  # a higher max_connections in the WAL pauses it, too
+        if position.lsn < self.request.end_lsn:  # a higher max_connections in the WAL pauses it, too
             raise self._short("recovery paused early", position)
-        if self.order.end_lsn and position.lsn > self.order.end_lsn:
-            raise self._wrong(f"recovery passed the planned end {lsn.show(self.order.end_lsn)}", position, "")
+        if self.request.end_lsn and position.lsn > self.request.end_lsn:
+            raise self._wrong(
+                f"recovery passed the planned end {lsn.show(self.request.end_lsn)}", position, ""
+            )
         row = query(_CATALOG)
         assert row is not None, "the query returns one row"
         for oid, name in (row[1] or {}).items():
@@ -180,7 +184,7 @@ class Executor:
         for name, oid, tablespace, is_invalid in row[0]:
             places = [self.data_dir / "base", *self._directories(self.data_dir / f"pg_tblspc/{tablespace}")]
             is_there = any((place / str(oid) / "PG_VERSION").exists() for place in places)
-            if (is_invalid or not is_there) and not self.order.allow_invalid:
+            if (is_invalid or not is_there) and not self.request.allow_invalid:
                 remedy = (
                     "Choose a target before DROP DATABASE began. To restore without that database, add"
                     " --allow-invalid-databases, or restore_allow_invalid_databases=true."
@@ -192,7 +196,7 @@ class Executor:
         if not directories:
             return "has no directory"
         label = self.data_dir / "backup_label.old"  # renamed when recovery began
-        if not self.order.backup or not label.exists() or link.lstat().st_ctime < label.stat().st_ctime:
+        if not self.request.backup or not label.exists() or link.lstat().st_ctime < label.stat().st_ctime:
             return ""
         began = label.stat().st_ctime  # replay created this tablespace, so it wrote all its files
         found = (path for directory in directories for path in directory.rglob("*") if path.is_file())
@@ -208,14 +212,14 @@ class Executor:
         return list(link.glob(f"PG_{version.read_text().strip()}_*")) if version.exists() else []
 
     def _repository(self) -> Sequence[str]:
-        return (f"--repo1-path={self.order.repository}",) if self.order.repository else ()
+        return (f"--repo1-path={self.request.repository}",) if self.request.repository else ()
 
     def _command(self) -> tuple[str, ...]:
-        order = self.order
+        request = self.request
         return (
             "pgbackrest",
-            f"--config={order.config}",
-            f"--stanza={order.stanza}",
+            f"--config={request.config}",
+            f"--stanza={request.stanza}",
             "--log-level-console=off",
         )
 
@@ -237,7 +241,7 @@ class Executor:
         return done
 
     def _short(self, why: str, position: Position) -> PostgresFailed:
-        end = lsn.show(self.order.end_lsn) if self.order.end_lsn else self.order.until
+        end = lsn.show(self.request.end_lsn) if self.request.end_lsn else self.request.until
         return PostgresFailed(
             f"{why}: it reached {position}, and the plan ends at {end}",
             hint="PostgreSQL's log has the reason: `journalctl -u primacy-postgresql`.",
@@ -245,7 +249,7 @@ class Executor:
 
     def _wrong(self, why: str, position: Position, remedy: str) -> RestoreFailed:
         return RestoreFailed.about(
-            f"data restored to {self.order.until}",
+            f"data restored to {self.request.until}",
             value=f"{why} (recovery reached {position}). {remedy}".strip().removesuffix("."),
             expected="exactly the data of the target",
             hint=RestoreFailed.remedy,

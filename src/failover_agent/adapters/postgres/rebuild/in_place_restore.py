@@ -12,7 +12,7 @@ from typing import Any
 
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import on_disk
-from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind, is_half_rewound, note_rewind
+from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind, is_half_rewound, mark_rewind
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.adapters.postgres.server import settings
@@ -26,7 +26,7 @@ from primacy.common import files
 from primacy.common.wait import wait_until
 
 ASK_S = 5.0
-LOOK_S = 0.5
+POLL_S = 0.5
 APART_S = 0.02  # between the time that is reported and the commit after it
 _REPLAYED = """
 SELECT extract(epoch FROM greatest(pg_last_xact_replay_timestamp(), c.checkpoint_time))::float8 AS until,
@@ -62,7 +62,7 @@ class LocalRestore:
             assert clock is not None, "the query returns one row"
             assert end is not None, "the query returns one row"
             assert last is not None, "the query returns one row"
-            if not wait_until(lambda: ask(_SETTLED.format(last[0])) == (True,), timeout_s, LOOK_S):
+            if not wait_until(lambda: ask(_SETTLED.format(last[0])) == (True,), timeout_s, POLL_S):
                 raise PostgresFailed(
                     f"{last[0]} did not reach the archive within {timeout_s:g} s",
                     hint="Nothing was changed. `failoverctl backup status` shows if S3 is reachable.",
@@ -71,15 +71,15 @@ class LocalRestore:
 
         return self._sql.together("the last WAL", steps, timeout_s + ASK_S)
 
-    def restore(self, order: Restoring, named: int, progress: Progress) -> None:
-        executor = self._executor(order)
+    def restore(self, request: Restoring, named: int, progress: Progress) -> None:
+        executor = self._executor(request)
         try:
-            if order.backup:
+            if request.backup:
                 self._restore_files(executor, progress)
-            executor.fetch_histories(max(named, order.highest_timeline))
+            executor.fetch_histories(max(named, request.highest_timeline))
         except OSError as error:
             raise PostgresFailed(f"restore: {error}", hint="Check the data volume.") from error
-        if order.backup:
+        if request.backup:
             settings.put_standby_signal(self._plan)
             forget_rewind(self._plan)
 
@@ -90,24 +90,24 @@ class LocalRestore:
         if not is_half_rewound(plan):
             saved.write_bytes(own.read_bytes() if own.exists() else b"")
             files.sync_file(saved)
-        note_rewind(plan, f"backup {executor.order.backup}", "")
+        mark_rewind(plan, f"backup {executor.request.backup}", "")
         executor.restore_files(lambda text: progress(f"restore {text}"))
         if saved.exists():
             own.write_bytes(saved.read_bytes())
             files.sync_file(own)
 
-    def replay(self, order: Restoring, progress: Progress) -> None:
+    def replay(self, request: Restoring, progress: Progress) -> None:
         """Replay the WAL. A restart to raise max_connections or a similar setting is not a failed attempt."""
         while True:
             needed = on_disk.read_control(self._plan).required
             try:
-                return self._replay(order, progress)
+                return self._replay(request, progress)
             except PostgresFailed:
                 if on_disk.read_control(self._plan).required == needed:
                     raise
 
-    def _replay(self, order: Restoring, progress: Progress) -> None:
-        executor, control = self._executor(order), self._control
+    def _replay(self, request: Restoring, progress: Progress) -> None:
+        executor, control = self._executor(request), self._control
 
         def ask(statement: str) -> tuple[Any, ...] | None:
             return self._sql.do(statement, ASK_S)
@@ -141,6 +141,6 @@ class LocalRestore:
         whole_before = on_disk.segment_name(timeline, received, segment_bytes) if timeline else ""
         return Replayed(float(until), max(0, int(left)), whole_before, replayed)
 
-    def _executor(self, order: Restoring) -> Executor:
+    def _executor(self, request: Restoring) -> Executor:
         plan = self._plan
-        return Executor(order, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")
+        return Executor(request, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")

@@ -138,7 +138,7 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
         for copy in (place, *(tablespaces.place_for_copy(at, moment_of(place)) for at in locations)):
             shutil.rmtree(copy, ignore_errors=True)
     if not done.ok and _NO_SPACE_HERE.search(done.err):
-        raise space.note_outgrown(plan, upstream, locations)
+        raise space.record_outgrown(plan, upstream, locations)
     if is_wrong_password(done.err):
         raise refused(REPLICATOR, upstream, plan.replication_secret, done.err)
     if not done.ok:

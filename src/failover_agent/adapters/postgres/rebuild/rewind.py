@@ -25,7 +25,7 @@ from failover_agent.adapters.postgres.access.logins import is_wrong_password, re
 from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import (
     forget_rewind,
-    note_rewind,
+    mark_rewind,
     refuse_half_rewound,
 )
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
@@ -81,8 +81,8 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
         theirs, own = tablespaces.by_oid(plan, upstream), plan.data_dir / "pg_tblspc"
         tablespaces.refuse_missing(plan, (at for oid, at in theirs.items() if not (own / oid).exists()))
         space.require_for_rewind(plan, upstream)
-        kept, note = _keep_diverged(plan, upstream, needed.fork, progress)
-        note_rewind(plan, upstream, str(kept))
+        kept, summary = _keep_diverged(plan, upstream, needed.fork, progress)
+        mark_rewind(plan, upstream, str(kept))
     except AgentError as error:
         settings.put_standby_signal(plan)
         is_postponed = plan.partners and (isinstance(error, LoginRefused) or _NO_SOURCE.search(error.args[0]))
@@ -103,7 +103,7 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
     settings.put_standby_signal(plan)
     forget_rewind(plan)
     _write_wal_record(plan, upstream)
-    return {"kept": str(kept), **note}
+    return {"kept": str(kept), **summary}
 
 
 def _write_wal_record(plan: PostgresPlan, upstream: str) -> None:
@@ -282,7 +282,7 @@ def _keep_diverged(
         for history in plan.wal_dir.glob("*.history"):
             shutil.copy2(history, place / history.name)
         progress("rewind: reading what was kept")
-        note: dict[str, object] = {
+        summary: dict[str, object] = {
             "node": plan.node,
             "system_identifier": control.system_identifier,
             "timeline": control.timeline,
@@ -291,7 +291,7 @@ def _keep_diverged(
             "segments": names,
             "lost": diverged.report(plan, place, control, fork, end if isinstance(end, int) else 0),
         }
-        files.write_durably(place / "diverged.json", json.dumps(note, indent=2) + "\n")
+        files.write_durably(place / "diverged.json", json.dumps(summary, indent=2) + "\n")
         for copied in place.iterdir():
             files.sync_file(copied)
         files.sync_directory(place)
@@ -299,16 +299,16 @@ def _keep_diverged(
         raise PostgresFailed(
             f"the diverged WAL could not be kept in {place}: {error}", hint="Free up space on that volume."
         ) from error
-    return place, note
+    return place, summary
 
 
 def _fork(plan: PostgresPlan, timeline: int, theirs: int, text: str) -> int:
     """Return where `timeline` parts from `theirs`, whose history is `text`; 0 (keep everything) if never."""
-    mine = Server(
+    local = Server(
         ServerState.STOPPED, timeline=timeline, history=on_disk.read_history(plan.wal_dir, timeline)
     )
     return last_shared(
-        mine, Server(ServerState.PRIMARY, timeline=theirs, history=on_disk.parse_history(text))
+        local, Server(ServerState.PRIMARY, timeline=theirs, history=on_disk.parse_history(text))
     )[1]
 
 

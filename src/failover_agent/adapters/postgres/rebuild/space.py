@@ -157,7 +157,7 @@ def require_for_clone(plan: PostgresPlan, upstream: str) -> None:
         raise _no_room(plan, upstream, found)
 
 
-def note_outgrown(plan: PostgresPlan, upstream: str, locations: Iterable[Path]) -> NoRoomForClone:
+def record_outgrown(plan: PostgresPlan, upstream: str, locations: Iterable[Path]) -> NoRoomForClone:
     """Record that a clone, which is now removed, filled one of its volumes. Returns the error to raise."""
     free = {at: free_bytes(at) for at in (plan.data_dir.parent, *locations)}
     found = [Shortage(at, size, int(size * (1 + SPARE)) + MIB) for at, size in free.items()]
@@ -169,14 +169,14 @@ def note_outgrown(plan: PostgresPlan, upstream: str, locations: Iterable[Path]) 
 
 def _outgrown(plan: PostgresPlan) -> list[Shortage]:
     """Return the volumes of a recent clone that ran out of space, unless one of them has more now."""
-    note = plan.state_dir / "outgrown"
+    marker = plan.state_dir / "outgrown"
     with contextlib.suppress(OSError, ValueError):
-        needs = json.loads(note.read_text())
+        needs = json.loads(marker.read_text())
         found = [Shortage(Path(at), free_bytes(Path(at)), size) for at, size in needs.items()]
-        is_recent = 0 <= time.time() - note.stat().st_mtime < OUTGROWN_S
+        is_recent = 0 <= time.time() - marker.stat().st_mtime < OUTGROWN_S
         if is_recent and all(one.free_bytes < one.needs_bytes for one in found):
             return found
-        note.unlink()
+        marker.unlink()
     return []
 
 

@@ -29,12 +29,12 @@ from failover_agent.core.replication.slots import (
 )
 from failover_agent.errors import PostgresFailed
 
-LOOK_TIMEOUT_S = 2.0
+QUERY_TIMEOUT_S = 2.0
 CHANGE_TIMEOUT_S = 10.0
 
 # Select entire rows, because the columns differ between versions. Without their timeline, segment names sort
 # by position, with the preallocated ones last.
-_LOOK = """
+_QUERY = """
 SELECT pg_is_in_recovery() AS in_recovery,
        (SELECT coalesce(jsonb_agg(to_jsonb(s)), '[]') FROM pg_replication_slots s) AS slots,
        (SELECT coalesce(jsonb_agg(jsonb_build_array(application_name, flush_lsn)), '[]')
@@ -61,9 +61,9 @@ class Slots:
         self._plan = plan
         self._sql = LocalSql(plan)
 
-    def look(self) -> SlotsSeen | Unknown:
+    def observe(self) -> SlotsSeen | Unknown:
         try:
-            row = self._sql.again("slots", _LOOK, LOOK_TIMEOUT_S)
+            row = self._sql.again("slots", _QUERY, QUERY_TIMEOUT_S)
         except PostgresFailed as error:
             return Unknown(str(error.args[0]), cause=error)
         if row is None:
@@ -86,12 +86,12 @@ class Slots:
     def change(self, changes: Sequence[Change]) -> None:
         """See `ports.Postgres.change_slots`."""
 
-        def carry_out(ask: Ask) -> None:
+        def execute(ask: Ask) -> None:
             for change in changes:
                 ask(self._statement(change))
 
         if changes:
-            self._sql.together("slots", carry_out, CHANGE_TIMEOUT_S, commits=False)
+            self._sql.together("slots", execute, CHANGE_TIMEOUT_S, commits=False)
 
     def remove(self, names: Sequence[str]) -> None:
         """Rename the slots as PostgreSQL does when it drops one; it deletes them at its next start."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from failover_agent.core.model import Unknown
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, waits
 
 _ANY = re.compile(r'^ANY (\d+) \(("[^"]+"(?:, "[^"]+")*)\)$')
 
@@ -26,7 +26,7 @@ def _quoted(name: str) -> str:
 def parsed(text: str) -> CommitQuorum | Unknown:
     """Parse the setting. A value that the agent would not write is Unknown, rather than guessed at."""
     if not text:
-        return NOBODY
+        return NO_QUORUM
     found = _ANY.match(text)
     if found is None:
         return Unknown(f"synchronous_standby_names is {text!r}, which the agent did not write")

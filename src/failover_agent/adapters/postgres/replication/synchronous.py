@@ -52,7 +52,7 @@ _CLIENTS_WAIT = """
 SELECT json_build_array(count(*), coalesce(extract(epoch FROM max(clock_timestamp() - query_start)), 0))
   FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name <> 'primacy-probe'
 """
-_LOOK = f"SELECT ({_SHOW}), ({_SENDERS}), ({_SINCE}), ({_CLIENTS_WAIT})"
+_QUERY = f"SELECT ({_SHOW}), ({_SENDERS}), ({_SINCE}), ({_CLIENTS_WAIT})"
 _WAITING = """
 SELECT count(*) FROM pg_stat_activity WHERE application_name = 'primacy-probe' AND wait_event = 'SyncRep'
 """
@@ -74,12 +74,12 @@ class Synchronous:
     def _proof(self) -> Path:
         return self._plan.run_dir / "waits-proved"
 
-    def look(self) -> SyncSeen | Unknown:
+    def observe(self) -> SyncSeen | Unknown:
         written = settings.written_waits(self._plan)
         if isinstance(written, Unknown):
             return written
         try:
-            text, senders, since, waiting = self._look()
+            text, senders, since, waiting = self._observe()
         except PostgresFailed as error:
             return Unknown(str(error.args[0]))
         shown = parsed(str(text))
@@ -91,18 +91,18 @@ class Synchronous:
                 # Of two connections with one name, use the lower position: one may be of a lost disk.
                 flushed[name] = min(int(position), flushed.get(name, int(position)))
         count, longest_s = (float(x) for x in waiting)
-        proved = self._noted() == str(since)
+        proved = self._verified_start() == str(since)
         return SyncSeen(shown, written, flushed, proved, int(count), max(0.0, longest_s))
 
     def forget(self) -> None:
         """Force a new connection for the next check after a promotion, which clients are waiting for."""
         self._shown = ("", "")
 
-    def _look(self) -> tuple[Any, ...]:
+    def _observe(self) -> tuple[Any, ...]:
         """Query the state. A persistent connection is trusted only if it agrees with a new one (S3)."""
-        row = self._sql.again("look", _LOOK, COMMAND_TIMEOUT_S) if any(self._shown) else None
+        row = self._sql.again("look", _QUERY, COMMAND_TIMEOUT_S) if any(self._shown) else None
         if row is None or (row[0], row[2]) != self._shown:
-            row = self._sql.together("look", lambda ask: ask(_LOOK), COMMAND_TIMEOUT_S, commits=False)
+            row = self._sql.together("look", lambda ask: ask(_QUERY), COMMAND_TIMEOUT_S, commits=False)
         if row is None:
             raise PostgresFailed("no row for the status", hint="Check `journalctl -u primacy-postgresql`.")
         self._shown = (row[0], row[2])
@@ -110,7 +110,7 @@ class Synchronous:
 
     def wait_for(self, wait: CommitQuorum) -> int:
         """See `ports.Postgres.set_sync`."""
-        before = self.look()
+        before = self.observe()
         if wait.k == 0:
             self._forget_proof()
         elif isinstance(before, Unknown) or before.shown.k == 0 or not self._is_proved():
@@ -148,10 +148,10 @@ class Synchronous:
         """True if commits were seen to wait under this postmaster, and the list was not emptied since."""
         with contextlib.suppress(AgentError):
             row = self._sql.do(_SINCE, COMMAND_TIMEOUT_S)
-            return row is not None and self._noted() == str(row[0])
+            return row is not None and self._verified_start() == str(row[0])
         return False
 
-    def _noted(self) -> str:
+    def _verified_start(self) -> str:
         """Return the start time of the last verified postmaster, if any. Only the agent writes the file."""
         if self._proved is None:
             self._proved = ""

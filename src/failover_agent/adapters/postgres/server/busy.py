@@ -20,7 +20,7 @@ BUSY_BYTES = 1 << 20
 SPREAD_BYTES = 32 << 20  # from which the checkpoint after a promotion is left to PostgreSQL
 MOST_RECOVERY_BYTES = 1 << 30  # that a switchover leaves to the old primary's crash recovery
 # Each archive_timeout may skip the rest of a segment. A standby counts if it lags by less than a segment.
-_LOOK = """
+_QUERY = """
 SELECT pg_current_wal_insert_lsn() - redo_lsn - CASE WHEN has_archive AND switch_s > 0
          THEN segment * ceil(extract(epoch FROM now() - checkpoint_time) / switch_s - 0.25) ELSE 0 END AS wal,
        has_archive,
@@ -82,6 +82,6 @@ def may_skip_checkpoint_for_rewind(plan: PostgresPlan, sql: LocalSql) -> bool:
 def _load(plan: PostgresPlan, sql: LocalSql) -> _Load:
     """A server that does not answer counts as idle, so that no checkpoint is skipped."""
     with contextlib.suppress(PostgresFailed):
-        if row := sql.again("WAL since the checkpoint", _LOOK, ASK_S):
+        if row := sql.again("WAL since the checkpoint", _QUERY, ASK_S):
             return _Load(int(row[0]), row[1], len(plan.members.keys() & row[2]), row[3])
     return _Load()

@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.server.shutdown import Shutdown
 from failover_agent.core.backup.archive import Unarchived
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import SyncSet, Unknown
-from failover_agent.core.replication.quorum import NOBODY, at_start
+from failover_agent.core.replication.quorum import NO_QUORUM, at_start
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
 from primacy.common import files
@@ -195,7 +195,7 @@ class ServerControl:
 
         def steps(ask: Ask) -> int:
             self._refuse_held_replay(ask)
-            self._confirm_nobody_is_waited_for(ask)
+            self._confirm_no_sync_standbys(ask)
             control = ask(_CONTROL)
             assert control is not None, "there is one control file"
             timelines.pass_over(self._plan, control[0], above)
@@ -246,10 +246,10 @@ class ServerControl:
             return Unknown("PostgreSQL shows no timeline")
         return on_disk.timeline_start(self._plan, int(row[0][:8], 16))
 
-    def _confirm_nobody_is_waited_for(self, ask: Ask) -> None:
+    def _confirm_no_sync_standbys(self, ask: Ask) -> None:
         """Clear synchronous_standby_names before a promotion, and confirm that it took effect (S7)."""
         show = "SELECT current_setting('synchronous_standby_names')"
-        if settings.written_waits(self._plan) == NOBODY and ask(show) == ("",):
+        if settings.written_waits(self._plan) == NO_QUORUM and ask(show) == ("",):
             return
         settings.write_agent_config(self._plan, "")
         ask("SELECT pg_reload_conf()")

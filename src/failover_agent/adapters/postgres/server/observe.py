@@ -28,7 +28,7 @@ from failover_agent.errors import (
 )
 from failover_agent.ports import Clock
 
-LOOK_S = 0.8
+QUERY_TIMEOUT_S = 0.8
 # Reuse the last observation for this long without a response: load alone must not look like a failure.
 STALE_AFTER_S = 1.0
 
@@ -50,7 +50,7 @@ class ServerObserver:
         self.seen_timeline = SeenTimeline(plan)
         self._histories: dict[int, tuple[Fork, ...]] = {}
 
-    def look(self, *, fresh: bool = False) -> Server | Unknown:
+    def observe(self, *, fresh: bool = False) -> Server | Unknown:
         """Return the server's state. With `fresh`, never fall back to the last observation."""
         if fresh:
             self.forget()
@@ -59,7 +59,7 @@ class ServerObserver:
             self._last = None
             return self._at_rest()
         try:
-            row = self._sql.look(LOOK_S)
+            row = self._sql.observe(QUERY_TIMEOUT_S)
         except CallTimedOut:
             return self._silent("does not answer")
         except psycopg.Error as error:
@@ -179,7 +179,7 @@ class ServerObserver:
     def _as_seen_before(self, row: Any, timeline: int) -> int:
         """Return the timeline recorded before a restart, if the local WAL extends beyond its start."""
         if row.receiver == "streaming" and row.received_timeline == timeline:
-            self.seen_timeline.note(row.system_identifier, timeline)
+            self.seen_timeline.save(row.system_identifier, timeline)
         seen = self.seen_timeline.of(row.system_identifier)
         if seen <= timeline:
             return timeline

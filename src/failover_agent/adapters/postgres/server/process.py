@@ -15,7 +15,7 @@ from failover_agent.adapters.linux.systemd import Unit
 from primacy.common.wait import poll
 
 # The interval for finding a newly started postmaster. Its exit is then detected without polling.
-_LOOK_EVERY_S = 0.2
+_POLL_S = 0.2
 _FOR_EVER_S = 10 * 365 * 86400.0
 _PF_FORKNOEXEC = 0x40  # in linux/sched.h: the process was forked, and has not executed a program since
 _PF_EXITING = 0x4
@@ -132,7 +132,7 @@ def watch_death(unit: Unit, postgres: str, died: Callable[[], None]) -> None:
     """Call `died` each time a postmaster ends, within milliseconds, for as long as this process lives."""
 
     def watch() -> None:
-        for _ in poll(_FOR_EVER_S, _LOOK_EVERY_S):
+        for _ in poll(_FOR_EVER_S, _POLL_S):
             pid = postmaster(unit, postgres)
             if pid is not None and wait_for_end(pid, None):
                 died()

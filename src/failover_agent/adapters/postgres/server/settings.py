@@ -19,7 +19,7 @@ from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
 from failover_agent.core.model import Unknown
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum
 from failover_agent.errors import PostgresFailed
 from primacy.common import files, programs
 
@@ -30,7 +30,7 @@ NOTHING_RAISED: Mapping[str, int | str] = MappingProxyType({})
 def agent_config(
     plan: PostgresPlan,
     upstream: str,
-    wait: CommitQuorum = NOBODY,
+    wait: CommitQuorum = NO_QUORUM,
     raised: Mapping[str, int | str] = NOTHING_RAISED,
 ) -> str:
     """Return the text of agent.conf for a server that follows `upstream` (empty: none).
@@ -76,7 +76,7 @@ def quoted(value: str) -> str:
 def write_agent_config(
     plan: PostgresPlan,
     upstream: str,
-    wait: CommitQuorum = NOBODY,
+    wait: CommitQuorum = NO_QUORUM,
     raised: Mapping[str, int | str] = NOTHING_RAISED,
 ) -> bool:
     """Write agent.conf. True if it changed. Raises PostgresFailed."""
@@ -106,7 +106,7 @@ def written_waits(plan: PostgresPlan) -> CommitQuorum | Unknown:
         seen = path.stat()
         return _waits_in(path, (seen.st_ino, seen.st_ctime_ns, seen.st_size))
     except FileNotFoundError:
-        return NOBODY
+        return NO_QUORUM
     except OSError as error:
         return Unknown(f"{path} cannot be read: {error.strerror}")
 

@@ -19,7 +19,7 @@ KILL_TIMEOUT_S = 10.0
 # standby is dead or the command hangs. A stalled logical consumer blocks even the checkpoint until its socket
 # is destroyed, so a switchover disconnects clients before the stop.
 DRAIN_S = 4.0
-LOOK_AT_CONTROL_S = 0.25
+CONTROL_POLL_S = 0.25
 IMMEDIATE_S = 1.0  # of an immediate shutdown, before the cgroup is killed
 POLL_S = 0.005
 ASK_S = 0.5
@@ -96,7 +96,7 @@ class Shutdown:
         """True if the server ends in time. Gives up if it is held up after the shutdown checkpoint."""
         written_at: float | None = None  # the time left when the control file showed the shutdown
         for left in poll(timeout_s, every_s=0.0):
-            if self._ends(pid, min(LOOK_AT_CONTROL_S, max(left, 0.0)), may_linger):
+            if self._ends(pid, min(CONTROL_POLL_S, max(left, 0.0)), may_linger):
                 return True
             if written_at is None and on_disk.is_shut_down(self._plan):
                 written_at = left

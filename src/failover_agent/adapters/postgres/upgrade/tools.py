@@ -148,11 +148,11 @@ def _configure(work: Workspace, name: str, source: Path, data_dir: Path) -> Path
 
 def _server_options(work: Workspace, version: int) -> str:
     """Return the options as pg_ctl passes them to a shell. `cluster_name` marks the server's processes."""
-    said = _SERVER | (_SERVER_SINCE_17 if version >= 17 else {})
+    settings = _SERVER | (_SERVER_SINCE_17 if version >= 17 else {})
     if version != work.plan.version:  # nobody reads the WAL of the restore, which could fill the volume
-        said["wal_keep_size"] = "0"
+        settings["wal_keep_size"] = "0"
     mark = f"'{work.path}'" if re.fullmatch(r"[\w/. -]+", str(work.path)) else "upgrade"
-    return " ".join(f"-c {name}={value}" for name, value in (said | {"cluster_name": mark}).items())
+    return " ".join(f"-c {name}={value}" for name, value in (settings | {"cluster_name": mark}).items())
 
 
 def has_column_versions(bin_dir: Path) -> bool:
@@ -211,8 +211,8 @@ def pg_upgrade(work: Workspace, prepared: Prepared, superuser: str) -> None:
 
 def _failure(done: programs.Finished, logs: Path) -> str:
     """Return what pg_upgrade printed after its last successful step, its reports, and its logs' errors."""
-    said = re.split(r"(?m) ok$", done.out)[-1] + done.err
-    lines = [" ".join(line.split()) for line in said.splitlines() if line.strip("-= ")][-REPORT_LINES:]
+    output = re.split(r"(?m) ok$", done.out)[-1] + done.err
+    lines = [" ".join(line.split()) for line in output.splitlines() if line.strip("-= ")][-REPORT_LINES:]
     for report in sorted(logs.glob("*/*.txt")):
         lines += report.read_text(errors="replace").splitlines()[:REPORT_LINES]
     errors = (line for log in sorted(logs.glob("*/log/*.log")) for line in _errors(log))

@@ -90,7 +90,7 @@ class Cloud:
             table_ids=config.ec2.route_table_ids,
             members={member.instance_id: member.name for member in config.counting},
             request_timeout_s=API_TIMEOUT_S,
-        ).look()
+        ).observe()
         if isinstance(seen, Unknown):
             raise seen.cause or Ec2Unreachable.about(
                 "NAT instances", value=seen.why, expected="a response", hint="Run the checks again."

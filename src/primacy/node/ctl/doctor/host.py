@@ -108,5 +108,5 @@ def pacemaker(item: LeaseItem | None) -> Finding:
     """Check Pacemaker, if the lease names it as the stack."""
     if item is None or item.stack != "pacemaker":
         return Finding("the agents decide")
-    errors = diagnostics.pacemaker_is_able(pacemaker_state.look(), item)
+    errors = diagnostics.pacemaker_is_able(pacemaker_state.observe(), item)
     return Finding("decides, has quorum, and can fence" if not errors else "", errors)

@@ -85,7 +85,7 @@ class Store:
     def clock_ahead_s(self) -> float:
         """Return how far DynamoDB's clock is ahead of this node's. Raises AgentError."""
         self._read()
-        return SERVER_CLOCK.heard_s or 0.0
+        return SERVER_CLOCK.measured_offset_s or 0.0
 
     def item_or_none(self) -> LeaseItem | None:
         item = attempt(self._read)

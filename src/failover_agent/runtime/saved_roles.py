@@ -10,17 +10,17 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from failover_agent.core.backup.restoring import CARRY_OVER, Restoring
+from failover_agent.core.backup.restoring import ROLES_STATE_FILE, Restoring
 from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import InPlaceRestore, StateFiles
 
 
-class CarryOver:
-    def __init__(self, notes: StateFiles, server: InPlaceRestore, journal: Journal) -> None:
-        self._notes, self._server, self._journal = notes, server, journal
-        self.note: Mapping[str, Any] = notes.load(CARRY_OVER) or {}
+class SavedRoles:
+    def __init__(self, state_files: StateFiles, server: InPlaceRestore, journal: Journal) -> None:
+        self._state_files, self._server, self._journal = state_files, server, journal
+        self.saved: Mapping[str, Any] = state_files.load(ROLES_STATE_FILE) or {}
         self.is_applied = False  # to the server that runs now
 
     def read(self, key: str) -> None:
@@ -31,34 +31,34 @@ class CarryOver:
             before = {"why": str(error.args[0])}
         self.save({"key": key, "before": before})
 
-    def save(self, note: Mapping[str, Any]) -> None:
+    def save(self, saved: Mapping[str, Any]) -> None:
         """Raises AgentError."""
-        self._notes.save(CARRY_OVER, note)
-        self.note = note
+        self._state_files.save(ROLES_STATE_FILE, saved)
+        self.saved = saved
 
-    def apply(self, order: Restoring | None, system_identifier: str) -> None:
+    def apply(self, request: Restoring | None, system_identifier: str) -> None:
         """Give the promoted server the saved roles, if its data was restored. Raises AgentError."""
-        if order is not None and order.step == "ready":
-            if self.note.get("key") != order.left:  # an earlier release began this restore
-                self.note = {"key": order.left}
+        if request is not None and request.step == "ready":
+            if self.saved.get("key") != request.left:  # an earlier release began this restore
+                self.saved = {"key": request.left}
             if not self.is_applied:
-                self._apply(with_roles=not order.restores_roles)
+                self._apply(with_roles=not request.restores_roles)
                 self.is_applied = True
-        elif "before" in self.note and self.note.get("key") == system_identifier:
-            self._apply(with_roles=not self.note.get("restores_roles"))
+        elif "before" in self.saved and self.saved.get("key") == system_identifier:
+            self._apply(with_roles=not self.saved.get("restores_roles"))
             self.end()
 
     def _apply(self, *, with_roles: bool) -> None:
-        self._server.reapply_roles(self.note.get("before", {}), with_roles, self._save_findings)
+        self._server.reapply_roles(self.saved.get("before", {}), with_roles, self._save_findings)
         crash_point("carried-before-done")
-        for finding in self.note["findings"]:
+        for finding in self.saved["findings"]:
             self._journal.event("after-restore", finding=finding)
 
     def end(self) -> None:
         """Forget the verifiers. Raises AgentError."""
-        if "before" in self.note:
-            self.save({name: value for name, value in self.note.items() if name != "before"})
+        if "before" in self.saved:
+            self.save({name: value for name, value in self.saved.items() if name != "before"})
 
     def _save_findings(self, findings: Sequence[str]) -> None:
-        if "findings" not in self.note:  # a repetition would find nothing left to do
-            self.save({**self.note, "findings": findings})
+        if "findings" not in self.saved:  # a repetition would find nothing left to do
+            self.save({**self.saved, "findings": findings})
