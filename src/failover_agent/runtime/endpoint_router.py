@@ -146,8 +146,8 @@ class EndpointRouter:
     def _remember(self, plans: tuple[EndpointRoutes, ...]) -> None:
         """Keep the holder's view of the tables, so that this node can take over without reading them."""
         for plan in plans:
-            known = (zone for zone in plan.zones if zone.node in self._interfaces)
-            self._routes.assume(plan.vip, {zone.table_id: self._interfaces[zone.node] for zone in known})
+            ours = (zone for zone in plan.zones if zone.node in self._interfaces)
+            self._routes.assume(plan.vip, {zone.table_id: self._interfaces[zone.node] for zone in ours})
             if any(zone.az for zone in plan.zones):
                 self._zones = {zone.table_id: zone.az for zone in plan.zones}
                 self._zones_at = self._context.ports.clock.now() + ZONES_RETRY_S

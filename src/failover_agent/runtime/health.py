@@ -29,8 +29,8 @@ class HealthMonitor:
 
     def round(self, server: Server | Unknown, before: Server | None) -> Health:
         """Update the health. `before`, the last known state, keeps an unresponsive primary monitored."""
-        known = server if isinstance(server, Server) else before
-        was_primary = known is not None and known.state is ServerState.PRIMARY
+        last_server = server if isinstance(server, Server) else before
+        was_primary = last_server is not None and last_server.state is ServerState.PRIMARY
         self._probes.watch_primary(was_primary)
         readings = self._probes.readings()
         self._heartbeat = liveness.beat(self._heartbeat, readings, server, was_primary, self._clock.now())

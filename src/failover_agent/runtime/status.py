@@ -154,10 +154,14 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
     server = report.server
     if isinstance(server, Unknown):
         return row | {"state": report.doing or "no answer from PostgreSQL", "why": server.why}
-    known = server.state in (ServerState.PRIMARY, ServerState.STANDBY)
+    is_running = server.state in (ServerState.PRIMARY, ServerState.STANDBY)
     end = primary.received_lsn if primary else None
-    lag = max(0, end - server.received_lsn) if known and end is not None and server.received_lsn else None
-    replay = max(0, end - server.replayed_lsn) if known and end is not None and server.replayed_lsn else None
+    lag = (
+        max(0, end - server.received_lsn) if is_running and end is not None and server.received_lsn else None
+    )
+    replay = (
+        max(0, end - server.replayed_lsn) if is_running and end is not None and server.replayed_lsn else None
+    )
     return row | {
         "role": server.state.value,
         "state": state_of(report, server, primary),

@@ -6,7 +6,7 @@ MUTANT = Mutant(
     rule="S5",
     wrong="a seal from another incarnation is counted",
     function=seals.counted,
-    text="a.seal.incarnation == known.get(a.name, a.seal.incarnation)",
-    instead="known is not None",
-    also=Mutant("S5", "", SyncSetManager._fits, "report.incarnation != known", "False"),
+    text="a.seal.incarnation == incarnations.get(a.name, a.seal.incarnation)",
+    instead="incarnations is not None",
+    also=Mutant("S5", "", SyncSetManager._fits, "report.incarnation != incarnations", "False"),
 )

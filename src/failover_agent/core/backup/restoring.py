@@ -95,5 +95,5 @@ def forward_command(left: str, left_timeline: int) -> str:
 
 def from_plain(plain: Mapping[str, Any]) -> Restoring:
     """Load the state, from any release that wrote the required fields. Raises TypeError."""
-    known = {field.name for field in fields(Restoring)}
-    return Restoring(**{name: value for name, value in plain.items() if name in known})
+    names = {field.name for field in fields(Restoring)}
+    return Restoring(**{name: value for name, value in plain.items() if name in names})

@@ -71,8 +71,8 @@ def unfenced_after_claim(old: LeaseItem, me: Holder) -> tuple[Holder, ...]:
 
 def still_open(item: LeaseItem, fences: Fences) -> tuple[Holder, ...]:
     """Return the listed holders that are not known to be fenced."""
-    known = fences.closed if fences.epoch == item.epoch else frozenset()
-    return tuple(holder for holder in item.unfenced if holder.instance_id not in known)
+    fenced = fences.closed if fences.epoch == item.epoch else frozenset()
+    return tuple(holder for holder in item.unfenced if holder.instance_id not in fenced)
 
 
 def waited_for(fencing: Fencing, item: LeaseItem, fences: Fences, now: float) -> tuple[Holder, ...]:

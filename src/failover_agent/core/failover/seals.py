@@ -170,13 +170,13 @@ def sealed_members(reports: Iterable[NodeReport], epoch: int, version: int) -> t
 
 def counted(item: LeaseItem, answers: Iterable[Sealed]) -> dict[str, Sealed]:
     """Return the seals that count for a claim of `item`: member of S, same version and incarnation."""
-    known = dict(zip(item.sync.members, item.sync.incarnations, strict=False))
+    incarnations = dict(zip(item.sync.members, item.sync.incarnations, strict=False))
     return {
         a.name: a
         for a in answers
         if a.name in item.sync.members
         and (a.seal.cluster, a.seal.epoch, a.seal.version) == (item.cluster, item.epoch, item.sync.version)
-        and a.seal.incarnation == known.get(a.name, a.seal.incarnation)
+        and a.seal.incarnation == incarnations.get(a.name, a.seal.incarnation)
         and a.timeline >= item.timeline
     }
 

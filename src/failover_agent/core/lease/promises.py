@@ -159,8 +159,8 @@ def promised_until(sent_at: float, ttl_s: float, margin_s: float) -> float:
 def extended_until(promised: Mapping[str, float], names: Iterable[str]) -> float | None:
     """Return the time (exclusive) until which promises cover the holder, or None if one is missing."""
     ends = [promised.get(name) for name in names]
-    known = [end for end in ends if end is not None]
-    return min(known) if known and len(known) == len(ends) else None
+    promised_ends = [end for end in ends if end is not None]
+    return min(promised_ends) if promised_ends and len(promised_ends) == len(ends) else None
 
 
 def ask_from(valid_until: float, beat_s: float, request_timeout_s: float) -> float:

@@ -220,7 +220,7 @@ def address_holders(
 
 def lag_of(server: Server | Unknown, primary_ends: Mapping[float, int], at: float) -> int:
     """Return a standby's replay lag, against the primary's WAL position at the time of its report."""
-    known = [moment for moment in primary_ends if moment <= at]
-    if isinstance(server, Unknown) or not known:
+    earlier = [moment for moment in primary_ends if moment <= at]
+    if isinstance(server, Unknown) or not earlier:
         return 0
-    return max(0, primary_ends[max(known)] - server.replayed_lsn)
+    return max(0, primary_ends[max(earlier)] - server.replayed_lsn)

@@ -237,11 +237,11 @@ def changed_at(before: Seen, repairs: Mapping[str, Repair], now: float) -> dict[
     }
 
 
-def with_the_gone(seen: NatsSeen, known: tuple[Nat, ...]) -> NatsSeen:
+def with_the_gone(seen: NatsSeen, earlier: tuple[Nat, ...]) -> NatsSeen:
     """Add the terminated NAT instances that tables still point to, which EC2 no longer shows."""
     shown = {nat.interface_id for nat in seen.nats}
     targets = {table.leads_to for table in seen.tables} - shown
-    gone = tuple(replace(nat, running=False) for nat in known if nat.interface_id in targets)
+    gone = tuple(replace(nat, running=False) for nat in earlier if nat.interface_id in targets)
     return replace(seen, nats=(*seen.nats, *gone))
 
 

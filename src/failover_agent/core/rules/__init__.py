@@ -23,12 +23,12 @@ RULES = (*SAFETY, *RESTORING, *LEASE_HOLDER, *TAKEOVER, *STANDBY)
 
 def decide(seen: Snapshot) -> Decision:
     """Choose the next step. Same snapshot, same decision, on every node."""
-    known: dict[Fact, bool] = {}  # facts are pure, and many rules share them
+    results: dict[Fact, bool] = {}  # facts are pure, and many rules share them
     for rule in RULES:
         for fact in rule.when:
-            if fact not in known:
-                known[fact] = fact(seen)
-            if not known[fact]:
+            if fact not in results:
+                results[fact] = fact(seen)
+            if not results[fact]:
                 break
         else:
             detail = rule.detail(seen)

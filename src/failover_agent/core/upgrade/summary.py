@@ -11,12 +11,12 @@ from failover_agent.core.upgrade.upgrading import LeaseUpgrade, Upgrading
 
 def summary(item: LeaseItem | None, reports: Iterable[NodeReport]) -> dict[str, object] | None:
     """Return the state of the last upgrade; None if no node knows of one."""
-    known = {report.name: report.upgrading for report in reports if report.upgrading is not None}
-    plans = [part.plan for part in known.values()] + ([item.upgrade] if item and item.upgrade else [])
+    parts_by_node = {report.name: report.upgrading for report in reports if report.upgrading is not None}
+    plans = [part.plan for part in parts_by_node.values()] + ([item.upgrade] if item and item.upgrade else [])
     if not plans:
         return None
     plan = max(plans, key=lambda one: (one.epoch, one.attempt))
-    parts = {name: part for name, part in sorted(known.items()) if part.plan == plan}
+    parts = {name: part for name, part in sorted(parts_by_node.items()) if part.plan == plan}
     primary = next((part for name, part in parts.items() if part.by == name), None)
     state, times = _state(plan, item, primary, parts.values()), primary.times if primary else ()
     at = dict(times)

@@ -149,12 +149,12 @@ def assess(context: AgentContext, to: str) -> tuple[str, dict[str, str]]:
     held_lease = context.keeper.held_lease()
     if to == context.me:
         raise PeerRefused(f"{to} is already the primary", hint="Name another node.")
-    known = [m.name for m in context.settings.others]
-    if to and to not in known:
+    names = [m.name for m in context.settings.others]
+    if to and to not in names:
         raise PeerRefused(
-            f"cannot switch over to {to}: the other nodes are {', '.join(known)}", hint="Name one of them."
+            f"cannot switch over to {to}: the other nodes are {', '.join(names)}", hint="Name one of them."
         )
-    reasons = dict.fromkeys([to] if to else known, "it does not answer")
+    reasons = dict.fromkeys([to] if to else names, "it does not answer")
     streaming: list[Candidate] = []
     for name in reasons:
         peer = context.ask(name)

@@ -104,9 +104,9 @@ class Promotions:
 
     def _read(self, epoch: int, awaited: int) -> Mapping[int, Promotion] | Unknown:
         """Read the history. It is cached for the epoch once it contains the `awaited` epoch's entry."""
-        in_epoch, known = self._history
-        if in_epoch == epoch and (awaited in known or self._clock.now() < self._incomplete_until):
-            return known
+        in_epoch, cached = self._history
+        if in_epoch == epoch and (awaited in cached or self._clock.now() < self._incomplete_until):
+            return cached
         if isinstance(found := from_records(self._store.records(HISTORY)), Unknown):
             return found
         self._history, self._incomplete_until = (epoch, found), self._clock.now() + READ_AGAIN_S

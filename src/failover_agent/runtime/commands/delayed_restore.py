@@ -47,13 +47,13 @@ class DelayedRestore(Command):
             left = max(replayed.left_bytes, _behind_the_primary(context))
             position = {"replayed_lsn": replayed.lsn, "received_lsn": replayed.lsn + replayed.left_bytes}
             return {"ok": True, "replayed_until": replayed.until, "left_bytes": left, **position}
-        wanted, known = _wanted(request), context.restores.request
-        if known is None or known.ordered_at != wanted.ordered_at:
-            known = self._begin(call, wanted)
+        wanted, current = _wanted(request), context.restores.request
+        if current is None or current.ordered_at != wanted.ordered_at:
+            current = self._begin(call, wanted)
         context.restores.record_contact()
-        if known.step in ("refused", "given up"):
-            raise self._no(request, known.why or "the standby is following the primary again")
-        return {"ok": True, "step": known.step}
+        if current.step in ("refused", "given up"):
+            raise self._no(request, current.why or "the standby is following the primary again")
+        return {"ok": True, "step": current.step}
 
     def _begin(self, call: CommandContext, wanted: Restoring) -> Restoring:
         context = call.context

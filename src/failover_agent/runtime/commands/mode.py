@@ -37,8 +37,8 @@ class SwitchMode(Command):
 
     def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if request.text("mode") not in get_args(Mode):
-            known = ", ".join(get_args(Mode))
-            raise impossible(f"mode {request.text('mode')!r}", "unknown mode", f"one of {known}")
+            choices = ", ".join(get_args(Mode))
+            raise impossible(f"mode {request.text('mode')!r}", "unknown mode", f"one of {choices}")
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         """Switch the mode; the result includes the previous one."""

@@ -35,8 +35,8 @@ class SwitchStack(LeaseChange):
 
     def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if request.text("stack") not in get_args(Stack):
-            known = " or ".join(get_args(Stack))
-            raise impossible(f"stack {request.text('stack')!r}", "unknown stack", known)
+            choices = " or ".join(get_args(Stack))
+            raise impossible(f"stack {request.text('stack')!r}", "unknown stack", choices)
 
     def needs_a_holder(self, request: OperatorRequest) -> bool:
         return _stack(request) == "pacemaker"

@@ -174,9 +174,9 @@ class Fencer:
 
     def _leave_open(self, instance_id: str, why: str, *, refused: bool = False) -> None:
         with self._lock:
-            known = {**dict(self.fences.why), instance_id: why}
+            reasons = {**dict(self.fences.why), instance_id: why}
             no = self.fences.refused | {instance_id} if refused else self.fences.refused
-            self.fences = replace(self.fences, why=tuple(sorted(known.items())), refused=no)
+            self.fences = replace(self.fences, why=tuple(sorted(reasons.items())), refused=no)
 
     def _close(self, epoch: int, holder: Holder, how: str) -> None:
         crash_point("fenced-before-note")

@@ -252,7 +252,7 @@ class LeaseKeeper:
 
     def may_be_paused(self) -> bool:
         """True if the lease or a pending write, read atomically, says paused: either forbids a handover."""
-        return any(known is not None and known.item.paused for known in self._lease.confirmed_and_pending())
+        return any(state is not None and state.item.paused for state in self._lease.confirmed_and_pending())
 
     def write_pause(self, epoch: int, since: str) -> bool:
         return changes.write_pause(self._lease, epoch, since)

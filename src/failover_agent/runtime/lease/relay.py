@@ -182,8 +182,8 @@ class Relay:
         self._check(change.vip)
         item = self._store.read()
         waited_s = self._clock.now() - began
-        known = item if isinstance(item, LeaseItem) else None
-        if why := why_not_point(asker, change, waited_s, known):
+        lease_item = item if isinstance(item, LeaseItem) else None
+        if why := why_not_point(asker, change, waited_s, lease_item):
             raise PeerRefused(f"route not changed: {why}", hint="The lease holder will update the route.")
         return self._routes.point(change.table_id, change.vip, change.interface_id)
 

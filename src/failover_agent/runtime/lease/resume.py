@@ -44,8 +44,8 @@ def _resume(lease: LeaseState, held_lease: HeldLease, pending: Pending | None) -
 def _resume_by_renewal(lease: LeaseState, held_lease: HeldLease, pending: Pending | None) -> None:
     """Try one conditional renewal of an expired lease. If its token is unchanged, no node has claimed."""
     current = lease.store.read()
-    known = {held_lease.item.token, pending.item.token if pending else held_lease.item.token}
-    if not isinstance(current, LeaseItem) or current.epoch != held_lease.epoch or current.token not in known:
+    tokens = {held_lease.item.token, pending.item.token if pending else held_lease.item.token}
+    if not isinstance(current, LeaseItem) or current.epoch != held_lease.epoch or current.token not in tokens:
         return
     lease.gate.shut()  # it may have followed the pending write, whose ttl this renewal can lower (L3, L8)
     item = lease.renewal_of(current, Server(ServerState.ABSENT))

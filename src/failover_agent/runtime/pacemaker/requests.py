@@ -78,8 +78,8 @@ class PacemakerRequests:
         """Load the state that a previous run saved. It and its timestamps date from this boot."""
         page = self._state_files.load(STATE_FILE) or {}
         role, at, followed = page.get("role"), page.get("at"), page.get("followed")
-        known = role in ("stopped", "standby", "primary") and isinstance(at, float)
-        request = PacemakerRequest(role, at) if known else None  # type: ignore[arg-type]  # checked above
+        is_valid = role in ("stopped", "standby", "primary") and isinstance(at, float)
+        request = PacemakerRequest(role, at) if is_valid else None  # type: ignore[arg-type]  # checked above
         return request, followed if isinstance(followed, int) else 0
 
     def _save(self) -> None:

@@ -93,14 +93,14 @@ class SyncSetManager:
     def is_clear_of(self, name: str) -> bool:
         """True if a round that started after `leaves(name)` found the node absent from every sync set."""
         observed = self._at
-        known = name in self._leaving and name in self._left_out
-        return known and observed is not None and is_clear_of(name, observed)
+        is_left_out = name in self._leaving and name in self._left_out
+        return is_left_out and observed is not None and is_clear_of(name, observed)
 
     def has_drained(self, name: str) -> bool:
         """True if the last round saw the node drained, and absent from every sync set (S10)."""
-        known, observed = name in self._drained, self._at
+        is_drained, observed = name in self._drained, self._at
         return (
-            known
+            is_drained
             and observed is not None
             and is_clear_of(name, observed)
             and name not in observed.wanted.members
@@ -228,12 +228,12 @@ class SyncSetManager:
         report = seen.report_of(name)
         if report is not None and report.nofailover and not report.in_cooldown:
             return False
-        known = dict(zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False)).get(
-            name
-        )
-        if known and report is not None and report.incarnation != known:
+        incarnation = dict(
+            zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False)
+        ).get(name)
+        if incarnation and report is not None and report.incarnation != incarnation:
             return False  # another data directory: it must leave the item, then re-enter (S5)
-        if not known and (report is None or not report.incarnation):
+        if not incarnation and (report is None or not report.incarnation):
             return False  # a later seal from it could not be matched to this copy of the data
         if name in observed.shown.members:
             return True
@@ -301,9 +301,11 @@ class SyncSetManager:
 
     def _incarnations(self, seen: Snapshot, held_lease: HeldLease, sync: SyncSet) -> tuple[str, ...]:
         """Return the members' incarnations: as recorded for existing ones, as reported for new ones."""
-        known = dict(zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False))
+        incarnations = dict(
+            zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False)
+        )
         reports = {r.name: r.incarnation for r in seen.fresh()}
-        return tuple(known.get(name) or reports.get(name, "") for name in sync.members)
+        return tuple(incarnations.get(name) or reports.get(name, "") for name in sync.members)
 
 
 def is_on_line(report: NodeReport | None, primary: Server | Unknown) -> bool:

@@ -216,7 +216,7 @@ def _as_promoted(step: Step, loss: dict[str, object], before: int) -> dict[str, 
     fork, end = forks[-1], parse(str(loss["partner_lsn"])) if loss["partner_lsn"] else 0
     if view.lease and is_old(view.lease.timeline):  # or else it follows already
         end = max(end, view.lease.lsn)
-    known = (
+    amount = (
         {"partner_lsn": show(end), "bytes": max(0, end - fork.lsn)} if end and loss["has_streamed"] else {}
     )
-    return loss | {"timeline": fork.timeline, "lsn": show(fork.lsn)} | known
+    return loss | {"timeline": fork.timeline, "lsn": show(fork.lsn)} | amount

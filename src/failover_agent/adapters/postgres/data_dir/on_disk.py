@@ -100,8 +100,8 @@ def read_control(plan: PostgresPlan, data_dir: Path | None = None) -> ControlFil
     where = data_dir or plan.data_dir
     refuse_half_cloned(where)
     content = _in_memory(where / "global/pg_control")
-    if (known := _last_read.get(content)) is not None:
-        return known
+    if (cached := _last_read.get(content)) is not None:
+        return cached
     control = _by_pg_controldata(plan, where)
     if content and content == _in_memory(where / "global/pg_control"):
         _last_read.clear()
@@ -235,33 +235,35 @@ def wal_end(plan: PostgresPlan, flushed: Flushed = Flushed()) -> int | Unknown:
     """
     try:
         control = read_control(plan)
-        known = flushed.lsn if flushed.timeline == control.timeline else 0
-        end = end_on(plan, control, control.timeline, known)
+        flushed_lsn = flushed.lsn if flushed.timeline == control.timeline else 0
+        end = end_on(plan, control, control.timeline, flushed_lsn)
     except (DataDirectoryRefused, OSError, programs.TookTooLong) as error:
         return Unknown(f"the local WAL cannot be read: {error}")
     return end or Unknown(f"no readable WAL of timeline {control.timeline} in {plan.wal_dir}")
 
 
-def end_on(plan: PostgresPlan, control: ControlFile, timeline: int, known: int = 0) -> int:
+def end_on(plan: PostgresPlan, control: ControlFile, timeline: int, flushed_lsn: int = 0) -> int:
     """Return the end of the last complete record on `timeline`, or 0 if there is none.
 
     Raises DataDirectoryRefused, OSError, TookTooLong.
     """
     segments = [s for s in written_segments(plan.wal_dir, control.segment_bytes) if s.timeline == timeline]
     for segment in reversed(segments[-_SEARCHED_SEGMENTS:]):
-        end = _last_end(plan, control, segment, segments[-1], known)
+        end = _last_end(plan, control, segment, segments[-1], flushed_lsn)
         if end:
             return end
     return 0
 
 
-def _last_end(plan: PostgresPlan, control: ControlFile, segment: Segment, last: Segment, known: int) -> int:
+def _last_end(
+    plan: PostgresPlan, control: ControlFile, segment: Segment, last: Segment, flushed_lsn: int
+) -> int:
     """End of the last record that begins in `segment` or after it; 0 when none begins there."""
-    page = (known - 1) // control.page_bytes * control.page_bytes
+    page = (flushed_lsn - 1) // control.page_bytes * control.page_bytes
     if segment.start < page < segment.start + control.segment_bytes:
         records = _records_from(plan, segment, last, page)
-        # A record that begins before `known` belongs to the chain that was flushed; so does what follows.
-        if records and record_start(records[0]) < known:
+        # A record that begins before `flushed_lsn` belongs to the flushed chain; so does what follows.
+        if records and record_start(records[0]) < flushed_lsn:
             return record_end(records[-1], control.page_bytes, control.segment_bytes)
     records = _records_from(plan, segment, last, segment.start)
     return record_end(records[-1], control.page_bytes, control.segment_bytes) if records else 0
