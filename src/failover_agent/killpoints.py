@@ -19,8 +19,8 @@ POINTS = {
     "fenced-before-note": "EC2 shows the old holder fenced, the lease still lists it as unfenced",
     "noted-before-fence": "the undo state is recorded, fencing was not requested",
     "shut-before-intent": "the address is bound, every session ended, nothing recorded",
-    "intended-before-promote": "the promotion is recorded, PostgreSQL was not told",
-    "offered-before-promote": "what the archive may lack is marked for it, PostgreSQL was not told",
+    "intended-before-promote": "the promotion is recorded, PostgreSQL got no request",
+    "offered-before-promote": "what the archive may lack is marked for it, PostgreSQL got no request",
     "promoted-before-publish": "PostgreSQL is primary, the lease does not name its timeline",
     "published-before-open": "the lease names the new timeline, the gate is closed",
     "opened-before-record": "clients are served, the history does not say so",
@@ -30,16 +30,16 @@ POINTS = {
     "switched-before-sync": "the lease names another mode, PostgreSQL waits as before",
     # passing the clients to another generation
     "clients-stopped-before-give": "the gate is closed and the sessions are ended, the lease has the clients",
-    "given-before-answer": "the write that gives the clients up was sent, nobody was told",
+    "given-before-answer": "the write that gives the clients up was sent, no node was notified",
     "taken-before-bind": "the write that takes the clients was sent, the address is not bound",
     # a new term of a pair
     "witness-before-lease": "the witness names a new term or the pair's end, the lease does not",
     "stopped-before-term": "the primary has stopped for a region switchover, the term is still its own",
     "term-before-release": "the cluster is about to begin or stop writing, the lease does not say so",
-    "term-released-before-claim": "the write that begins or ends a term was sent, nobody was told",
+    "term-released-before-claim": "the write that begins or ends a term was sent, no node was notified",
     # where Pacemaker decides
     "stack-switched": "the lease names the new stack, no node was notified",
-    "ordered-before-done": "Pacemaker's request is recorded, but not carried out",
+    "ordered-before-done": "Pacemaker's request is recorded, but not executed",
     "stopped-before-release": "PostgreSQL was stopped for Pacemaker, the lease is still ours",
     "noted-before-ordered-fence": "the undo state is recorded, Pacemaker's fence was not requested",
     # start, in a data directory
@@ -92,7 +92,7 @@ POINTS = {
     "switched-before-unit": "the new directory can no longer be undone, the old version's files are in place",
     "old-tablespace-before-link": "the old version's tablespace is moved, its data directory links elsewhere",
     # major upgrade, before the lease names the new version
-    "upgrade-ordered-before-lease": "the order is recorded, the lease does not name it",
+    "upgrade-ordered-before-lease": "the request is recorded, the lease does not name it",
     "upgrade-named-before-stop": "the lease names the upgrade, clients are still served",
     "upgrade-shut-before-stop": "poolers are paused, the gate is closed, PostgreSQL is primary",
     "upgrade-stopped-before-run": "the primary has stopped cleanly, and standbys may have stopped",

@@ -26,7 +26,7 @@ class Cloud:
     hides: bool = False  # nobody has the right to look
     throttles_reads: bool = False
     stopped: set[str] = field(default_factory=set)
-    undoes: Mapping[str, str] = field(default_factory=dict)  # what `before` tells of every machine
+    undoes: Mapping[str, str] = field(default_factory=dict)  # the `undo_state` of every machine
     undone: list[Mapping[str, str]] = field(default_factory=list)
 
 

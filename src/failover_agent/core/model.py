@@ -36,7 +36,8 @@ class Unknown:
     """No trustworthy answer was received. Never the same as "no"."""
 
     why: str
-    cause: AgentError | None = field(default=None, compare=False)  # if it can be classified
+    # the underlying error, if it can be classified
+    cause: AgentError | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +79,8 @@ class SyncSet:
     members: tuple[str, ...] = ()
     k: int = 0
     version: int = 0
-    incarnations: tuple[str, ...] = ()  # of the members' data directories, in their order (S5)
+    # the IDs of the members' data directories, in the order of `members` (S5)
+    incarnations: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,8 +90,9 @@ class Pairing:
     partner: str
     term: int  # grows with every change of the writing cluster
     state: PairState
-    mode: Mode = "async"  # to resume as the writer
-    streamed: bool = False  # since it last wrote, so its readers see no commit that a takeover lost
+    mode: Mode = "async"  # the replication mode with which it resumes as the writer
+    # it has streamed since it last wrote, so its readers see no commit that a takeover lost
+    streamed: bool = False
     handed_at: Fork | None = None  # a switchover gave this term to the partner: where the WAL ended
 
     @property
@@ -112,12 +115,12 @@ class LeaseItem:
     sync: SyncSet = SyncSet()
     may_claim: tuple[str, ...] = ()
     claim_needs: Literal["any"] = "any"  # required by agents of a42a8e5
-    offered_to: str = ""  # with no holder: only this node may claim within one ttl; empty: any node
+    offered_to: str = ""  # the only node that may claim a released lease within one ttl; empty: any node
     schema_version: int = 1
     history: tuple[Fork, ...] = ()  # the last lines of `timeline`'s history; empty: unknown (older agent)
     agent: str = ""  # version of the agent that wrote it, for operators
     mode: Mode = "async"  # replication mode; changed at run time by the holder
-    released_by: str = ""  # with no holder: the last one, which seals refer to
+    released_by: str = ""  # the last holder of a released lease, which seals refer to
     unfenced: tuple[Holder, ...] = ()  # earlier holders that neither released it nor are fenced (`fencing`)
     paused: str = ""  # when (UTC) an operator paused failover (`pausing`); empty: not paused
     suspect_after_s: float = 0.0  # the value that bounds the holder's gate (F6); 0: older agent
@@ -126,7 +129,7 @@ class LeaseItem:
     upgrade: LeaseUpgrade | None = None  # the last major upgrade, unless it was canceled (U1)
     early_claimants: tuple[str, ...] = ()  # async: nodes that may claim once they suspect the holder (F7)
     clients: bool = True  # False: the cluster's other generation has them, or may take them (T1)
-    turn: int = 0  # in which this generation last gave or took the clients
+    turn: int = 0  # the turn in which this generation last gave or took the clients
     given_to: int = 0  # the generation that may take this turn; 0: none
     pairing: Pairing | None = None  # None: it never had a partner
 
@@ -228,9 +231,9 @@ class Server:
     received_lsn: int = 0  # standby: on disk; primary: flushed; stopped: end of local WAL, 0 if unread
     replayed_lsn: int = 0
     streaming: bool = False  # a WAL receiver is connected and streaming
-    upstream: str = ""  # standby, or starting as one: the node it is told to follow
+    upstream: str = ""  # the node that a running or starting standby is configured to follow
     clean: bool = False  # stopped: the control file says so
-    history: tuple[Fork, ...] = ()  # of its own timeline, oldest first
+    history: tuple[Fork, ...] = ()  # the history of its timeline, oldest first
     replicas: tuple[str, ...] = ()  # primary: application names of streaming standbys
     standby_signal: bool = False  # stopped or starting: standby.signal exists
     slot: str = ""  # standby: the upstream slot that it uses, or tries to
@@ -253,10 +256,10 @@ class SyncProgress:
     """The state of this primary's sync set, as of the last round (S2)."""
 
     in_place: bool = True  # the lease and PostgreSQL match the mode, so clients may connect
-    waiting_for: str = ""  # for operators; empty if nothing is awaited
-    away: tuple[str, ...] = ()  # commits block until enough of these stream again
+    waiting_for: str = ""  # what is awaited, as text for operators; empty: nothing
+    away: tuple[str, ...] = ()  # the missing standbys: commits block until enough of these stream again
     waiting: int = 0  # sessions waiting to commit
-    longest_wait_s: float = 0.0  # since the statement of one of them began
+    longest_wait_s: float = 0.0  # the age of the oldest statement among them
 
 
 IN_PLACE = SyncProgress()
@@ -267,8 +270,8 @@ class ZoneRoute:
     """The node that one route table sends clients to, and why."""
 
     table_id: str
-    az: str  # empty: several, or not known
-    node: str  # empty: none of our nodes
+    az: str  # the Availability Zone of its subnets; empty: several, or not known
+    node: str  # the route's target; empty: none of our nodes
     because: str
 
 
@@ -291,9 +294,9 @@ class NodeReport:
     az: str
     instance_id: str
     server: Server | Unknown
-    epoch: int  # the highest it has seen
+    epoch: int  # the highest epoch that it has seen
     holds_lease: bool
-    doing: str = ""  # empty, or clone, rewind, …, with progress: "clone 42 %"
+    doing: str = ""  # its running job, with progress, such as "clone 42 %"; empty: none
     reaches_ec2: bool = False
     reads_store: bool = True  # it read the lease recently
     nofailover: bool = False
@@ -303,20 +306,21 @@ class NodeReport:
     version: str = ""
     serving: bool = False  # primary, and its gate is open to clients, unless they are `withheld`
     withheld: bool = False  # its generation does not have the clients, or has stopped them (T1)
-    interface_id: str = ""  # where a route must point to reach it
-    incarnation: str = ""  # of its data directory; changes with every replacement (S5)
+    interface_id: str = ""  # the network interface that a route must point to in order to reach it
+    incarnation: str = ""  # the ID of its data directory; changes with every replacement (S5)
     sealed: tuple[int, int] = (0, 0)  # epoch and version it is sealed for; zeros: not
     reads_open: bool = False  # a standby whose gate is open to readers (G6)
     drained: bool = False  # about to stop: it should get no readers, and leave the sync set (S10)
     no_reader: str | None = None  # why it takes no new readers (`readers`); empty: it does; None: undecided
     rejoins: bool = False  # running a destructive step, with the holder's grant (N5)
-    sync: SyncProgress | None = None  # from the holder, in a synchronous mode
+    # the state of the sync set; set only by the holder, in a synchronous mode
+    sync: SyncProgress | None = None
     health: Health = WELL
     # the epoch that the requesting holder stated, recorded before this report was built (F6)
     acknowledged_epoch: int = field(default=0, metadata={"alias": "noted"})
     kept: RetainedWal = NOTHING_RETAINED  # its retained WAL and slots
     promised: int = 0  # the epoch whose holder it promised not to claim (P1); 0: none
-    paused: bool = False  # according to the lease as it last read it
+    paused: bool = False  # failover is paused, according to the lease as it last read it
     # the state of the node's own egress (W1)
     egress: EgressState = field(default="", metadata={"alias": "way_out"})
     suspects_after_s: float = 0.0  # it suspects a silent holder no sooner than this (F6); 0: not reported
@@ -326,19 +330,21 @@ class NodeReport:
     routes: tuple[EndpointRoutes, ...] = field(default=(), metadata={"alias": "led"})
     forwards: bool = False  # it passes on packets of other nodes' sessions (R3)
     pooler: bool | None = None  # whether its connection pooler is healthy; None: it has none
-    knows_schema: int = 3  # of the lease item
-    archiving: Archiving | None = None  # of a primary that archives
-    replay_delay_min: int = 0  # of a delayed standby
-    clients: tuple[str, ...] = ()  # at its virtual IPs, to members only (`connection_reset`)
-    certificates: tuple[tuple[str, float], ...] = ()  # whose, and when it expires, in seconds since 1970
+    knows_schema: int = 3  # the highest schema version of the lease item that it understands
+    archiving: Archiving | None = None  # the state of WAL archiving; set only by a primary that archives
+    replay_delay_min: int = 0  # the apply delay of a delayed standby; 0: none
+    # the client connections at its virtual IPs; sent only to members (`connection_reset`)
+    clients: tuple[str, ...] = ()
+    certificates: tuple[tuple[str, float], ...] = ()  # each certificate's name and expiry, in Unix time
     upgrading: Upgrading | None = None  # its part in the last major upgrade
     leads: bool = False  # it holds the lease of a standby cluster
     partner: str = ""  # the cluster that its configuration names
     hears_partner: bool = False  # its last request there was answered
     no_room: str = ""  # why its clone waits for space
-    needs_bytes: int = 0  # of free space on its data volume, for that clone
+    needs_bytes: int = 0  # the free space that this clone needs on its data volume
     differs: str | None = None  # how its data differs (S12); empty: not known to; None: older agent
-    promotion: tuple[int, int, int, str] | None = None  # of a former primary: epoch, timeline, fork, digest
+    # a former primary's last promotion: epoch, timeline, fork, digest
+    promotion: tuple[int, int, int, str] | None = None
 
     @property
     def accepts_writes(self) -> bool:

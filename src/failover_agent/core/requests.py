@@ -36,7 +36,7 @@ class OperatorRequest:
 
 
 class Impossible(Exception):
-    """No node could ever carry out this request."""
+    """No node could ever execute this request."""
 
     def __init__(self, error: AgentError) -> None:
         super().__init__(str(error))

@@ -36,11 +36,12 @@ from failover_agent.core.upgrade.upgrading import Upgrading
 class HeldLease:
     """The lease as its holder knows it."""
 
-    item: LeaseItem  # as last written successfully
-    valid_until: float  # exclusive; the margin is already subtracted (L3)
+    item: LeaseItem  # the item as last written successfully
+    valid_until: float  # when the lease ends, exclusive; the margin is already subtracted (L3)
     was_primary: bool  # this node was seen as primary in this epoch
     beat_sent: float = 0.0  # when the token in `item` was first sent (F6)
-    promised: tuple[tuple[str, float], ...] = ()  # member, and until when it neither seals nor claims (P1)
+    # each member that has promised, and until when it neither seals nor claims (P1)
+    promised: tuple[tuple[str, float], ...] = ()
 
     @property
     def epoch(self) -> int:
@@ -61,7 +62,7 @@ class Snapshot:
 
     now: float
     me: Member
-    others: tuple[Member, ...]  # neither these nor `heard` include a replica (S11)
+    others: tuple[Member, ...]  # the other members; neither these nor `peer_reports` include a replica (S11)
     timings: Timings
     lag_limit_bytes: int
     server: Server | Unknown
@@ -70,7 +71,7 @@ class Snapshot:
     held_lease: HeldLease | None = field(default=None, metadata={"alias": "mine"})
     # each peer's last report, however old; see `fresh`
     peer_reports: tuple[PeerReport, ...] = field(default=(), metadata={"alias": "heard"})
-    slept_s: float = 0.0  # since the end of the last round, minus intended waits
+    slept_s: float = 0.0  # the time since the end of the last round, minus intended waits
     server_before: Server | None = None  # the last successful observation
     blind_s: float = 0.0  # for how long `server` has been Unknown
     unstreamed_s: float = 0.0  # for how long a running standby has not streamed
@@ -80,14 +81,16 @@ class Snapshot:
     unanswered: bool = False  # this holder's last lease write got no response at all
     claiming: bool = False  # a claim was sent and its outcome is not known yet
     gathered: CollectedSeals = NOTHING_GATHERED  # the sync set's answers, for the item in `lease`
-    promised: ActivePromise | None = None  # not to claim, given to a holder that cannot reach DynamoDB (P1)
-    may_claim_early: bool = False  # async: the holder has neither renewed nor been heard for too long (F7)
+    # this node's promise not to claim, given to a holder that cannot reach DynamoDB (P1)
+    promised: ActivePromise | None = None
+    # async: the holder has shown neither a renewal nor a contact for too long (F7)
+    may_claim_early: bool = False
     serving_epoch: int = 0  # the gate is kept open for this epoch; 0: closed
     reading_epoch: int = 0  # the gate is kept open for a standby's readers in this epoch; 0: not
     vips_bound: bool = False  # a virtual IP is bound on this node
     job: str = ""  # the long-running job in progress
     resting: bool = False  # a job has just failed
-    failed_starts: int = 0  # starts or promotions, in a row
+    failed_starts: int = 0  # the number of consecutive failed starts or promotions
     bootstrap_token: bool = False
     adopts: str = ""  # the system identifier that the bootstrap token lets this node adopt
     half_rewound: bool = False  # a rewind began and did not end (N5)
@@ -95,10 +98,10 @@ class Snapshot:
     promotion_status: PromotionStatus = field(default=PromotionStatus.IN_LINE, metadata={"alias": "standing"})
     # an operator's switchover request that waits for the loop
     switchover_request: SwitchoverRequest | None = field(default=None, metadata={"alias": "order"})
-    pause_sent: bool = False  # in a lease write whose outcome is not known yet
+    pause_sent: bool = False  # a pause is part of a lease write whose outcome is not known yet
     accepted_loss: int = 0  # the epoch whose data loss an operator accepted
     nofailover: bool = False
-    replay_delay_min: int = 0  # of a delayed standby
+    replay_delay_min: int = 0  # the apply delay of a delayed standby; 0: none
     # this node has just failed, so other nodes go first
     in_cooldown: bool = field(default=False, metadata={"alias": "stands_back"})
     differs: str = ""  # how this node's data differs from the others', if it is marked (S12)
@@ -113,15 +116,17 @@ class Snapshot:
     # the role that Pacemaker last assigned to this node; None: none yet
     pacemaker_request: PacemakerRequest | None = field(default=None, metadata={"alias": "told"})
     followed: int = 0  # the epoch whose holder this standby streamed from to the end
-    archiving: Archiving | None = None  # of this node's primary, where it archives
+    archiving: Archiving | None = None  # the state of WAL archiving, if this node is a primary that archives
     restoring: Restoring | None = None  # the last in-place restore request
-    unasked_s: float = 0.0  # since the primary last asked this delayed standby to restore
-    reinit_epoch: int = 0  # in which an operator asked to rebuild this standby; 0: no open request
-    reinit_single_copy: bool = False  # even if the primary then has the only current copy
+    unasked_s: float = 0.0  # the time since the primary last requested the restore from this delayed standby
+    # the epoch in which an operator requested a rebuild of this standby; 0: no open request
+    reinit_epoch: int = 0
+    reinit_single_copy: bool = False  # rebuild even if the primary then has the only current copy
     partner: PartnerView | None = None  # None: none is configured
     # These four are set only if this node or the lease knows of a major upgrade.
-    upgrading: Upgrading | None = None  # this node's part in the last one
-    upgrade_step_s: float = 0.0  # since its step changed, the upgrade was committed, or the agent started
+    upgrading: Upgrading | None = None  # this node's part in the last upgrade
+    # the time since its step changed, the upgrade was committed, or the agent started
+    upgrade_step_s: float = 0.0
     postgres_version: int = 0  # the major version in the agent's configuration
     held_back: bool = False  # this node is to keep its old data
 
@@ -175,7 +180,7 @@ class ChangePair:
     """Change this cluster's part in its pair (X2, X3)."""
 
     step: Literal["follow", "write", "hand-over", "detach", "disable-subscriptions", "end"]
-    term: int = 0  # to follow or to write in
+    term: int = 0  # the term to follow or to write in
 
 
 @dataclass(frozen=True, slots=True)
@@ -303,7 +308,8 @@ class Rewind:
 class Clone:
     upstream: str
     over_existing: bool
-    requested: bool = False  # by an operator: always from the primary, and not repeated after a failure
+    # an operator requested it: always from the primary, and not repeated after a failure
+    requested: bool = False
 
 
 Action = (

@@ -155,7 +155,7 @@ class Clients(Protocol):
         """Return this host's connections, at most a second old. Raises ClientsNotTold."""
 
     def copy_syns(self, plan: SynCopies) -> None:
-        """Announce new connections to the other nodes, and note theirs. Raises ClientsNotTold."""
+        """Announce new connections to the other nodes, and record theirs. Raises ClientsNotTold."""
 
     def opened_at(self, node: str) -> list[Connection]:
         """Return what the node with this address has recently announced. Raises ClientsNotTold."""
@@ -271,7 +271,7 @@ class Peers(Protocol):
     def announce_epoch(self, epoch: Callable[[], int], on_ack: Callable[[NodeReport, float], None]) -> None:
         """State in every later request that this node holds the lease in `epoch()` (0: it does not).
 
-        Calls `heard_by`, from any thread, with the report of each unsealed member that recorded this, and the
+        Calls `on_ack`, from any thread, with the report of each unsealed member that recorded this, and the
         time just before the request was sent (F6).
         """
 
@@ -299,7 +299,7 @@ class Peers(Protocol):
     def forward(
         self, name: str, request: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
-        """Forward an operator's request to the node that must act. For the response see `Agent.order`.
+        """Forward an operator's request to the node that must act. See `Agent.handle_request`.
 
         `again`: it may be sent twice.
         """

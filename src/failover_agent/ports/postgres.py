@@ -212,7 +212,7 @@ class Postgres(Protocol):
         """Return the running server's slots and retained WAL."""
 
     def change_slots(self, changes: Sequence[Change]) -> None:
-        """Carry out what `core.replication.slots.plan` asks for, in order.
+        """Execute the changes of `core.replication.slots.plan`, in order.
 
         Raises PostgresFailed at the first that fails; those before it are done.
         """

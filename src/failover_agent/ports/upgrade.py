@@ -16,8 +16,8 @@ class Prepared:
 
     from_version: int
     to_version: int
-    bin_dir: Path  # of the new version
-    data_dir: Path  # of the new version
+    bin_dir: Path  # the new version's programs
+    data_dir: Path  # the new version's data directory
     hold_back: bool = False  # this standby keeps its old data
 
 

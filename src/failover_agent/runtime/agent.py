@@ -398,7 +398,7 @@ class Agent:
         return command.give(CommandContext(self.context, request, self.loop.seen, self.observer.holder_name))
 
     def handle_partner_request(self, request: OperatorRequest) -> dict[str, object]:
-        """Answer an agent of the partner, which may only look, or ask for a switchover (X5)."""
+        """Answer an agent of the partner, which may only read the state, or request a switchover (X5)."""
         return answer_partner(
             self.context, request, self.report, partial(self.handle_request, from_member=True)
         )

@@ -19,9 +19,8 @@ from failover_agent.runtime.context import AgentContext
 
 def may_archive(context: AgentContext, name: str) -> dict[str, object]:
     restoring = context.restores.request
-    if (
-        restoring is not None and restoring.can_be_given_up and not restoring.by
-    ):  # no lease will ever name its timeline
+    if restoring is not None and restoring.can_be_given_up and not restoring.by:
+        # No lease will ever name its timeline.
         return _answer("the restored data is not verified")
     return _answer(why_not_archive(context.keeper.uncontested_lease(), name))
 

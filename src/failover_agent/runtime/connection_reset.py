@@ -86,7 +86,7 @@ class ConnectionReset:
             self._journal.problem(COPYING, error)
 
     def mark_failed(self, node: str, vips: frozenset[str]) -> None:
-        """Note that the sessions of `node` at these reader or pool addresses are over (R3)."""
+        """Record that the sessions of `node` at these reader or pool addresses are over (R3)."""
         self._failed.append((node, vips))
 
     def round(self, epoch: int, now: float, *, is_routed: bool) -> None:

@@ -103,17 +103,18 @@ class Ports:
     copies: BackupCopies | None = None  # None: no backups, or cloning from them is disabled
     upgrade: MajorUpgrade | None = None  # None: this node is never prepared for one
     bundles: Bundles | None = None
-    replicas: Peers | None = None  # `peers` has none of them (S11)
+    replicas: Peers | None = None  # the replicas' agents, which `peers` does not include (S11)
     other_generation: OtherGeneration | None = None
     partner: Partner | None = None
-    cluster_store: LeaseStore | None = None  # for the notes that all generations share; None: `store`
+    # the store of the records that all generations share; None: `store`
+    cluster_store: LeaseStore | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
     cluster: str
     me: Member
-    others: tuple[Member, ...]  # without the replicas (S11)
+    others: tuple[Member, ...]  # the other members, without the replicas (S11)
     boot_id: str
     interface_id: str
     timings: Timings
@@ -124,7 +125,7 @@ class Settings:
     replay_delay_min: int = 0  # apply delay of a delayed standby; 0: none
     mode: Mode = "async"  # initial mode if this node bootstraps the cluster
     leave_after_s: float = LEAVE_AFTER_S  # an unreachable standby leaves the sync set after this (S6)
-    most_members: int = MOST_MEMBERS  # of the sync set
+    most_members: int = MOST_MEMBERS  # the maximum size of the sync set
     version: str = ""
     limits: Limits = BALANCED
     fencing: Fencing = OFF
@@ -132,9 +133,9 @@ class Settings:
     relay: bool = True  # peers relay the calls that the holder cannot make itself (P4)
     egress_kind: EgressKind = ""  # egress of the private subnets; empty: not monitored
     archive_accepts_repeats: bool = False  # True: segments that may be missing are archived again (N8)
-    certificates: tuple[tuple[str, float], ...] = ()  # see `NodeReport`
+    certificates: tuple[tuple[str, float], ...] = ()  # each certificate's name and expiry, in Unix time
     postgres_version: int = 0  # the major version
-    replicas: tuple[Member, ...] = ()  # except this node
+    replicas: tuple[Member, ...] = ()  # the read replicas, except this node
     generation: int = 1
 
     @property
@@ -186,7 +187,8 @@ class AgentContext:
     pacemaker_fence: FenceForPacemaker
     generations: Generations
     regions: Regions | None = None  # None: no partner is configured
-    endpoints_waker: threading.Event = field(default_factory=threading.Event)  # for readers and poolers
+    # wakes the router of the reader and pooler endpoints
+    endpoints_waker: threading.Event = field(default_factory=threading.Event)
     pending: Pending = field(default_factory=Pending)  # operator requests
     archived: LastArchived = field(default_factory=LastArchived)
     stream_first: StreamFirst = field(default_factory=StreamFirst)

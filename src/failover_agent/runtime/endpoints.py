@@ -45,9 +45,8 @@ class PrimaryRouter:
 
     def _notice_new_holder(self) -> None:
         epoch, held_lease = self._context.keeper.routing_epoch(), self._context.keeper.held_lease()
-        if (
-            held_lease is not None and held_lease.item.turn != self._turn
-        ):  # the other generation moves the routes too
+        if held_lease is not None and held_lease.item.turn != self._turn:
+            # The other generation moves the routes too.
             self._turn, self._epoch = held_lease.item.turn, 0
             self.routes.expect_changes()
         if held_lease is not None and not held_lease.item.clients:

@@ -1,6 +1,6 @@
 """This agent's contact with the cluster's other generation, on a separate thread (T1).
 
-A holder without the clients reads the other lease, so that it takes them even if nobody asks it to. Every
+A holder without the clients reads the other lease, so that it takes them even without a request. Every
 holder polls the other generation's nodes, to forward packets to their poolers (R3). That also keeps the
 connections open that a switch needs.
 """
@@ -30,7 +30,7 @@ class OtherGeneration:
     number: int
     members: tuple[Member, ...]  # without its replicas
     store: LeaseStore
-    peers: Peers  # only for `forward`: its agents accept no other request
+    peers: Peers  # its agents; they accept no request but `forward`
 
 
 class Generations:
@@ -99,7 +99,7 @@ class Generations:
         return sorted(answered)
 
     def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
-        """Send the order `turn` to a node of the other generation."""
+        """Send the command `turn` to a node of the other generation."""
         assert self.other is not None
         request = OperatorRequest("turn", {**words, "from": self.number, "to": self.other.number})
         return self.other.peers.forward(name, request, within_s, again=True)

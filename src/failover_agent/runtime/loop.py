@@ -65,9 +65,8 @@ class Loop:
                 self._context.journal.problem(f"rule {decision.rule}", error)
                 break  # the remaining actions depend on it
             self._context.journal.resolved(f"rule {decision.rule}")
-        if (
-            seen.held_lease is not None
-        ):  # ending a seal can wait until after the actions that clients wait for
+        if seen.held_lease is not None:
+            # Ending a seal can wait until after the actions that clients wait for.
             self._context.sealer.end_or_keep_seal()
         for command in COMMANDS.values():
             command.in_round(self._context, seen)

@@ -107,7 +107,7 @@ class PrimaryChanges:
         return contact if contact >= lease.token_seen_at - beat_s else self._renewed_at
 
     def _watch_renewals(self, seen: s.Snapshot) -> None:
-        """Note a new token as a sign of life, unless it may be old: after a start, or a gap in the reads."""
+        """Record a new token as a sign of life, unless it may be old: after a start or a gap in the reads."""
         lease, before = seen.lease, self._lease
         if not isinstance(lease, LeaseSeen):
             return

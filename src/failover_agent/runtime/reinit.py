@@ -20,7 +20,7 @@ class Request:
     epoch: int = 0
     single_copy: bool = False  # the operator accepts that the primary has the only current copy meanwhile
     step: str = ""  # requested, then copied or failed; empty: there has been no request
-    why: str = ""  # it failed
+    why: str = ""  # why the rebuild failed
 
 
 class Reinit:
@@ -39,7 +39,7 @@ class Reinit:
         )
 
     def open_epoch(self) -> int:
-        """Return the epoch of the request that is still to be carried out, or 0."""
+        """Return the epoch of the request that is still to be executed, or 0."""
         request = self.request
         return request.epoch if request.step == "requested" else 0
 

@@ -1,7 +1,7 @@
 """This node's record of the route tables, and the only code that reads or changes them (R1).
 
 One DescribeRouteTables serves all endpoints. No change waits for it: it only finds routes that a deposed
-holder's late call, or a person, has moved. So it is frequent after a change, and rare otherwise.
+holder's late call, or an operator, has moved. So it is frequent after a change, and rare otherwise.
 A new holder that cannot read repeats its changes instead.
 """
 

@@ -112,7 +112,8 @@ class BoundedServer(wsgi.Server):
     ConnectionClass = _Connection
     expiration_interval = 1  # seconds between checks for idle connections
     max_request_header_size = MOST_HEADER_BYTES
-    answer_line: Callable[[str], str] | None = None  # for a request that is only a path, without HTTP
+    # the handler of a request that is only a path, without HTTP
+    answer_line: Callable[[str], str] | None = None
 
     def __init__(self, bind: str | tuple[str, int], app: Callable[..., Any], most: int) -> None:
         super().__init__(

@@ -5,8 +5,8 @@ GET  /status?holds=EPOCH, for a member that claims to hold the lease
 GET  /status /cluster /primary /replica /reader /health /metrics
 GET, members only: /upgrade/bundle
 POST /orders {"order", arguments}: operator commands; those of release a42a8e5 also have their own paths
-     PostgreSQL's user and the other generation's agents may give only the order `turn`
-     the partner's agents only the order `region`, and they may ask for /passwords
+     PostgreSQL's user and the other generation's agents may send only the command `turn`
+     the partner's agents only the command `region`, and they may ask for /passwords
 POST /pacemaker/…, for Pacemaker on this node (`http.pacemaker`)
 POST /wake /rejoin {"name"} /vote {seal} /seal {seal}
 POST, members only: /pulse-key /passwords /promise {promise}
@@ -254,7 +254,7 @@ class App:
             raise Answer(403, {"why": "only root may use the control socket"})
 
     def _may_give_turns(self, environ: Mapping[str, Any]) -> bool:
-        """True for an order from a caller that is admitted for `turn` alone, while two generations exist."""
+        """True for a request from a caller that is admitted for `turn` alone, while two generations exist."""
         if not self._other_generation or environ.get("PATH_INFO") != requests.PATH:
             return False
         if environ.get("wsgi.url_scheme") == "https":
@@ -350,7 +350,7 @@ class App:
 
 
 def _impossible(object: str, value: str, expected: str) -> Answer:
-    """Build the response to a request that no node could ever carry out."""
+    """Build the response to a request that no node could ever execute."""
     error = PeerRefused.about(object, value=value, expected=expected, hint=f"Specify {expected}.")
     return Answer(400, error.refusal(object))
 

@@ -92,9 +92,8 @@ class HttpPeers:
         self._lists_clients = lists_clients
         self._retry_s = retry_s or request_timeout_s
         self.identities = identities or AgentIdentities()
-        self.identities.record_certificate(
-            me, AGENT
-        )  # it never connects to itself, but PostgreSQL here could
+        # It never connects to itself, but PostgreSQL here could.
+        self.identities.record_certificate(me, AGENT)
         self._me = me
         self._clock = clock
         self._ask_s = ask_s

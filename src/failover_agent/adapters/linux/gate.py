@@ -128,7 +128,7 @@ class NftGate:
         return self._destroys
 
     def intact(self) -> bool:
-        """True if the table is as written. Without a change event, nft runs only every LOOK_AGAIN_AFTER_S."""
+        """True if the table is as written. Without a change event, nft runs only every RECHECK_S."""
         with self._lock:
             now = self._clock.now()
             if self._whole and now - self._checked_at < RECHECK_S:

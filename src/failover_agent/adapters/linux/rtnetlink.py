@@ -29,8 +29,8 @@ _GROUPS = 0x1 | 0x10 | 0x100  # of links, of IPv4 and of IPv6 addresses
 @dataclass(frozen=True, slots=True)
 class Bound:
     address: str
-    index: int  # of the interface
-    is_global: bool  # its scope
+    index: int  # the interface's index
+    is_global: bool  # the address has global scope
 
 
 class AddressEvents:

@@ -1,6 +1,6 @@
 """Generates the nftables table by which the nodes' kernels tell each other of new connections (R2).
 
-    client ──SYN──▶ virtual IP on db1 ──copy──▶ own addresses of db2 and db3, which note it and drop it
+    client ──SYN──▶ virtual IP on db1 ──copy──▶ own addresses of db2 and db3, which record it and drop it
 
 A report is seconds old when its node fails, and a connection opened since would be missed. The copy leaves
 before PostgreSQL has seen the connection. It travels like a forwarded packet (`forwarding`): its urgent

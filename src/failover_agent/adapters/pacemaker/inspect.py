@@ -31,7 +31,7 @@ def observe() -> PacemakerSeen | Unknown:
 
 
 def membership(node: str) -> Membership | Unknown:
-    """See `ports.Pacemaker.standing`."""
+    """See `ports.Pacemaker.membership`."""
     shown = _run(STATUS)
     return shown if isinstance(shown, Unknown) else membership_in(shown.out, node)
 

@@ -41,7 +41,7 @@ class PostgresPlan:
     replicas: tuple[str, ...] = ()  # their names
     cluster: str = ""
     partners: Mapping[str, str] = field(default_factory=dict)  # qualified name → address
-    timeline_parity: int | None = None  # with a partner (X4)
+    timeline_parity: int | None = None  # the parity of this cluster's timelines, if it has a partner (X4)
 
     @property
     def wal_dir(self) -> Path:

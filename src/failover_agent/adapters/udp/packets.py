@@ -19,7 +19,7 @@ _HEARTBEAT, _ANSWER = "pulse-1", "answer-1"
 @dataclass(frozen=True, slots=True)
 class SentHeartbeat:
     by: str
-    sent_at: float  # on the sender's clock, which never steps back within one of its epochs
+    sent_at: float  # the time on the sender's clock, which never steps back within one of its epochs
     heartbeat: Heartbeat
 
 

@@ -2,7 +2,7 @@
 
 Invariant: only WAL written by the lease holder is archived, and only WAL in the holder's timeline history is
 restored: an old timeline up to its fork, never beyond. Otherwise a deposed primary could archive WAL beyond
-the fork, and a standby that has not heard of the fork would replay it.
+the fork, and a standby that does not know of the fork would replay it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class TimelineHistory:
     """The cluster's timeline history, as the primary knows it."""
 
     timeline: int
-    ends: tuple[tuple[int, int], ...]  # of its ancestors: timeline, where it was left
+    ends: tuple[tuple[int, int], ...]  # each ancestor timeline, and the LSN at which it was left
 
     def end_of(self, timeline: int) -> int | None:
         return dict(self.ends).get(timeline)
@@ -78,7 +78,7 @@ def unarchived(standby: Server, last_archived: str) -> Unarchived:
 
 
 def why_not_archive(held_lease: HeldLease | None, name: str) -> str:
-    """Return why the file may not be archived; empty if it may. `mine` is the lease while it is valid."""
+    """Return why the file may not be archived; empty if it may. `held_lease` must be valid."""
     if not (_SEGMENT.fullmatch(name) or _PART_OF_ONE.fullmatch(name) or _HISTORY.fullmatch(name)):
         return f"{name!r} is not a WAL file"
     return "" if held_lease is not None and _HISTORY.fullmatch(name) else why_not_back_up(held_lease)

@@ -22,7 +22,7 @@ A restore that cannot reach its target has `failed`. A standby with all the old 
 | files, replay                | refused  | an attempt has failed on a delayed standby without the lease     |
 | files, replay, failed        | files    | another request replaces this one                                |
 | ready                        | files    | PostgreSQL has stopped, perhaps after its promotion              |
-| ready                        | done     | the roles are carried over, and the lease names the new timeline |
+| ready                        | done     | the roles are reapplied, and the lease names the new timeline    |
 | files, replay, ready, failed | given up | this node was cloned, or as a delayed standby follows again      |
 """
 
@@ -42,16 +42,16 @@ ROLES_STATE_FILE = "carry-over"  # the state file with the roles from before a r
 @dataclass(frozen=True, slots=True)
 class Restoring:
     stanza: str  # pgBackRest's name for the cluster
-    config: str  # its configuration
+    config: str  # the path of pgBackRest's configuration
     backup: str  # label of the base backup
-    until: str  # in UTC, such as 2026-12-24T16:40:00.123Z
+    until: str  # the target time in UTC, such as 2026-12-24T16:40:00.123Z
     timeline: int  # the timeline whose history is replayed
-    epoch: int = 0  # of the request; later, the one in which the data became ready
+    epoch: int = 0  # the epoch of the request; later, the one in which the data became ready
     step: Step = "ordered"
     pauses: bool = False  # this request began the pause, and ends it
     left: str = ""  # the end of the discarded history: the target that undoes the restore
     left_timeline: int = 0
-    why: str = ""  # it was refused, or failed
+    why: str = ""  # why the restore was refused, or failed
     ended_at: float = 0.0  # Unix time
     ordered_at: float = 0.0  # Unix time; identifies the request between two nodes
     by: str = ""  # the delayed standby that restores; empty: the primary, from a backup
@@ -59,10 +59,10 @@ class Restoring:
     # The plan (`restore.plan.Plan`). A request of release 24e36fc has none, and recovers up to `until`.
     recovery_timeline: str = ""
     wal: str = ""  # the segments to fetch: FIRST-LAST,…
-    last_lsn: int = 0  # of the last record to replay
+    last_lsn: int = 0  # the LSN of the last record to replay
     end_lsn: int = 0  # where that record ends
     repository: str = ""  # the path of a named backup
-    highest_timeline: int = 0  # in the archive
+    highest_timeline: int = 0  # the highest timeline in the archive
     allow_invalid: bool = False  # databases that were being dropped at the target
     restores_roles: bool = False  # roles return to the target too, instead of staying as they are
     left_lsn: int = 0  # a standby that has received this much has all the old data

@@ -71,7 +71,7 @@ def who_is_bound_by_a_promise(s: Snapshot) -> list[str]:
 
 def unanswered(s: Snapshot) -> list[str]:
     """Return the members worth a short wait: unreachable, not the failed holder, not yet asked again."""
-    assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
+    assert isinstance(s.lease, LeaseSeen), "called only where a lease was seen"
     suspected_at = s.lease.token_seen_at + s.lease.item.suspect_after_s
     if s.now >= (suspected_at if s.may_claim_early else free_since(s.lease, s.me.name)) + s.timings.ask_s:
         return []
@@ -94,7 +94,7 @@ def still_starting(s: Snapshot) -> list[str]:
 
     Otherwise, after a cluster-wide power loss, the node with the least WAL would finish first and win.
     """
-    assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
+    assert isinstance(s.lease, LeaseSeen), "called only where a lease was seen"
     if s.now >= free_since(s.lease, s.me.name) + STARTING_WAIT_S:
         return []
     return [r.name for r in s.fresh() if _may_yet_show_more(r)]
@@ -110,7 +110,7 @@ def not_started_yet(s: Snapshot) -> list[str]:
 
     Otherwise, after a cluster-wide power loss, the first node to see the lease free would take it.
     """
-    assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
+    assert isinstance(s.lease, LeaseSeen), "called only where a lease was seen"
     if s.now >= free_since(s.lease, s.me.name) + READY_WAIT_S:
         return []
     own_lsn = s.server.received_lsn if isinstance(s.server, Server) else 0

@@ -107,7 +107,7 @@ def better_leader(s: Snapshot) -> str:
     That is any healthy one if this node's data is unusable. If it gets no WAL, it is one that has more or,
     after a while, one that reaches the partner: the fault may be on this node's path alone.
     """
-    assert s.held_lease is not None, "asked only of the standby leader"
+    assert s.held_lease is not None, "called only of the standby leader"
     is_gone = f.i_have_no_data(s) or f.a_rewind_was_interrupted(s) or f.my_promotion_was_abandoned(s)
     fails = f.my_control_file_is_damaged(s) or f.starts_keep_failing(s) or f.my_data_is_foreign(s)
     standbys = list(o.successors(s))

@@ -118,7 +118,7 @@ def i_have_to_link(s: Snapshot) -> bool:
 
 
 def why_give_up(s: Snapshot, lasted_s: float) -> str:
-    """Return why this node's part has failed; empty if it has not. `lasted_s`: since the order."""
+    """Return why this node's part has failed; empty if it has not. `lasted_s`: since the request."""
     part = s.upgrading
     if (
         part is None

@@ -27,8 +27,9 @@ class Candidate:
     reads_store: bool = True
     hung: bool = False  # its storage is hung
     full: bool = False
-    in_cooldown: bool = False  # in cooldown: it has just released the lease after a failure
-    differs: bool | None = False  # its data does (S12); None: its agent is too old to know of such marks
+    in_cooldown: bool = False  # it has just released the lease after a failure
+    # its data is marked as differing (S12); None: its agent is too old to know of such marks
+    differs: bool | None = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,7 +29,8 @@ class Fencing:
 
     method: Method = "none"
     when_unanswered: WhenUnanswered = "promote"
-    timeout_s: float = 60.0  # from the first request; then no response is reported, or ignored
+    # the time from the first request until a missing response is reported, or ignored
+    timeout_s: float = 60.0
     undo: Undo = "person"
 
     @property

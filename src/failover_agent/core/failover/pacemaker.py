@@ -30,7 +30,7 @@ STRANDED_S = 15.0  # no promotion for this long: the fenced node may be the one 
 
 
 def pacemaker_decides(s: Snapshot) -> bool:
-    """True if the lease says, or last said, that Pacemaker decides. `told` is cleared when it does not."""
+    """True if the lease says, or last said, that Pacemaker decides. Otherwise its request is cleared."""
     if s.me.replica:
         return False  # it is no node of Pacemaker's (S11)
     item = s.held_lease.item if s.held_lease is not None else s.item()

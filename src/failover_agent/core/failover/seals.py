@@ -21,7 +21,7 @@ A needless seal blocks commits, so seals are requested only after enough members
 
 The gate (F6). A claim by seals can precede the end of the lease, so the holder's gate must close earlier
 too. A member does not seal within `suspect_after` of a renewal that it read, or of a heartbeat or status
-request in which the holder said that it holds the lease. If k members have recorded such a contact, the
+request in which the holder stated that it holds the lease. If k members have recorded such a contact, the
 other |S| - k are one seal short. The gate therefore closes `suspect_after` less a margin after the later of
 two send times: the last accepted renewal, and the k-th most recent recorded contact. The end of the lease
 bounds both. A change that lets members claim sooner shortens the gate's deadline before it is written.
@@ -248,7 +248,7 @@ def _too_few(item: LeaseItem, seals: dict[str, Sealed]) -> str:
 
 
 class HeartbeatAck(NamedTuple):
-    """A member's answer that it heard the holder, and for how long it will not suspect it (F6)."""
+    """A member's acknowledgement of the holder, and for how long it will not suspect it (F6)."""
 
     sent_at: float  # when the holder sent the heartbeat or request
     patience_s: float
@@ -313,7 +313,7 @@ def gate_until(
     """Return the time (exclusive) until which the gate may be open if members can claim by seals (F6).
 
     The lease alone is not enough: after an early claim, sessions that wait for no standby (S8) would still
-    be served here. `answered`: for each member of S that heard us, when we *sent* what it heard.
+    be served here. `answered`: for each member of S that acknowledged us, when we *sent* that message.
     """
     acks = sorted(answered, reverse=True)
     by_members = acks[k - 1] if 0 < k <= len(acks) else last_renewal_sent

@@ -48,7 +48,7 @@ class Promise:
     cluster: str
     epoch: int
     holder: Holder
-    version: int  # of the sync set, as the holder knows it
+    version: int  # the sync set's version, as the holder knows it
     ttl_s: float
     early: bool = False  # members may claim before the holder's ttl ends (F1, F7)
 
@@ -68,7 +68,7 @@ class MemberSyncState:
     claiming: bool  # a claim was sent and its outcome is unknown
     sealed: tuple[int, int]  # epoch and version; zeros if unsealed
     epoch: int  # the highest it has seen
-    item: LeaseItem | None  # as it last read it
+    item: LeaseItem | None  # the lease as the member last read it
     fresh: bool = False  # its agent started less than one ttl ago
 
 

@@ -23,8 +23,8 @@ class RouteChange:
     table_id: str
     vip: str
     interface_id: str
-    epoch: int  # in which the requester holds the lease
-    within_s: float  # time left on its lease when it asked
+    epoch: int  # the epoch in which the requester holds the lease
+    within_s: float  # the time left on its lease when it sent the request
 
 
 def why_not_relay(asker: str, item: LeaseItem, only_if: Version) -> str:

@@ -15,7 +15,7 @@ BUSY_SAMPLES = 3  # in a row; a scrape of many databases can fill two
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    commits: int  # of all sessions, including read-only transactions
+    commits: int  # the commits of all sessions, including read-only transactions
     completed_xid: int  # advances when a transaction that wrote ends
     running: frozenset[str]  # identifies each client statement in progress, other than on system views
 

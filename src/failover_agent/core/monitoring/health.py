@@ -34,12 +34,12 @@ class Renewals:
 class Health:
     """Probe results. Durations count only the time in which this agent was running."""
 
-    unwatched_s: float = 0.0  # since the probes last ran
+    unwatched_s: float = 0.0  # the time since the probes last ran
     no_session_s: float = 0.0  # primary: no new session succeeded
     no_commit_s: float = 0.0  # primary: no client commit was seen
     no_flush_s: float = 0.0  # primary: its WAL position on disk did not move
     fsync_waits_s: float = 0.0  # a small write to the volume has not completed
-    fsync_where: str = ""  # which one: data, WAL
+    fsync_where: str = ""  # the volume of that write: data or WAL
     hung: bool = False  # that write has exceeded storage_hung_after_s
     full: bool = False  # out of space; stays set until the ballast is recreated
     free_bytes: int = -1  # -1: not measured

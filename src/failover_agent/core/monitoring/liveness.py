@@ -45,14 +45,14 @@ class Volume:
 class Readings:
     """Cumulative probe results. Counters only grow while the same probes run."""
 
-    at: float | None = None  # when their last round began; None: nothing is probed here
-    watched_s: float = 0.0  # for how long they have run, by `watched`
+    at: float | None = None  # when the probes' last round began; None: nothing is probed here
+    watched_s: float = 0.0  # how long the probes have run, as `watched` counts it
     sessions: int = 0  # new sessions that got a response
     asking: bool = False  # an attempt is in progress, or the last was refused
     unanswered: int = 0  # attempts without any response; each may have caused a commit
     commits: int | None = None  # latest reading, without those of monitoring (`client_work`)
     volumes: tuple[Volume, ...] = ()
-    free_bytes: int = -1  # on the data volume, for non-root users; -1: not known
+    free_bytes: int = -1  # the free space on the data volume, for non-root users; -1: not known
     ballast: bool = False
     full: bool = False
 
@@ -63,7 +63,7 @@ class HealthHistory:
 
     at: float
     readings: Readings
-    commits: int | None = None  # at the last progress
+    commits: int | None = None  # the commit counter at the last progress
     flushed: int = 0
     no_session_s: float = 0.0
     no_commit_s: float = 0.0

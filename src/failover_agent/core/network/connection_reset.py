@@ -43,7 +43,7 @@ def encode(connections: Iterable[Connection]) -> tuple[str, ...]:
 
 
 def understood(lines: Iterable[str], vips: frozenset[str]) -> tuple[Connection, ...]:
-    """Parse the output of `told`, keeping only connections to `vips`: this node resets no others."""
+    """Parse the output of `encode`, keeping only connections to `vips`: this node resets no others."""
     found: list[Connection] = []
     for words in map(str.split, lines):
         if len(words) > 3 and words[0] in vips and all(map(_is_port, (words[1], *words[3:]))):

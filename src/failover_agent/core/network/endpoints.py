@@ -32,8 +32,8 @@ class Fitness:
     last_contact_at: float  # when it last answered anything
     fit_at: float = NEVER  # when it was last known to be fit
     since: float = NEVER  # fit since then, with no gap longer than the tolerated one
-    why_not: str = ""  # as it was last heard
-    answered_at: float = NEVER  # when its agent last did, and not only its host
+    why_not: str = ""  # why it is unfit, according to its last report
+    answered_at: float = NEVER  # when its agent last answered, and not only its host
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +46,7 @@ class Candidate:
     is_primary: bool = False
     has_address: bool = False
     lag_bytes: int = 0
-    leads: bool = False  # in place of a primary, in a standby cluster
+    leads: bool = False  # it is the standby leader, which takes a primary's place in a standby cluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,8 +76,8 @@ def patience_s(timings: Timings) -> float:
 
 
 def remember(before: Fitness, why_not: str | Unknown, last_contact_at: float, patience_s: float) -> Fitness:
-    """Update a node's record with a response from `heard_at`. Unknown: it could not tell its state."""
-    # The same response may be passed again after only the node's host was heard.
+    """Update a node's record with a response from `last_contact_at`. Unknown: it reported no state."""
+    # The same response may be passed again after only the node's host answered.
     latest, answered_at = (
         max(before.last_contact_at, last_contact_at),
         max(before.answered_at, last_contact_at),

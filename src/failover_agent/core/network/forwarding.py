@@ -15,10 +15,10 @@ class Forwarding:
 
     vip: str
     port: int
-    number: int  # of the endpoint, from 1, and the same on all nodes
+    number: int  # the endpoint's number, from 1, and the same on all nodes
     here: str
-    nodes: tuple[str, ...]  # that may have sessions
-    target: str  # of new connections from this host; empty: none is known
+    nodes: tuple[str, ...]  # the addresses of the nodes that may have sessions
+    target: str  # the node that gets new connections from this host; empty: none is known
 
     def first(self) -> str:
         """Return the node that gets a client's packet if no connection here matches; empty if none."""

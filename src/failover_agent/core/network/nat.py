@@ -34,7 +34,7 @@ class Nat:
     az: str = ""
     running: bool = True
     checks_fail: bool = False  # EC2's status checks; a newly booted instance has none yet
-    answers: bool = True  # to a TCP probe of its own address; only probed while no table points to it
+    answers: bool = True  # it answers a TCP probe of its own address; only probed while no table points to it
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,12 +76,13 @@ class Seen:
     now: float
     me: str
     open_since: float  # no probe of this node's own egress has failed since
-    ways: Mapping[str, bool | Unknown]  # by node: whether it reports working egress
+    ways: Mapping[str, bool | Unknown]  # whether each node reports working egress
     tables: tuple[Table, ...] | Unknown
     nats: tuple[Nat, ...]
-    repairs: Mapping[str, Repair] | Unknown  # by table
+    repairs: Mapping[str, Repair] | Unknown  # the repair record of each route table
     changed_at: Mapping[str, float] = field(default_factory=dict)  # when each table's record last changed
-    well_since: Mapping[str, float] = field(default_factory=dict)  # by interface: continuously healthy since
+    # since when each interface has been continuously healthy
+    well_since: Mapping[str, float] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,7 +231,7 @@ def home_of(seen: Seen, repair: Repair) -> Nat | None:
 
 
 def changed_at(before: Seen, repairs: Mapping[str, Repair], now: float) -> dict[str, float]:
-    """Return the new `Seen.noted_at`. An unchanged record keeps its time."""
+    """Return the new `Seen.changed_at`. An unchanged record keeps its time."""
     old = {} if isinstance(before.repairs, Unknown) else before.repairs
     return {
         t: before.changed_at.get(t, now) if old.get(t) == repair else now for t, repair in repairs.items()

@@ -24,13 +24,14 @@ GRACE_S = 5.0  # also for an agent to restart, and for a busy PostgreSQL to answ
 class Verdict:
     """A node's last answer, and what the next one depends on."""
 
-    started_at: float  # of this agent
+    started_at: float  # when this agent started
     why_not: str | None = None  # empty: it takes readers; None: not decided yet
     observed_at: float = NEVER  # when PostgreSQL last answered
     fit_epoch: int = 0  # the last in which it was fit
     slips_since: float | None = None  # the start of the grace period
     behind_at: float = NEVER  # when it last lagged or did not stream, beyond the grace period
-    standbys: Mapping[str, float] = field(default_factory=dict)  # that take readers, and when they said so
+    # the standbys that take readers, and when they reported that
+    standbys: Mapping[str, float] = field(default_factory=dict)
 
 
 def judge(before: Verdict, report: NodeReport, seen: Snapshot | None, now: float) -> Verdict:

@@ -24,7 +24,7 @@ def is_qualified(name: str) -> bool:
 
 
 def with_verified_stream(server: Server | Unknown, source: NodeReport | None) -> Server | Unknown:
-    """Clear `streaming` unless the partner's holder, as last heard, can continue this server's WAL.
+    """Clear `streaming` unless the partner's holder, as last reported, can continue this server's WAL.
 
     A WAL receiver calls itself streaming as soon as it has connected. Across regions, one whose requests
     keep failing therefore seems to stream for much of the time.
@@ -73,7 +73,8 @@ class PartnerAnswer:
 
     lease: PartnerLease | None  # None: the partner has none yet
     report: NodeReport
-    obstacle: Obstacle | None = None  # from the holder, among its standbys; older agents omit it
+    # what its standbys lack for a takeover; set only by the holder, and not by older agents
+    obstacle: Obstacle | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,18 +82,20 @@ class PartnerView:
     """This node's view of the pair, for one decision."""
 
     cluster: str  # the partner's name
-    parity: int  # of this cluster's terms and timelines (X4)
+    parity: int  # the parity of this cluster's terms and timelines (X4)
     has_witness: bool
-    lease: PartnerLease | None = None  # as last read
-    holder: NodeReport | None = None  # of the partner, under its qualified name, while fresh
-    silent_s: float = math.inf  # since the partner last answered
-    witness: Witness | None = None  # as last read
+    lease: PartnerLease | None = None  # the partner's lease as last read
+    # the report of the partner's holder, under its qualified name, while it is fresh
+    holder: NodeReport | None = None
+    silent_s: float = math.inf  # the time since the partner last answered
+    witness: Witness | None = None  # the witness as last read
     witness_silent_s: float = math.inf
-    running_s: float = math.inf  # since this agent started
-    highest_term: int = 0  # that any read has shown
+    running_s: float = math.inf  # the time since this agent started
+    highest_term: int = 0  # the highest term that any read has shown
     taken_term: int = 0  # the highest that a takeover began, rather than a switchover
-    permitted_until: float = -math.inf  # to write, in a term that is at least `highest_term` (X1)
-    waited_s: float = 0.0  # since this holder's lease has said "taking over" (X2)
+    # the end of the permission to write, in a term that is at least `highest_term` (X1)
+    permitted_until: float = -math.inf
+    waited_s: float = 0.0  # how long this holder's lease has been in the state "taking over" (X2)
     # the step of an operator's `region` command that waits for the loop
     requested_step: str = field(default="", metadata={"alias": "order"})
 

@@ -146,7 +146,7 @@ def detached(old: LeaseItem) -> LeaseItem:
 
 
 def left_alone(old: LeaseItem, term: int) -> LeaseItem:
-    """Name the last term (X6). A standby cluster stays one: no rule promotes it without an order."""
+    """Name the last term (X6). A standby cluster stays one: no rule promotes it unrequested."""
     assert old.pairing is not None, "only a paired cluster has terms"
     if old.follows:
         return old.but(pairing=replace(old.pairing, term=term, state="standby", handed_at=None))

@@ -7,5 +7,5 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    backup: str  # its label; empty: the primary
+    backup: str  # the label of the copied backup; empty: the primary was copied
     because: str

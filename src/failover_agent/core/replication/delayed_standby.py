@@ -16,7 +16,7 @@ class Replayed:
     """The replay position of a running standby."""
 
     until: float  # Unix time on the primary's clock: no later commit has been replayed
-    left_bytes: int  # of WAL, received and not replayed
+    left_bytes: int  # the WAL that is received and not replayed
     whole_before: str = ""  # segments with lower names are complete on disk; empty: unknown
     lsn: int = 0  # the end of the last record that it replayed
 

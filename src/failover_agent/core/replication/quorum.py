@@ -121,11 +121,11 @@ class SyncSeen:
     """The primary's synchronous replication state, read over a fresh connection."""
 
     shown: CommitQuorum
-    written: CommitQuorum  # in the agent's own file
-    flushed: Mapping[str, int]  # of each standby that streams
+    written: CommitQuorum  # the list in the agent's own file
+    flushed: Mapping[str, int]  # the flush position of each standby that streams from this primary
     proved: bool = True  # a commit was seen to wait in this server process
     waiting: int = 0  # sessions whose commit is waiting
-    longest_wait_s: float = 0.0  # since the statement of one of them began
+    longest_wait_s: float = 0.0  # the age of the oldest statement among them
 
 
 # The plan
@@ -143,12 +143,13 @@ class Barrier:
 class SyncState:
     """All inputs of `next_step`."""
 
-    sync: SyncSet  # of the last accepted lease item
+    sync: SyncSet  # the sync set of the last accepted lease item
     unsettled: bool  # a write of the item was sent and its outcome is unknown
-    shown: CommitQuorum | Unknown  # by a fresh connection
-    written: CommitQuorum | Unknown  # in the agent's own file: applied by the next reload or start
+    shown: CommitQuorum | Unknown  # the list that a new connection shows
+    # the list in the agent's own file, which the next reload or start applies
+    written: CommitQuorum | Unknown
     barrier: Barrier | None
-    flushed: Mapping[str, int]  # of each standby that streams from this primary
+    flushed: Mapping[str, int]  # the flush position of each standby that streams from this primary
     wanted: CommitQuorum
     sealed: tuple[str, ...] = ()  # members that report a seal for this version
     proved: bool = True  # see SyncSeen

@@ -28,9 +28,8 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
     """Return what keeps this node from being rebuilt now, or None."""
     me, item, holder = s.me.name, s.item(), o.serving_holder(s)
     holds = s.held_lease is not None or s.claiming or (item and item.last_holder == me)
-    if f.i_am_primary(s) or (
-        holds and not f.i_am_the_standby_leader(s)
-    ):  # a standby leader copies the partner's primary
+    if f.i_am_primary(s) or (holds and not f.i_am_the_standby_leader(s)):
+        # A standby leader copies the partner's primary.
         return Obstacle(
             f"{me} is the primary, or the last node that held the lease",
             f"Make another node the primary (`failoverctl switchover`), {_AGAIN}",

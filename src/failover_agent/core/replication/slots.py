@@ -73,10 +73,10 @@ class SlotsSeen:
     restart_point: int = 0  # where recovery would begin, were it restarted now
     awaited: tuple[str, ...] = ()  # members that commits wait for
     consumers_wait_for: tuple[str, ...] | None = None  # synchronized_standby_slots; None: the server has none
-    archiving: Archiving | None = None  # of a primary that archives: fetched along with the slots
+    archiving: Archiving | None = None  # the state of WAL archiving, if this is a primary that archives
     subscribes_impatiently: bool = False  # it has subscriptions, and the standbys' short wal_receiver_timeout
-    free_bytes: int = -1  # on the volume of pg_wal; -1: unknown
-    volume_bytes: int = 0  # its size; 0: unknown
+    free_bytes: int = -1  # the free space on the volume of pg_wal; -1: unknown
+    volume_bytes: int = 0  # the size of that volume; 0: unknown
 
 
 @dataclass(frozen=True, slots=True)

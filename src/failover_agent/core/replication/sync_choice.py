@@ -45,7 +45,7 @@ class Standby:
     fit: bool  # may claim, streams on the epoch's timeline, has flushed the promotion LSN (S2), stays (S5)
     silent_s: float = 0.0  # for how long it has not streamed
     drained: bool = False  # about to stop (S10)
-    differs: bool = False  # its data does (S12)
+    differs: bool = False  # its data is marked as differing (S12)
 
 
 @dataclass(frozen=True, slots=True)

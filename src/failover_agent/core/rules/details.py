@@ -27,7 +27,7 @@ SHUT_OUT = (ShutGate(), UnbindVips())
 
 def holder(s: Snapshot) -> str:
     report = o.serving_holder(s)
-    assert report is not None, "asked only under another_node_serves"
+    assert report is not None, "called only under another_node_serves"
     return report.name
 
 
@@ -51,7 +51,7 @@ def what_holds_replay(s: Snapshot) -> str:
 
 
 def what_it_lacks(s: Snapshot) -> str:
-    assert isinstance(s.server, Server), "asked only of a copy that was looked at"
+    assert isinstance(s.server, Server), "called only of a copy that was observed"
     return f"its WAL ends at {show(s.server.received_lsn)}, but it needs {show(s.server.whole_from)}"
 
 
@@ -62,7 +62,7 @@ def which_wal(s: Snapshot) -> str:
 
 
 def epoch(s: Snapshot) -> int:
-    assert s.held_lease is not None, "asked only under i_hold_the_lease"
+    assert s.held_lease is not None, "called only under i_hold_the_lease"
     return s.held_lease.epoch
 
 
@@ -84,7 +84,7 @@ def why_not_promoted(s: Snapshot) -> str:
 
 
 def switch_over(s: Snapshot) -> tuple[Action, ...]:
-    assert s.switchover_request is not None, "asked only under a_switchover_was_requested"
+    assert s.switchover_request is not None, "called only under a_switchover_was_requested"
     return (SwitchOver(s.switchover_request),)
 
 
@@ -98,14 +98,14 @@ def both_systems(s: Snapshot) -> str:
 
 
 def gather(s: Snapshot) -> tuple[Action, ...]:
-    """Request seals from recently heard members; the others are asked once they respond again."""
-    assert isinstance(s.lease, LeaseSeen), "asked only where seals are missing"
+    """Request seals from members with a fresh report; the others are asked once they respond again."""
+    assert isinstance(s.lease, LeaseSeen), "called only where seals are missing"
     members = s.lease.item.sync.members
     return (GatherSeals(s.lease, tuple(m for m in members if m == s.me.name or s.report_of(m))),)
 
 
 def who_is_not_sealed(s: Snapshot) -> str:
-    assert isinstance(s.lease, LeaseSeen), "asked only where seals are missing"
+    assert isinstance(s.lease, LeaseSeen), "called only where seals are missing"
     item, reasons = s.lease.item, dict(s.gathered.why_not)
     silent = {m: "it does not answer" for m in item.sync.members if m != s.me.name and not s.report_of(m)}
     details = "; ".join(f"{name}: {why}" for name, why in sorted((silent | reasons).items()))
@@ -138,7 +138,7 @@ def choose_sync_standbys(s: Snapshot) -> str:
 
 
 def whom_i_promised(s: Snapshot) -> str:
-    assert s.promised is not None, "asked only under i_am_bound_by_a_promise"
+    assert s.promised is not None, "called only under i_am_bound_by_a_promise"
     return s.promised.promise.holder.name
 
 

@@ -30,7 +30,7 @@ def _leave_term(s: Snapshot) -> tuple[Action, ...]:
 
 
 def _claim_to_rebuild(s: Snapshot) -> tuple[Action, ...]:
-    assert isinstance(s.lease, LeaseSeen), "asked only of a free lease"
+    assert isinstance(s.lease, LeaseSeen), "called only of a free lease"
     return (Claim(s.lease, follows=x.the_partner_writes_in_a_later_term(s)),)
 
 

@@ -49,5 +49,5 @@ def _state(
         return "switching"
     if "undone" in steps:
         return "undone"
-    # This node may not have read the lease since the order.
+    # This node may not have read the lease since the request.
     return "running" if item is None or primary is not None else "undone"

@@ -21,7 +21,7 @@ class LeaseUpgrade:
     """The last major upgrade, as the lease item names it."""
 
     attempt: str  # unique, and sorts by time
-    epoch: int  # in which it began, and in which it is committed
+    epoch: int  # the epoch in which it began, and in which it is committed
     from_identifier: str
     from_version: int
     to_version: int
@@ -38,9 +38,9 @@ class Upgrading:
     limit_s: float = 0.0  # the primary gives up after this long
     step: Step = "ordered"
     checkpoint: int = 0  # the LSN at which the old primary stopped
-    identifier: str = ""  # of the new data directory on this node
-    failure: str = ""  # why this node cannot go on
-    times: tuple[tuple[str, float], ...] = ()  # what began when, in Unix time
+    identifier: str = ""  # the system identifier of the new data directory on this node
+    failure: str = ""  # why this node cannot continue
+    times: tuple[tuple[str, float], ...] = ()  # each phase and when it began, in Unix time
 
     @property
     def is_over(self) -> bool:

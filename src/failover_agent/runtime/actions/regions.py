@@ -39,7 +39,7 @@ _BECAUSE = {
 
 
 def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> None:
-    """Carry out one step. Raises AgentError."""
+    """Execute one step. Raises AgentError."""
     view, held_lease = seen.partner, seen.held_lease
     assert held_lease is not None, "only a holder changes the pair"
     assert held_lease.item.pairing is not None, "only a paired lease has one"

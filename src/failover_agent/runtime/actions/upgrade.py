@@ -1,4 +1,4 @@
-"""Carry out the steps of a major upgrade. The agent may crash after any line (U1)."""
+"""Execute the steps of a major upgrade. The agent may crash after any line (U1)."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class UpgradeSteps:
     @property
     def _port(self) -> MajorUpgrade:
         port = self._context.ports.upgrade
-        assert port is not None, "an agent without it refuses the order"
+        assert port is not None, "an agent without it refuses the request"
         return port
 
     def _job(self, work: Job) -> None:
@@ -142,7 +142,7 @@ class UpgradeSteps:
     def _link(self, seen: Snapshot) -> None:
         primary, bundles = g.primarys_part(seen), self._context.ports.bundles
         assert primary is not None, "called only under i_have_to_link"
-        assert bundles is not None, "an agent without it refuses the order"
+        assert bundles is not None, "an agent without it refuses the request"
 
         def link(progress: Progress) -> None:
             with bundles.fetched(primary.by, progress) as bundle:

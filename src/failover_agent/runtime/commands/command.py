@@ -93,7 +93,7 @@ class Command(ABC):
             )
 
     def refuse_outside_pacemaker(self, call: CommandContext) -> None:
-        """Refuse on a replica what must also be told to Pacemaker, which does not run there."""
+        """Refuse on a replica what must also reach Pacemaker, which does not run there."""
         item, settings = call.seen.item() if call.seen else None, call.context.settings
         if settings.me.replica and item and item.stack == "pacemaker":
             names = " or ".join(member.name for member in settings.others)
@@ -177,7 +177,7 @@ def member(request: OperatorRequest, word: str, members: Collection[str]) -> str
 
 
 def log_request(context: AgentContext, request: OperatorRequest, epoch: int) -> None:
-    """Log who ordered a change of primary and why, before it is carried out. `epoch` is the one to end."""
+    """Log who requested a change of primary and why, before it is executed. `epoch` is the one to end."""
     words = {word: request.text(word) for word in ("by", "reason", "to")}
     at = round(context.ports.clock.wall(), 4)
     context.journal.event("order", kind=request.kind, **words, epoch=epoch, at=at)

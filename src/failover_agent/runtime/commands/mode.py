@@ -60,9 +60,8 @@ class SwitchMode(Command):
         held_lease, mode = context.keeper.held_lease(), _mode(ticket.request)
         if held_lease is None:
             context.pending.close(ticket, error=self._not_by(ticket.request, context.me, "lost the lease"))
-        elif held_lease.item.follows and (
-            own := held_lease.item.pairing
-        ):  # it applies once this cluster writes
+        elif held_lease.item.follows and (own := held_lease.item.pairing):
+            # It applies once this cluster writes.
             ticket.before = ticket.before or own.mode
             if own.mode == mode:
                 context.pending.close(ticket)

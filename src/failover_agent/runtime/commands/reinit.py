@@ -1,4 +1,4 @@
-"""Rebuild a standby from the primary (N5). The standby records the request, and its rules carry it out.
+"""Rebuild a standby from the primary (N5). The standby records the request, and its rules execute it.
 
 `step` is `check` (report the consequences and change nothing), `begin`, or `look` (report the progress).
 """

@@ -52,7 +52,7 @@ class Upgrade(Command):
         return call.request.text("node") or call.holder
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        """Return once the order is saved, or at once if an upgrade is under way."""
+        """Return once the request is saved, or at once if an upgrade is under way."""
         context, words = call.context, call.request.words
         if call.request.text("node"):
             if words.get("checkpoint") is True:

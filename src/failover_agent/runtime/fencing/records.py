@@ -19,7 +19,7 @@ class FenceRecord:
     name: str
     instance_id: str
     state: str
-    method: str = ""  # or "a person's word"
+    method: str = ""  # the fencing method, or `BY_OPERATOR`
     by: str = ""
     epoch: int = 0
     at: int = 0  # Unix time on the node that wrote it

@@ -192,7 +192,7 @@ class Gatekeeper:
                 self._journal.event("clients-dismissed", count=ended)
 
     def restore(self) -> None:
-        """Restore the nftables table, closed, after an outside change. `follow` reopens it if serving."""
+        """Restore the nftables table, closed, after an outside change. `move_deadline` reopens it."""
         with self.lock:
             self._journal.event("gate-disturbed", action="restored and closed")
             self._behind = True

@@ -19,10 +19,10 @@ class Identity:
     cluster: str
     holder: Holder
     boot_id: str
-    agent: str = ""  # its version
+    agent: str = ""  # the agent's version
     fences: bool = False  # fencing is configured, so a claim names the previous holder
     claimants: tuple[str, ...] = ()  # nodes that may claim next in async mode (P2); empty: any
-    begins_with_clients: bool = True  # in the first lease item (T1)
+    begins_with_clients: bool = True  # the first lease item gives this generation the clients (T1)
 
 
 @dataclass(frozen=True, slots=True)

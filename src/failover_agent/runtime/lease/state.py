@@ -1,6 +1,6 @@
 """The lease that this agent holds, and the one write in flight.
 
-Invariant (L3, G4, P1): the gate's deadline and `mine.valid_until` are never later than ttl - margin after
+Invariant (L3, G4, P1): the gate's deadline and `held_lease.valid_until` never exceed ttl - margin after
 either the first send of an applied token, or the send of the oldest request in a full set of promises from
 all possible claimants. An unknown outcome extends nothing; a refused write ends both at once (P3). If members
 may claim earlier, or the partner may take over, it is also at most `unchallenged_until` (F6, X1).
@@ -94,11 +94,11 @@ class LeaseState:
         self.server_state = Server(ServerState.ABSENT)  # as last observed
         self.successors: frozenset[str] = frozenset()  # that could claim early, as last observed (F7)
         self.renewals = Renewals()
-        self.answered: dict[str, HeartbeatAck] = {}  # per member that has heard from this node
+        self.answered: dict[str, HeartbeatAck] = {}  # each member's latest acknowledgement
         self.heartbeats_answered: dict[str, float] = {}  # send time of each member's last answered one
         self.renewed: Callable[[], None] = lambda: None  # called after a successful write
         self.fenced: set[tuple[int, str]] = set()  # (epoch, instance) pairs to drop from the item
-        self.renewed_until = 0.0  # `mine.valid_until` without the extension by promises
+        self.renewed_until = 0.0  # `held_lease.valid_until` without the extension by promises
         self.extended_by: tuple[str, ...] = ()  # members whose promises keep the gate open
         self.permission: Callable[[LeaseItem], float] = lambda _: -math.inf  # of a pair's writer, until (X1)
         self._unavailable = ""  # token of a write for which DynamoDB was unavailable

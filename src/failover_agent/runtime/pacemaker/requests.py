@@ -242,9 +242,8 @@ class PacemakerRequests:
         if self.last_request is None:
             role = core.ocf_role(seen)
             if role != "stopped":
-                self.last_request = PacemakerRequest(
-                    role, now
-                )  # a newly started Pacemaker adopts the current role
+                # A newly started Pacemaker adopts the current role.
+                self.last_request = PacemakerRequest(role, now)
                 self._save()
             return _shown(role)
         self.last_request = replace(self.last_request, at=now)

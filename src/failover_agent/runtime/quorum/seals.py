@@ -89,9 +89,7 @@ class Sealer:
         self._seen: LeaseSeen | None = None
         self._holding = False
         self._renounced = ""  # the token that this node has tried to claim early
-        self._last_contact_at: dict[
-            str, float
-        ] = {}  # last contact with each node that said it holds the lease
+        self._last_contact_at: dict[str, float] = {}  # with each node that stated it holds the lease
 
     def begin(self) -> None:
         """Reapply the previous run's seal before PostgreSQL can be started (F3)."""
@@ -128,7 +126,7 @@ class Sealer:
         return is_free_to_act and may_claim_early(seen, self._me, now, last_contact_at, self._timings)
 
     def renounce(self, seen: LeaseSeen) -> bool:
-        """Stop supporting the holder, before an early claim. False if it has been heard meanwhile (F7)."""
+        """Stop supporting the holder, before an early claim. False if it made contact meanwhile (F7)."""
         with self._promises.lock, self._hearing:
             if not self.may_claim_early(seen):
                 return False
@@ -176,7 +174,7 @@ class Sealer:
     # Requests from peers
 
     def record_contact(self, holder: str) -> None:
-        """Record a request from `holder` in which it said that it holds the lease.
+        """Record a request from `holder` in which it stated that it holds the lease.
 
         If the reply says that this node is not sealed, it gives no seal for suspect_after from the request:
         any seal either came before the reply, or its vote sees this contact (F6).

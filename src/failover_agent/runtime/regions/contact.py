@@ -43,8 +43,8 @@ STATE_FILE = "permission"
 class Partner:
     cluster: str
     region: str
-    members: tuple[Member, ...]  # under their qualified names; without its replicas
-    peers: Peers  # only for `forward`: its agents accept no other request
+    members: tuple[Member, ...]  # its members under their qualified names, without its replicas
+    peers: Peers  # its agents; they accept no request but `forward`
     witness: LeaseStore | None
 
 
@@ -122,7 +122,7 @@ class Regions:
         if is_taking or seen.serving_epoch or any(report.serving for report in seen.fresh()):
             self._served_at = seen.now
         waited_s = seen.now - self._waits[2] if is_taking else 0.0
-        term = own.term if own else 0  # an order that names a term holds only in that one (X6)
+        term = own.term if own else 0  # a request that names a term holds only in that one (X6)
         step = request.text("step") if request and request.words.get("term", term) == term else ""
         return seen.but(partner=replace(self.view(), waited_s=waited_s, requested_step=step))
 
@@ -174,7 +174,7 @@ class Regions:
         return best
 
     def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
-        """Send the order `region` to a node of the partner."""
+        """Send the command `region` to a node of the partner."""
         request = OperatorRequest("region", {**words, "from": self.cluster, "for": self.partner.cluster})
         return self.partner.peers.forward(name, request, within_s, again=words["step"] == "look")
 
@@ -227,7 +227,7 @@ class Regions:
         return READ_S if self.hears_witness or self.hears_partner else HOLDER_READ_S
 
     def read_witness(self) -> Witness | Unknown | None:
-        assert self.partner.witness is not None, "asked only of a pair with a witness"
+        assert self.partner.witness is not None, "called only of a pair with a witness"
         sent_at = self._clock.now()
         found = witness.read(self.partner.witness)
         self._log_answer("witness", found or Unknown("its item is missing"))

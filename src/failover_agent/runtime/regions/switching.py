@@ -123,9 +123,8 @@ def _refuse_unready(step: Step, own: Pairing) -> None:
 def take_over(step: Step) -> dict[str, object]:
     """Make this cluster the writer without the partner's help. Without `accept_loss`, only show the loss."""
     own, regions = step.attached(), step.regions
-    highest = (
-        step.held_lease().item.highest_timeline
-    )  # before any request: the new term may reserve one meanwhile
+    # Before any request: the new term may reserve one meanwhile.
+    highest = step.held_lease().item.highest_timeline
     if own.state == "writer" and step.primary():
         return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
     before = step.read_witness() if regions.partner.witness else None
@@ -135,7 +134,7 @@ def take_over(step: Step) -> dict[str, object]:
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
     loss = _loss(step, own) if own.state != "writer" else {}
     if step.attached().term != own.term:  # it began while the others were asked
-        again = take_over(step)  # a writer no longer knows what it lacks, but this order saw it before
+        again = take_over(step)  # a writer no longer knows what it lacks, but this request saw it before
         is_untold = again["changed"] and not again["loss"]
         return again | {"loss": _as_promoted(step, loss, highest)} if is_untold else again
     step.refuse_ended(own)  # the partner may just have answered so
@@ -203,7 +202,7 @@ def _loss(step: Step, own: Pairing) -> dict[str, object]:
 def _as_promoted(step: Step, loss: dict[str, object], before: int) -> dict[str, object]:
     """Replace the position by the one at which the term began: WAL may have arrived meanwhile.
 
-    `before` is the highest timeline of the lease at the order. This cluster's later ones are of the new term.
+    `before` is the lease's highest timeline at the request. This cluster's later ones are of the new term.
     """
     view, server = step.regions.view(), step.primary_server()
 

@@ -18,7 +18,7 @@ from failover_agent.errors import PostgresFailed
 from failover_agent.json_values import NotUnderstood, decode, encode
 from primacy.common import files
 
-AskMember = Callable[[str], Mapping[str, object] | Unknown]  # returns the member's `told`
+AskMember = Callable[[str], Mapping[str, object] | Unknown]  # returns the member's `for_peers`
 
 
 @dataclass(frozen=True, slots=True)

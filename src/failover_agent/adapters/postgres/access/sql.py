@@ -86,12 +86,12 @@ class LocalSql:
         self._plan = plan
         self._statement = STATE_QUERY.format(held=held_column(plan.version))
         self._bounded = TimeoutPool("postgres", most=4)
-        self._kept: Polling | None = None  # for LOOK
+        self._kept: Polling | None = None  # for STATE_QUERY
         self._turn = threading.Lock()
         self._persistent: Polling | None = None
 
-    def observe(self, timeout_s: float) -> Any:  # a row of LOOK, or NotYet
-        """Return one row of LOOK. Raises CallTimedOut if the server hangs, psycopg.Error on an error."""
+    def observe(self, timeout_s: float) -> Any:  # a row of STATE_QUERY, or NotYet
+        """Return one row of STATE_QUERY. Raises CallTimedOut if the server hangs, or psycopg.Error."""
         has_turn = self._turn.acquire(timeout=_TURN_S)
         try:
             return self._bounded.call(self._observe, timeout_s)

@@ -1,6 +1,6 @@
-"""Carries the current roles over to restored data, and ends the logical replication that would skip rows.
+"""Reapplies the current roles to restored data, and ends the logical replication that would skip rows.
 
-`current` reads the server that is about to be replaced. `carry_over` runs on the promoted one, behind its
+`current` reads the server that is about to be replaced. `reapply_roles` runs on the promoted one, behind its
 closed gate (B1). It can be repeated. A statement that PostgreSQL refuses becomes a finding, not an outage.
 """
 
@@ -92,7 +92,7 @@ def current(sql: LocalSql) -> State:
 def reapply_roles(
     sql: LocalSql, before: State, with_roles: bool, save: Callable[[Sequence[str]], None]
 ) -> None:
-    """See `ports.InPlaceRestore.carry_over`."""
+    """See `ports.InPlaceRestore.reapply_roles`."""
 
     def steps(ask: Ask) -> None:
         ask(_DISABLE)  # first, and committed at once: their workers are starting

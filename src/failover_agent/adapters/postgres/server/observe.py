@@ -74,7 +74,7 @@ class ServerObserver:
         return self._last
 
     def forget(self) -> None:
-        """Discard the last observation, after PostgreSQL was told to change its role."""
+        """Discard the last observation, after a request to change PostgreSQL's role."""
         self._last = None
 
     def flushed(self) -> on_disk.Flushed:
@@ -127,7 +127,7 @@ class ServerObserver:
             whole_from=control.recovery_end,
         )
 
-    def _running(self, row: Any) -> Server:  # a row of sql.LOOK
+    def _running(self, row: Any) -> Server:  # a row of sql.STATE_QUERY
         if row.walfile:
             timeline = int(row.walfile[:8], 16)
         else:

@@ -43,7 +43,7 @@ class Manifest:
     directories: list[str]
     tablespaces: dict[str, str]  # link → location
     links: list[tuple[str, str, int, int]]  # new name, old name, bytes that WAL has written, all bytes
-    sizes: dict[str, int]  # of the entries; those of WAL segments end with their last record
+    sizes: dict[str, int]  # the size of each entry; that of a WAL segment ends with its last record
 
 
 def _walk(root: Path, version: int, below: str = "") -> Iterator[tuple[str, os.DirEntry[str]]]:

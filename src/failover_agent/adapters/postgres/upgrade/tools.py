@@ -149,7 +149,7 @@ def _configure(work: Workspace, name: str, source: Path, data_dir: Path) -> Path
 def _server_options(work: Workspace, version: int) -> str:
     """Return the options as pg_ctl passes them to a shell. `cluster_name` marks the server's processes."""
     settings = _SERVER | (_SERVER_SINCE_17 if version >= 17 else {})
-    if version != work.plan.version:  # nobody reads the WAL of the restore, which could fill the volume
+    if version != work.plan.version:  # nothing reads the WAL of the restore, which could fill the volume
         settings["wal_keep_size"] = "0"
     mark = f"'{work.path}'" if re.fullmatch(r"[\w/. -]+", str(work.path)) else "upgrade"
     return " ".join(f"-c {name}={value}" for name, value in (settings | {"cluster_name": mark}).items())

@@ -51,9 +51,9 @@ class State:
     data_dir: str = ""  # the new one
     superuser: str = ""
     initdb: list[str] = field(default_factory=list)  # the command, kept for another attempt
-    checkpoint: int = 0  # of the old directory, before pg_upgrade started its server
+    checkpoint: int = 0  # the old directory's last checkpoint, before pg_upgrade started its server
     system_identifier: str = ""
-    control_digest: str = ""  # of the new control file; it changes when the new version starts
+    control_digest: str = ""  # the digest of the new control file; it changes when the new version starts
 
 
 class Workspace:
