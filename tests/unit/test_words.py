@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
+AGENT = ROOT / "src/failover_agent"
 INSTEAD = {
     "way back": "point-in-time recovery",
     "ways? out": "egress",
@@ -32,6 +33,13 @@ INSTEAD = {
 }
 NAMES = {"way out"}  # a check in `failoverctl doctor --json`
 VAGUE = {"told", "said", "known", "wish", "looks", "asked", "insist"}  # as whole identifiers
+# The agent's former private words, as any part of an identifier.
+PRIVATE = re.compile(
+    r"mine|note[sd]?|asked|told|said|wish|heard|look(s|ed)?|carr(y|ies|ied|iers?)|led|standing|stands_back"
+    r"|way_out|order(s|ed)?|(no|some|any|every)bodys?|person|tickle[sd]?(?!_acks)|goes_on"
+)
+# A configuration key, a state file's field, and three error names.
+RELEASED = {"way_out", "ordered_at", "CarriedByPromises", "ClientsNotTold", "NoWayOut"}
 RIDDLE = re.compile(r"(What|Who|Whom|Whose|Where|Which|Whether|When|How|Why)\b")
 MODULES = sorted(path for top in ("src", "tools", "plugins") for path in (ROOT / top).rglob("*.py"))
 # Any edit of the first rebuilds every user's host image; the second holds released JSON labels.
@@ -105,9 +113,32 @@ def test_an_identifier_says_what_it_holds():
     vague = {
         f"{module.relative_to(ROOT)}: {bound_name(node)}"
         for module in MODULES
-        if module.is_relative_to(ROOT / "src/primacy")
+        if module.is_relative_to(ROOT / "src/primacy") or module.is_relative_to(AGENT)
         for node in nodes_of(module)
         if bound_name(node).strip("_").lower() in VAGUE
     }
 
     assert sorted(vague) == []
+
+
+def has_private_word(name):
+    words = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).lower()
+    return name not in RELEASED and bool(re.search(rf"(?<![a-z])(?:{PRIVATE.pattern})(?![a-z])", words))
+
+
+def test_the_agents_identifiers_use_the_fields_words():
+    private = {
+        f"{module.relative_to(ROOT)}: {name}"
+        for module in MODULES
+        if module.is_relative_to(AGENT)
+        for name in {module.stem, *map(bound_name, nodes_of(module))}
+        if has_private_word(name)
+    }
+
+    assert sorted(private) == []
+
+
+def test_a_private_word_is_found_in_any_part_of_a_name_but_not_inside_another_word():
+    names = ["_notes", "LOOK_S", "CarryOver", "fresh_heard", "failed", "determine", "ordered_at"]
+
+    assert list(filter(has_private_word, names)) == ["_notes", "LOOK_S", "CarryOver", "fresh_heard"]
