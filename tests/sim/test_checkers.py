@@ -222,7 +222,7 @@ CASES: dict[str, tuple[Callable[[History], list[str]], Callable[[History], objec
 
 
 @pytest.mark.parametrize(("check", "spoil"), CASES.values(), ids=CASES.keys())
-def test_what_is_spoilt_is_found(
+def test_each_checker_finds_its_violation(
     check: Callable[[History], list[str]], spoil: Callable[[History], object]
 ) -> None:
     history = clean()
@@ -264,7 +264,7 @@ def test_an_order_switches_the_mode() -> None:
     assert c.modes_are_ordered(history) == []
 
 
-def test_a_person_pauses_resumes_and_hands_over_meanwhile() -> None:
+def test_an_operator_pauses_resumes_and_hands_over_meanwhile() -> None:
     history = clean()
     history.pauses_ordered = [PauseOrdered(8, "db1", pause=True), PauseOrdered(10, "db1", pause=False)]
     history.handovers_ordered = [HandoverOrdered(8.5, "db2")]
@@ -303,7 +303,7 @@ def test_nothing_is_missed_at_the_end_in_mode_async() -> None:
     assert c.nothing_acknowledged_is_lost(history) == []
 
 
-def test_a_person_may_accept_what_is_lost() -> None:
+def test_an_operator_may_accept_the_loss() -> None:
     history = clean()
     history.landed = [replace(claim("db2", 2, ()), accepted=True)]
     history.promotions.append(Promotion(9, "db2", 3, 3, 2, 0, False, (2,), False))
@@ -316,7 +316,7 @@ def test_a_cluster_that_was_never_written_to_may_be_begun_again_by_anybody() -> 
     assert c.no_claim_without_seals(history) == []
 
 
-def test_the_successor_needs_no_seals_however_late_it_reads_of_its_offer_and_nobody_else_is_one() -> None:
+def test_only_the_named_successor_needs_no_seals_however_late_it_reads_the_offer() -> None:
     history = clean()
     history.writes.insert(2, write(7.0, "db1", 1, "", "db2"))
     offered = history.writes[2].item.but(sync=SYNC, may_claim=("db1", "db2", "db3"))

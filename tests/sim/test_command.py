@@ -22,7 +22,7 @@ from .__main__ import main
     ],
     ids=" ".join,
 )
-def test_what_can_only_be_a_mistake_is_refused_before_anything_runs(
+def test_contradictory_options_are_refused_before_anything_runs(
     tmp_path: Path, words: tuple[str, ...], said: str
 ) -> None:
     done = CliRunner().invoke(main, [word.format(place=tmp_path) for word in words])

@@ -31,7 +31,7 @@ def seen(trio: Trio) -> Server:
     return found
 
 
-def test_a_copy_waits_for_what_it_lacks_and_nobody_can_look_into_it(trio: Trio) -> None:
+def test_a_copy_waits_for_the_wal_it_lacks_and_accepts_no_connection(trio: Trio) -> None:
     db3_becomes_a_copy_of_db1(trio)
     db3 = trio.hosts["db3"].postgres
 

@@ -159,7 +159,7 @@ def test_a_reload_takes_its_time_in_every_process(trio: Trio) -> None:
     assert {s.wait for s in trio.db1.senders} == {DB2}
 
 
-def test_who_waits_is_let_go_when_nobody_is_waited_for(trio: Trio) -> None:
+def test_a_waiting_commit_returns_once_no_standby_is_required(trio: Trio) -> None:
     trio.network.cut[("db2", "db1")] = 1
     trio.do(lambda: trio.db1.set_sync(DB2))
     waits_for_ever = trio.commit()
@@ -269,7 +269,7 @@ def test_a_claim_that_counts_on_who_lacks_a_commit_is_seen(trio: Trio) -> None:
     assert trio.mistakes == ["S1 db1"]
 
 
-def test_who_lost_its_data_can_deceive_nobody_until_it_enters_again(trio: Trio) -> None:
+def test_a_standby_that_lost_its_data_breaks_no_promise_until_it_enters_the_set_again(trio: Trio) -> None:
     trio.commit()()
     trio.scheduler.run(trio.scheduler.now + 1)
     trio.stands, last = ITEM, _last_commit(trio)

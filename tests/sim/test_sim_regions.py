@@ -172,7 +172,7 @@ def pair_status(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", ["region_lost", "region_cut_off"])
 @pytest.mark.parametrize("reaches", ["witness", "partner", "neither"])
-def test_a_writer_that_was_said_to_be_gone_never_writes_again(healthy, fault: str, reaches: str) -> None:
+def test_a_writer_that_was_declared_gone_never_writes_again(healthy, fault: str, reaches: str) -> None:
     """X6."""
     (old, new), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
     returns, witness_returns = getattr(faults, fault)(old), faults.witness_lost(new)

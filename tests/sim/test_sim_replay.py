@@ -30,7 +30,7 @@ def seen(trio: Trio) -> Server:
     return server
 
 
-def test_it_has_received_what_it_has_not_replayed_and_gets_on_by_its_rate(trio: Trio) -> None:
+def test_a_standby_receives_ahead_of_its_replay_which_advances_at_its_rate(trio: Trio) -> None:
     first = seen(trio)
     trio.scheduler.run(trio.scheduler.now + BACKLOG_S / 2)
     then = seen(trio)
@@ -53,7 +53,7 @@ def test_a_promotion_ends_recovery_when_everything_is_replayed_and_no_sooner(tri
     assert seen(trio).history[-1].lsn == had
 
 
-def test_a_position_is_what_was_flushed_and_after_a_restart_it_is_told_when_all_of_it_is_replayed(
+def test_the_position_is_the_flushed_wal_and_after_a_restart_is_reported_once_replayed(
     trio: Trio,
 ) -> None:
     had = seen(trio).received_lsn
@@ -71,7 +71,7 @@ def test_a_position_is_what_was_flushed_and_after_a_restart_it_is_told_when_all_
     assert trio.do(lambda: trio.db2.block_peer("db1")) == Position(1, had)
 
 
-def test_who_replays_at_once_again_is_through_within_a_moment(trio: Trio) -> None:
+def test_a_standby_whose_replay_is_no_longer_slowed_catches_up_at_once(trio: Trio) -> None:
     trio.db2.replay_at_once()
     trio.scheduler.run(trio.scheduler.now + 0.5)
     assert seen(trio).replayed_lsn == seen(trio).received_lsn

@@ -108,7 +108,7 @@ def test_every_mode_is_taken(mode: str) -> None:
     assert (config.mode, config.leave_after_s) == (mode, 10)
 
 
-def test_nobody_is_fenced_unless_a_method_is_set() -> None:
+def test_no_node_is_fenced_unless_a_method_is_set() -> None:
     plain, stops = (
         parse(plain, where="test") for plain in (GOOD, but("fencing", {"method": "stop-instance"}))
     )
@@ -164,7 +164,7 @@ def test_single_timings_lie_over_the_profile() -> None:
         ("state_dir", "/srv/postgresql/17/state", "lies on the data volume"),
     ],
 )
-def test_what_is_wrong_is_refused_and_named(path: str, value: object, named: str) -> None:
+def test_an_invalid_value_is_refused_and_named(path: str, value: object, named: str) -> None:
     with pytest.raises(ConfigRefused) as refused:
         parse(but(path, value), where="agent.yml")
 

@@ -18,7 +18,7 @@ def read(inventory: str, file: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("lab", ["lab", "lab-partner"])
-def test_who_is_in_the_cluster_is_asked_the_same_way_but_the_lab_limits_the_endpoint(lab: str) -> None:
+def test_the_lab_uses_the_same_inventory_plugin_but_limits_the_endpoint(lab: str) -> None:
     asked = read(lab, "aws_ec2.yml")
 
     assert asked.pop("api_networks")

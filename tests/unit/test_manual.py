@@ -73,7 +73,7 @@ def complaint(words: list[str]) -> str:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=name)
-def test_every_command_that_people_are_told_to_type_exists(page: Path) -> None:
+def test_every_command_that_the_manual_shows_exists(page: Path) -> None:
     assert [why for words in commands(page.read_text()) if (why := complaint(words))] == []
 
 

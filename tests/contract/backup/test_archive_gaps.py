@@ -81,7 +81,7 @@ def promote(standby: Node, last_archived: str, above: int) -> int:
     return standby.postgres.promote(60, SystemClock().now() + 60, above=above, unarchived=offer)
 
 
-def test_what_the_lost_primary_had_not_archived_the_next_one_does(
+def test_the_new_primary_archives_the_wal_that_the_lost_one_had_not(
     pair: tuple[Node, Node], archive: Path
 ) -> None:
     """Twice: what the second had not archived comes from two timelines."""

@@ -142,7 +142,7 @@ def end_segment(node: Node) -> str:
     return name
 
 
-def test_archiving_stops_with_the_lease_and_goes_on_with_it(node: Node, agent: Agent, place: Path) -> None:
+def test_archiving_stops_and_resumes_with_the_lease(node: Node, agent: Agent, place: Path) -> None:
     node.sql("CREATE TABLE t (i int)")
     first = end_segment(node)
     until(lambda: (place / "archive" / first).exists())

@@ -105,7 +105,9 @@ def test_every_name_works_and_a_second_run_changes_nothing(
     assert settle(module, server, **declared | {"passwords": {name: "another"}}) == [f"role {name}"]
 
 
-def test_what_is_not_declared_any_more_is_taken_away(module: Any, server: psycopg.Connection[Any]) -> None:
+def test_privileges_that_are_no_longer_declared_are_revoked(
+    module: Any, server: psycopg.Connection[Any]
+) -> None:
     every = "REPLICATION, createrole; connection limit 7 valid until '2040-01-01'".replace(";", ",")
     settle(module, server, roles=[{"name": "g"}, {"name": "h"}])
     settle(module, server, roles=[{"name": "r", "attributes": every, "member_of": ["g"]}])
@@ -128,7 +130,7 @@ def test_a_role_that_comes_in_without_a_password_may_log_in(
     assert (one(server, query, "by_certificate"), one(server, query, "group")) == (True, False)
 
 
-def test_what_cannot_be_made_is_named(module: Any, server: psycopg.Connection[Any]) -> None:
+def test_an_object_that_cannot_be_created_is_named(module: Any, server: psycopg.Connection[Any]) -> None:
     declared = {
         "roles": [],
         "passwords": {},

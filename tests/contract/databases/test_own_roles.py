@@ -46,7 +46,9 @@ def test_as_they_are_made_nothing_is_missing(pair: tuple[Node, Node]) -> None:
 
 
 @pytest.mark.parametrize("harm", HARM)
-def test_what_was_taken_from_them_is_named_and_given_back(pair: tuple[Node, Node], harm: str) -> None:
+def test_privileges_revoked_from_the_internal_roles_are_named_and_granted_again(
+    pair: tuple[Node, Node], harm: str
+) -> None:
     db1, db2 = pair
     for statement in HARM[harm]:
         db1.sql(statement)
@@ -60,7 +62,7 @@ def test_what_was_taken_from_them_is_named_and_given_back(pair: tuple[Node, Node
     assert db1.postgres.mend_roles() == (), "once is enough"
 
 
-def test_who_let_nobody_into_a_database_still_does(pair: tuple[Node, Node]) -> None:
+def test_a_database_that_admits_no_other_role_stays_closed_to_them(pair: tuple[Node, Node]) -> None:
     db1, _ = pair
     db1.sql("CREATE ROLE somebody LOGIN")
     db1.sql("GRANT CONNECT ON DATABASE postgres TO PUBLIC")

@@ -175,7 +175,7 @@ def test_a_standby_that_was_away_while_its_primary_was_raised_is_held_until_its_
     assert running(db2, "max_connections")[0] == HIGHER
 
 
-def test_a_replay_that_a_person_paused_is_not_held_by_settings(both: tuple[Node, Node]) -> None:
+def test_a_replay_that_an_operator_paused_is_not_held_by_settings(both: tuple[Node, Node]) -> None:
     _db1, db2 = both
     db2.sql("SELECT pg_wal_replay_pause()")
     until(lambda: db2.sql("SELECT pg_get_wal_replay_pause_state()") == [("paused",)])

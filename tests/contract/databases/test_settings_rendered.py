@@ -67,7 +67,7 @@ def test_these_are_the_versions_that_preflight_lets_through() -> None:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_no_server_is_told_what_it_does_not_know(rendered: Path, version: int) -> None:
+def test_no_server_gets_a_setting_that_its_version_lacks(rendered: Path, version: int) -> None:
     text = (rendered / str(version) / "postgresql.conf").read_text()
 
     assert too_young(text, version) == []
@@ -76,7 +76,7 @@ def test_no_server_is_told_what_it_does_not_know(rendered: Path, version: int) -
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_server_that_is_left_alone_is_told_no_more(tmp_path: Path, version: int) -> None:
+def test_the_settings_of_an_unmanaged_server_also_fit_its_version(tmp_path: Path, version: int) -> None:
     assert too_young(left_alone(tmp_path, version), version) == []
 
 

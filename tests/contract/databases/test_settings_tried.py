@@ -92,7 +92,7 @@ def test_a_line_that_cannot_be_parsed_is_shown(files: dict[str, str]) -> None:
     assert "'hostssl my db app 10.1.0.0/16 scram' of pg_hba.conf" in problem
 
 
-def test_what_stands_there_already_is_not_tried_again_but_its_folders_are(
+def test_installed_settings_are_not_tried_again_but_their_directories_are_checked(
     files: dict[str, str], tmp_path: Path
 ) -> None:
     wrong = with_setting(files, "work_memm = 8MB")

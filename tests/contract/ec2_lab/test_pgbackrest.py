@@ -36,7 +36,7 @@ def key(s3: S3Lab) -> str:
 
 
 @pytest.mark.parametrize("way", [AS_PATH, AS_ON_AWS])
-def test_it_writes_lists_reads_and_removes_what_it_keeps(
+def test_pgbackrest_writes_lists_reads_and_removes_its_objects(
     s3: S3Lab, key: str, way: tuple[str, ...], tmp_path: Path
 ) -> None:
     options = (

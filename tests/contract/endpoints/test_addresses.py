@@ -24,7 +24,7 @@ def node() -> Iterator[str]:
 
 @pytest.mark.parametrize("kind", [DummyAddresses, Dummy], ids=["kernel", "memory"])
 @pytest.mark.parametrize("vip", VIPS)
-def test_an_address_is_bound_once_and_unbound_once_and_both_may_be_said_again(
+def test_binding_and_unbinding_an_address_are_idempotent(
     node: str, vip: str, kind: Callable[[], Addresses]
 ) -> None:
     with entered(node):
@@ -38,7 +38,7 @@ def test_an_address_is_bound_once_and_unbound_once_and_both_may_be_said_again(
             assert vip not in addresses.bound()
 
 
-def test_an_address_somebody_took_away_is_missed_and_bound_again(node: str) -> None:
+def test_an_address_removed_by_another_program_is_detected_and_bound_again(node: str) -> None:
     with entered(node):
         addresses = DummyAddresses()
         addresses.bind(VIPS[0])

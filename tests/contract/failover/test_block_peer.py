@@ -60,7 +60,7 @@ def test_other_ports_and_hosts_are_not_cut(net: Net, address: str, port: int) ->
 @pytest.mark.parametrize(
     "damage", ["flush ruleset", f"flush chain inet {TABLE} output", f"flush table inet {TABLE}"]
 )
-def test_a_cut_that_somebody_damaged_does_not_stand(net: Net, damage: str) -> None:
+def test_a_block_that_another_program_damaged_is_detected(net: Net, damage: str) -> None:
     cut = PeerBlock([PORT, OTHER_PORT])
     with entered(net.client):
         cut.block(NODE)

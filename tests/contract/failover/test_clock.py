@@ -18,7 +18,7 @@ def clock(request: pytest.FixtureRequest) -> Clock:
     return SystemClock() if request.param == "system" else HandClock()
 
 
-def test_a_wait_for_nothing_lasts_as_long_as_it_was_told(clock: Clock) -> None:
+def test_a_wait_without_a_wakeup_lasts_its_whole_timeout(clock: Clock) -> None:
     began, wall_began = clock.now(), clock.wall()
 
     woken = clock.wait(threading.Event(), WAIT_S)

@@ -36,7 +36,7 @@ from tests.contract.namespaces import entered
 pytestmark = pytest.mark.lab
 
 
-def test_a_shut_gate_refuses_everybody_at_once_also_loopback_and_members(net: Net) -> None:
+def test_a_shut_gate_refuses_all_clients_at_once_also_loopback_and_members(net: Net) -> None:
     assert refused(net, NODE) < AT_ONCE_S
     assert refused(net, NODE_IPV6) < AT_ONCE_S
     assert refused(net, "127.0.0.1", source=net.node) < AT_ONCE_S
@@ -192,7 +192,7 @@ def test_an_opening_in_the_past_is_refused_and_shuts(net: Net) -> None:
 
 
 @pytest.mark.parametrize("address", [NODE_FOR_MEMBER, "fd00:2::1"])
-def test_a_member_replicates_through_a_shut_gate_and_nobody_else(net: Net, address: str) -> None:
+def test_only_a_member_replicates_through_a_shut_gate(net: Net, address: str) -> None:
     assert echo(net.call(address, REPLICATION_PORT, source=net.member)) == b"ping"
 
     assert refused(net, NODE, REPLICATION_PORT) < AT_ONCE_S
@@ -266,7 +266,7 @@ def test_a_new_process_finds_an_open_gate_intact_and_leaves_it_open(net: Net) ->
     assert echo(net.call()) == b"ping"
 
 
-def test_a_new_process_with_a_member_and_an_address_more_goes_on_with_the_same_open_gate(net: Net) -> None:
+def test_a_new_process_with_one_more_member_and_address_keeps_the_gate_open(net: Net) -> None:
     net.gate.open_until(now() + 60)
     client, disturbed = net.call(), threading.Event()
     assert echo(client) == b"ping"

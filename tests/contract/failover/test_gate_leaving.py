@@ -78,9 +78,7 @@ def test_members_go_on_replicating_when_clients_are_dismissed(net: Net) -> None:
 
 @pytest.mark.parametrize("vip", [VIP, VIP_IPV6])
 @pytest.mark.parametrize("port", [PORT, POOLERS_PORT])
-def test_who_still_comes_for_an_address_that_left_is_refused_and_does_not_wait(
-    net: Net, vip: str, port: int
-) -> None:
+def test_a_connection_to_an_unbound_address_is_refused_at_once(net: Net, vip: str, port: int) -> None:
     route_vips_to(net)
 
     assert refused(net, vip, port) < AT_ONCE_S

@@ -101,7 +101,7 @@ def test_an_earlier_deadline_shortens(guarded: Guarded) -> None:
     assert not guarded.call()
 
 
-def test_shutting_does_not_wait_for_the_deadline_and_may_be_said_again(guarded: Guarded) -> None:
+def test_shutting_does_not_wait_for_the_deadline_and_is_idempotent(guarded: Guarded) -> None:
     guarded.gate.open_until(guarded.now() + LONG_S)
     for _ in range(2):
         guarded.gate.shut()

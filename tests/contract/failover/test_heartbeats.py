@@ -93,7 +93,7 @@ def test_every_member_hears_the_holder_and_is_heard(members: Members) -> None:
     assert set(members.told["db2"]) == {("db1", HEARTBEAT)}
 
 
-def test_one_that_starts_anew_is_found_again(members: Members) -> None:
+def test_a_member_that_restarts_is_found_again(members: Members) -> None:
     """With another secret: what was signed for its last life is worth nothing."""
     members.start("db2")
     members.start("db1", lambda: HEARTBEAT)
@@ -123,7 +123,7 @@ def test_one_that_stops_answering_is_asked_another_way_at_once_and_the_others_ar
     assert "db3" not in members.asked_otherwise
 
 
-def test_a_lease_that_was_just_taken_is_told_without_waiting_for_the_next_look(members: Members) -> None:
+def test_a_new_lease_is_announced_without_waiting_for_the_next_interval(members: Members) -> None:
     held: list[Heartbeat] = []
     members.start("db2")
     members.start("db1", lambda: held[0] if held else None)
@@ -137,7 +137,7 @@ def test_a_lease_that_was_just_taken_is_told_without_waiting_for_the_next_look(m
     assert SystemClock().now() - began < IDLE_S / 2
 
 
-def test_who_holds_nothing_sends_nothing(members: Members) -> None:
+def test_a_node_without_the_lease_sends_no_heartbeats(members: Members) -> None:
     members.start("db2")
     members.start("db1")
     members.parts["db1"].send()

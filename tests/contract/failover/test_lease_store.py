@@ -74,7 +74,7 @@ def test_a_generations_turn_is_read_back(store: LeaseStore, clients: bool, turn:
     assert store.read() == item
 
 
-def test_what_was_written_is_read_back_in_every_field(store: LeaseStore) -> None:
+def test_every_field_of_a_written_lease_is_read_back(store: LeaseStore) -> None:
     released = FULL.but(holder=None, sync=SyncSet(), may_claim=(), offered_to="", token="t2", paused="")
 
     assert store.write(FULL, only_if=Absent()) == WriteAccepted()

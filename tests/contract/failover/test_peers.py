@@ -263,7 +263,7 @@ def test_a_silent_member_becomes_unknown_and_says_nothing_for_the_others(ring: R
     assert soon(lambda: isinstance(ring.peers.reports()["db3"], PeerReport))
 
 
-def test_who_is_no_member_is_unknown(ring: Ring) -> None:
+def test_a_node_that_is_no_member_is_unknown(ring: Ring) -> None:
     assert isinstance(ring.peers.ask("db9"), Unknown)
     assert isinstance(ring.peers.ask_rejoin("db9"), Unknown)
     assert isinstance(
@@ -361,7 +361,7 @@ def test_a_promise_is_a_yes_and_nothing_else_is(ring: Ring, granted: bool) -> No
 
 
 @pytest.mark.parametrize("outcome", [WriteAccepted(), Refused(None), Refused(ITEM.but(epoch=8, token="t9"))])
-def test_what_came_of_a_carried_write_comes_back_whole(ring: Ring, outcome: WriteOutcome) -> None:
+def test_the_outcome_of_a_relayed_write_arrives_unchanged(ring: Ring, outcome: WriteOutcome) -> None:
     ring.agents["db2"].carried = {"t0": outcome}
 
     assert ring.peers.relay_write("db2", ITEM, Version(7, "t0")) == outcome
@@ -388,7 +388,7 @@ def test_routes_are_seen_and_changed_through_a_peer_or_unknown(ring: Ring, grant
     assert isinstance(ring.peers.relay_point("db2", replace(change, within_s=0.5)), Unknown)
 
 
-def test_a_wake_arrives_and_one_that_cannot_disturbs_nobody(ring: Ring) -> None:
+def test_a_wakeup_arrives_and_an_undeliverable_one_raises_nothing(ring: Ring) -> None:
     ring.peers.wake("db2")
     assert soon(ring.agents["db2"].woken.is_set)
     assert not ring.agents["db3"].woken.is_set()

@@ -207,7 +207,7 @@ def test_a_server_that_is_busy_with_reads_is_not_stuck(node: Node, query: str) -
             assert watch.worst_stuck_s < LIMITS.stuck_after_s
 
 
-def test_a_look_goes_on_by_its_kept_session_where_no_new_one_is_to_be_had(node: Node) -> None:
+def test_observation_uses_its_persistent_session_when_no_new_one_is_available(node: Node) -> None:
     """Tried again: a look that takes too long, as on a busy machine, gives its session up."""
 
     def goes_on() -> bool:

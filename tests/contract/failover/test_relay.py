@@ -180,7 +180,7 @@ def test_a_claim_goes_by_no_other_way(way: Way) -> None:
     assert way.good.read() == ITEM
 
 
-def test_nobody_writes_in_anothers_name(way: Way) -> None:
+def test_no_node_writes_in_anothers_name(way: Way) -> None:
     """db3 has a good certificate of this cluster, and it is not the holder's."""
     way.good.write(ITEM, only_if=Absent())
 
@@ -190,7 +190,7 @@ def test_nobody_writes_in_anothers_name(way: Way) -> None:
     assert way.good.read() == ITEM
 
 
-def test_nobody_asks_for_a_promise_in_anothers_name(way: Way) -> None:
+def test_no_node_asks_for_a_promise_in_anothers_name(way: Way) -> None:
     promise = Promise("primacy", 4, Holder("db1", "i-db1", "n"), 0, 6.0)
 
     assert isinstance(way.peers_of["db3"].ask_promise("db2", promise), Unknown)

@@ -56,7 +56,7 @@ def test_a_note_is_replaced_whole_and_others_stay(opened: Open) -> None:
     assert notes.load("reads") == {"epoch": 6}
 
 
-def test_what_was_saved_does_not_change_with_what_it_was_made_of(opened: Open) -> None:
+def test_a_saved_value_does_not_change_with_the_original(opened: Open) -> None:
     made: dict[str, object] = {"tokens": ["a"]}
     opened().save("lease", made)
 

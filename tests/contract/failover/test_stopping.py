@@ -190,7 +190,7 @@ def test_a_fast_shutdown_completes_although_a_replica_hangs(
     assert "immediate shutdown" not in log.read_text()
 
 
-def test_a_logical_consumer_that_takes_nothing_holds_the_stop_no_longer_than_was_said(
+def test_a_stalled_logical_consumer_delays_the_stop_only_until_its_timeout(
     pair: tuple[Node, Node],
 ) -> None:
     """It keeps the shutdown checkpoint from being written; what was committed is at the standby all the same.
@@ -252,7 +252,7 @@ def test_a_commit_that_waits_for_a_standby_is_not_acknowledged_by_the_stop(pair:
 
 
 @pytest.mark.parametrize("who", ["client", "checkpointer"])
-def test_who_hears_no_signal_holds_the_stop_no_longer_than_was_said(
+def test_a_process_that_ignores_signals_delays_the_stop_only_until_its_timeout(
     pair: tuple[Node, Node], who: str
 ) -> None:
     db1, _db2 = pair

@@ -69,7 +69,7 @@ def told(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
         yield from notified(b"\0" + name.encode(), f"@{name}", monkeypatch)
 
 
-def test_what_is_told_arrives_at_once_whole_and_in_order(told: Told) -> None:
+def test_notifications_arrive_at_once_complete_and_in_order(told: Told) -> None:
     told.supervisor.notify_ready("running")
     assert told.heard() == [(READY, "running")]
 
@@ -78,7 +78,7 @@ def test_what_is_told_arrives_at_once_whole_and_in_order(told: Told) -> None:
     assert told.heard() == [(ALIVE, "serve"), (ALIVE, "lease = mine; é")]
 
 
-def test_nothing_is_said_that_was_not_told(told: Told) -> None:
+def test_nothing_is_sent_without_a_notification(told: Told) -> None:
     assert told.heard() == []
 
 
@@ -93,7 +93,7 @@ def test_without_a_systemd_that_listens_telling_is_no_trouble(
     supervisor.notify_alive("serve")
 
 
-def test_a_systemd_whose_queue_is_full_holds_nobody_up(
+def test_a_full_queue_of_systemd_does_not_block_the_agent(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     address = str(tmp_path / "notify")

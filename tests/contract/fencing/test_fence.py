@@ -86,7 +86,7 @@ def test_a_machine_is_fenced_only_after_it_was_asked_for(fence: Fence, place: Pl
     assert fence.is_fenced(place.instance) is True
 
 
-def test_what_was_kept_before_undoes_it_once_and_again(fence: Fence, place: Place) -> None:
+def test_the_saved_state_undoes_a_fence_idempotently(fence: Fence, place: Place) -> None:
     before = fence.undo_state(place.instance)
     assert not isinstance(before, Unknown)
     fence.fence(place.instance)
@@ -196,7 +196,7 @@ def test_an_sdk_or_an_ec2_that_is_older_gets_what_it_knows(error: Exception) -> 
     [api("InternalError", status=500), api("IncorrectInstanceState"), ConnectionResetError("reset")],
     ids=["broken", "on its way", "cut"],
 )
-def test_what_may_pass_is_no_answer(error: Exception) -> None:
+def test_a_transient_error_is_unknown_and_not_retried(error: Exception) -> None:
     answer, asked = stop(error)
 
     assert isinstance(answer, Unknown)

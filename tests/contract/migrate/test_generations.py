@@ -81,7 +81,7 @@ def test_rotated_passwords_follow_the_clients_and_others_are_still_compared(move
     assert move.do("switch")["code"] == "Differs"
 
 
-def test_what_replication_alone_would_change_arrives_or_is_refused(move):
+def test_anything_that_replication_alone_would_change_arrives_intact_or_is_refused(move):
     for statement in findings.DATABASES:
         move.source.sql(statement, database="postgres")
     for database, script in findings.OBJECTS.items():

@@ -239,7 +239,7 @@ def test_a_playbook_or_another_run_keeps_it_out(shop: Shop, partition: str) -> N
     assert (shop.played, shop.record(), lock.read().holder) == ([], Record(), ELSEWHERE)
 
 
-def test_it_keeps_another_run_out_and_gives_way_to_a_playbook_between_its_steps(shop: Shop) -> None:
+def test_maintenance_locks_out_another_run_and_yields_to_a_playbook_between_its_steps(shop: Shop) -> None:
     shop.make_all_due()
     lock = lock_of(shop.region, ELSEWHERE)
 

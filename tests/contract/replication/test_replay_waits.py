@@ -79,7 +79,7 @@ def test_a_standby_that_lacks_wal_shows_whom_it_waits_for_and_what_it_needs(pair
     assert stopped.standby_signal
 
 
-def test_replay_that_a_person_paused_or_put_off_is_told_from_replay_that_goes_on(
+def test_paused_or_delayed_replay_is_distinguished_from_running_replay(
     pair: tuple[Node, Node],
 ) -> None:
     db1, db2 = pair

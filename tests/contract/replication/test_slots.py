@@ -160,7 +160,7 @@ def test_a_standby_moves_its_slots_along_and_a_missing_slot_only_costs_a_moment(
     assert look(standby).slot == ""
 
 
-def test_wal_is_kept_by_slots_up_to_the_cap_and_what_is_gone_is_told(pair: tuple[Node, Node]) -> None:
+def test_slots_retain_wal_up_to_the_cap_and_removed_wal_is_reported(pair: tuple[Node, Node]) -> None:
     primary, standby = pair
     keep(primary, standby)
     standby.postgres.follow(primary.name, slot_name(standby.name))

@@ -228,7 +228,7 @@ def test_a_restart_in_place_keeps_whom_it_waits_for(pair: tuple[Node, Node]) -> 
     assert Commit(db1).comes_back()
 
 
-def test_whose_commits_wait_for_nobody_is_named_and_what_no_wal_describes_is_counted(
+def test_settings_that_bypass_synchronous_commit_are_named_and_unlogged_tables_counted(
     pair: tuple[Node, Node],
 ) -> None:
     """S8: roles, databases, both, ALTER SYSTEM; unlogged and temporary tables, also of other databases."""
@@ -301,7 +301,7 @@ def test_a_standby_whose_replay_is_blocked_is_sealed(pair: tuple[Node, Node]) ->
     assert held.comes_back()
 
 
-def test_a_seal_that_comes_while_a_standby_is_told_whom_to_follow_holds(
+def test_a_seal_holds_although_it_arrives_during_a_change_of_upstream(
     pair: tuple[Node, Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """F2: the loop had looked and found no seal, a member asked for one, the setting was written after it."""
@@ -327,7 +327,7 @@ def test_a_seal_that_comes_while_a_standby_is_told_whom_to_follow_holds(
     until(lambda: "db2" in seen(db1).flushed)
 
 
-def test_who_cannot_tell_its_timeline_is_cut_and_gives_no_seal(
+def test_a_standby_with_an_unknown_timeline_is_blocked_and_gives_no_seal(
     pair: tuple[Node, Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The control file may name an older one; an answer once given is kept as long as the seal stands."""
@@ -348,7 +348,7 @@ def test_who_cannot_tell_its_timeline_is_cut_and_gives_no_seal(
     until(lambda: "db2" in seen(db1).flushed)
 
 
-def test_the_cut_outlives_a_setting_that_somebody_put_back(pair: tuple[Node, Node]) -> None:
+def test_the_block_survives_a_manually_restored_setting(pair: tuple[Node, Node]) -> None:
     """The kernel's part holds alone: the receiver may try, no packet passes in either direction."""
     db1, db2 = pair
     set_sync(db1, DB2)

@@ -48,7 +48,9 @@ def files_of(node: Node) -> set[str]:
     return {path.name for path in node.plan.wal_dir.glob("*.history")}
 
 
-def test_numbers_that_others_had_are_passed_over_and_nobody_minds_the_gap(pair: tuple[Node, Node]) -> None:
+def test_timeline_numbers_of_other_nodes_are_skipped_and_the_gap_does_no_harm(
+    pair: tuple[Node, Node],
+) -> None:
     db1, db2 = pair
 
     # Timelines 2 and 3 were other nodes'; db2 never saw them.

@@ -60,7 +60,9 @@ def follow(cluster: Cluster) -> None:
     until(lambda: cluster.db2.sql("SELECT what FROM rows") == cluster.db1.sql("SELECT what FROM rows"))
 
 
-def test_it_has_what_came_since_from_the_archive_and_the_primary_copies_nothing(cluster: Cluster) -> None:
+def test_a_copy_from_a_backup_gets_later_wal_from_the_archive_and_nothing_from_the_primary(
+    cluster: Cluster,
+) -> None:
     db1, db2 = cluster.db1, cluster.db2
     db1.sql("ALTER SYSTEM SET log_replication_commands = on")
     db1.sql("SELECT pg_reload_conf()")

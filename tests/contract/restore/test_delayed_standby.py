@@ -48,7 +48,7 @@ def go_back(cluster: Cluster, moment: str) -> None:  # noqa: F811
     late.replay(order, lambda _: None)
 
 
-def test_it_replays_up_to_the_target_and_the_old_primary_follows(cluster: Cluster) -> None:  # noqa: F811
+def test_a_delayed_standby_replays_up_to_the_target_and_the_old_primary_follows(cluster: Cluster) -> None:  # noqa: F811
     db1, db2 = cluster.db1, cluster.db2
     follow(db2, "1h")
     moment = write(cluster, "2 kept")
@@ -70,7 +70,7 @@ def test_it_replays_up_to_the_target_and_the_old_primary_follows(cluster: Cluste
     assert rows(db1) == ["1 in the backup", "2 kept"]
 
 
-def test_it_refuses_a_target_that_it_has_passed_and_follows_again(
+def test_a_delayed_standby_refuses_a_target_that_it_has_passed_and_follows_again(
     cluster: Cluster,  # noqa: F811
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

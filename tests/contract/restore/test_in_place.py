@@ -147,7 +147,7 @@ def test_back_to_a_time_and_forward_again_with_a_tablespace_that_is_younger_than
     assert cluster.catalog().gaps_in_wal() == []
 
 
-def test_what_a_restore_loses_besides_commits_is_named_and_a_file_of_root_is_refused(cluster):
+def test_losses_besides_commits_are_named_and_a_file_owned_by_root_is_refused(cluster):
     db1, settings = cluster.db1, replace(cluster.settings, postgres_socket=str(cluster.db1.plan.socket_dir))
     assert in_place.warnings(settings) == []
     in_place.refuse_foreign_files(db1.plan.data_dir, USER)

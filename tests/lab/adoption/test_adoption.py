@@ -42,7 +42,7 @@ def on(lab: Lab, node: str, statement: str, socket_dir: str) -> str:
     return lab.execute(node, "runuser", "-u", "postgres", "--", *words).strip()
 
 
-def test_data_that_nobody_named_is_refused_untouched_and_data_that_is_named_begins_the_cluster(
+def test_unnamed_data_is_refused_untouched_and_named_data_begins_the_cluster(
     lab: Lab, tmp_path: Path
 ) -> None:
     cluster, rows = Cluster(lab), "select count(*) from precious"

@@ -38,7 +38,7 @@ EXTENSIONS = "select count(*) from pg_extension where extname = 'pg_trgm'"
 STATES_S = 120
 
 
-def test_what_the_inventory_declares_is_made_and_a_check_finds_nothing_to_change(
+def test_declared_objects_are_created_and_a_check_finds_nothing_to_change(
     cluster: Cluster, tmp_path: Path
 ) -> None:
     words = ("-e", json.dumps(DECLARED))

@@ -12,7 +12,7 @@ from ec2_lab.image import builder
 pytestmark = pytest.mark.lab
 
 
-def test_what_a_killed_build_had_mounted_outlives_its_folder(tmp_path: Path) -> None:
+def test_the_content_of_a_killed_builds_mounts_survives_the_removal_of_its_directory(tmp_path: Path) -> None:
     of_others, left = tmp_path / "of-others", tmp_path / "images/.building-x"
     (of_others / "deep").mkdir(parents=True)
     (of_others / "deep/file").write_text("kept")

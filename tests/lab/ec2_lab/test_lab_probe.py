@@ -144,7 +144,7 @@ def whole(region: Region) -> Region:
     return region
 
 
-def test_what_the_api_says_is_what_packets_do_also_after_changes(whole: Region) -> None:
+def test_packets_behave_as_the_api_describes_also_after_changes(whole: Region) -> None:
     whole.ec2.replace_route(
         RouteTableId=whole.tables["a"], DestinationCidrBlock=VIP, NetworkInterfaceId=whole.enis["db2"]
     )

@@ -244,7 +244,7 @@ def test_a_command_running_in_a_host_dies_with_it(host: Hosts) -> None:
     assert status == [137]
 
 
-def test_a_paused_host_is_silent_and_goes_on_when_resumed(host: Hosts) -> None:
+def test_a_paused_host_is_unreachable_and_continues_when_resumed(host: Hosts) -> None:
     host.pause(ID)
     assert host.power(ID) is Power.PAUSED
     assert ssh_greeting(time.monotonic() + 1.0) == b""

@@ -186,7 +186,7 @@ def test_the_vpc_says_nothing_about_what_it_cannot_deliver(world: World, address
 
 
 @pytest.mark.parametrize(("address", "port"), [("10.0.11.1", PORT), (METADATA_ADDRESS, 81)])
-def test_the_router_itself_refuses_nobody_aloud(world: World, address: str, port: int) -> None:
+def test_the_router_drops_packets_without_a_refusal(world: World, address: str, port: int) -> None:
     assert world["app1"].gets_no_answer(address, port)
 
 
@@ -233,7 +233,7 @@ def test_the_internet_gateway_serves_public_addresses_only(world: World) -> None
     assert world["db1"].ask(API_ADDRESS, 80) == "internet 198.51.100.8"
 
 
-def test_a_nat_gateway_sends_on_under_its_own_address_and_lets_nobody_in(world: World) -> None:
+def test_a_nat_gateway_forwards_under_its_own_address_and_admits_no_inbound_connection(world: World) -> None:
     by_gateway = Route("0.0.0.0/0", TargetKind.NAT, "198.51.100.9")
     tables = [
         dataclasses.replace(t, routes=(LOCAL, by_gateway)) for t in NETWORK.tables if t.table_id == "rtb-a"
@@ -295,7 +295,7 @@ def test_we_can_listen_where_the_metadata_service_and_the_api_are(world: World) 
         assert seen == NAT_PUBLIC
 
 
-def test_nobody_asks_the_metadata_service_under_a_foreign_address(world: World) -> None:
+def test_the_metadata_service_cannot_be_asked_from_a_foreign_address(world: World) -> None:
     world.apply(overlay())
     world["db1"].run("ip", "address", "add", f"{DB2}/32", "dev", "lo")
     with world.vpc.listen("router", METADATA_ADDRESS, 80):
@@ -309,7 +309,7 @@ def test_the_router_reaches_hosts_as_an_instance_connect_endpoint_does(world: Wo
         assert connection.recv(100) == b"db1 10.0.11.1\n"
 
 
-def test_what_is_not_changed_is_not_written_again(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unchanged_state_is_not_written_again(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(subprocess, "Popen", no_program)
 
     world.apply(NETWORK)

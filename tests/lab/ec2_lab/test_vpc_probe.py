@@ -27,7 +27,7 @@ def world() -> Iterator[World]:
     made.close()
 
 
-def test_what_arrived_while_the_prober_stood_still_is_heard(
+def test_packets_that_arrived_while_the_prober_was_stopped_are_received(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Method: the deadline has passed before listening begins, and the packet is already queued."""

@@ -34,7 +34,7 @@ def test_while_failover_is_paused_a_killed_postmaster_starts_again_where_it_was(
     assert step.lost == 0
 
 
-def test_while_failover_is_paused_nobody_replaces_a_dead_primary_until_a_person_resumes(
+def test_while_failover_is_paused_no_node_replaces_a_dead_primary_until_an_operator_resumes(
     run: TestRun,
 ) -> None:
     """Goal: both halves of the promise. Method: every survivor says that the pause alone keeps it back, and

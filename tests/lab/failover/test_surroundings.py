@@ -169,7 +169,9 @@ def is_up(lab: Lab, host: str) -> bool:
 
 
 @pytest.mark.parametrize("role", ["primary", "standby"])
-def test_a_flushed_firewall_is_noticed_and_put_back_and_nobody_else_answers(run: TestRun, role: str) -> None:
+def test_a_flushed_firewall_is_detected_and_restored_and_no_other_node_answers(
+    run: TestRun, role: str
+) -> None:
     """G5: `nft flush ruleset` opens every gate there is; the agent shuts it, then serves on."""
     cluster, lab = run.cluster, run.cluster.lab
     primary = cluster.primary()

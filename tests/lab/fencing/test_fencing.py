@@ -74,7 +74,7 @@ def let_back(run: TestRun, victim: str, since: float) -> None:
     assert cluster.wait_until_healthy(SPEC.nodes)["holder"] != victim
 
 
-def test_with_policy_wait_nobody_is_promoted_before_ec2_shows_the_lost_primary_stopped(run: TestRun) -> None:
+def test_with_policy_wait_no_node_is_promoted_before_ec2_shows_the_lost_primary_stopped(run: TestRun) -> None:
     """The nodes' right to stop one another is missing at first: the claimant waits, and names whom for."""
     cluster, lab = run.cluster, run.cluster.lab
     fence_by(cluster, SPEC.nodes, method="stop-instance", when_unanswered="wait")
@@ -92,7 +92,7 @@ def test_with_policy_wait_nobody_is_promoted_before_ec2_shows_the_lost_primary_s
         let_back(run, victim, began)
 
 
-def test_with_policy_promote_a_cut_off_primary_is_stopped_first_and_a_refusal_holds_nobody_up(
+def test_with_policy_promote_an_isolated_primary_is_stopped_first_and_a_refusal_causes_no_delay(
     run: TestRun,
 ) -> None:
     cluster, lab = run.cluster, run.cluster.lab

@@ -107,7 +107,7 @@ def test_the_next_primary_completes_a_scale_out_and_no_replica_is_promoted(clust
     wait_until_read_by(cluster, BOTH | standby(cluster))
 
 
-def test_a_replica_that_somebody_stopped_stays_stopped_and_is_reported(cluster):
+def test_a_manually_stopped_replica_stays_stopped_and_is_reported(cluster):
     [stopped] = replicas.set_count(cluster, 1)
     ec2, instance = aws.client(cluster.lab), [cluster.lab.instance_id(stopped)]
 

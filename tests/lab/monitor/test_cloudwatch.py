@@ -174,7 +174,7 @@ def test_the_loss_of_all_nodes_is_reported_once_and_ends_when_they_return(accoun
     assert account.paged() == [f"primacy-{account.name}-all-nodes-silent"]
 
 
-def test_teardown_leaves_nothing_and_notifies_nobody(account: Account) -> None:
+def test_teardown_leaves_nothing_and_sends_no_notification(account: Account) -> None:
     before = account.paged()
 
     account.play(

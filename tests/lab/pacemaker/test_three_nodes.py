@@ -51,7 +51,9 @@ def test_another_node_takes_over(run: TestRun, fault: Callable[[TestRun], StepRe
 
 
 @pytest.mark.parametrize("word", WORDS)
-def test_while_ec2_is_away_nobody_is_promoted_until_a_person_says_one_word(run: TestRun, word: str) -> None:
+def test_while_ec2_is_unavailable_no_node_is_promoted_until_an_operator_confirms_the_fence(
+    run: TestRun, word: str
+) -> None:
     cluster, lab = run.cluster, run.cluster.lab
     old, other, nats = cluster.primary(), cluster.successor(), lab.running("nat")
     try:
@@ -110,7 +112,7 @@ def test_in_maintenance_mode_a_lost_primary_is_not_replaced(run: TestRun) -> Non
     assert cluster.primary() != old
 
 
-def test_postgresql_is_stopped_without_its_agent_and_nobody_is_fenced_for_it(run: TestRun) -> None:
+def test_postgresql_is_stopped_without_its_agent_and_no_node_is_fenced_for_it(run: TestRun) -> None:
     """D7."""
     cluster = run.cluster
     node = cluster.successor()

@@ -146,7 +146,7 @@ def test_sessions_of_a_writer_that_vanished_end_and_the_next_are_served(
     cluster.wait_until_healthy(SPEC.nodes)
 
 
-def test_it_ends_when_told_and_when_pgpool_ends_and_starts_again(engine: Engine) -> None:
+def test_the_container_stops_on_request_or_with_pgpool_and_starts_again(engine: Engine) -> None:
     engine.serve()
     engine("stop", "--time=30", "pool")
     assert engine.state() == ("exited", 0)

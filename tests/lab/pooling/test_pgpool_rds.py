@@ -80,7 +80,7 @@ def reads(cluster: Cluster) -> Counter[str]:
     return Counter(json.loads(said or "{}"))
 
 
-def test_reads_are_spread_by_weight_and_a_replica_that_is_away_keeps_nobody_waiting(
+def test_reads_are_spread_by_weight_and_an_unavailable_replica_delays_no_client(
     cluster: Cluster, named: dict[str, str]
 ) -> None:
     address = {name: cluster.nodes()[node] for node, name in named.items()}
@@ -99,9 +99,7 @@ def test_reads_are_spread_by_weight_and_a_replica_that_is_away_keeps_nobody_wait
     cluster.wait_until_healthy(SPEC.nodes)
 
 
-def test_what_pgpool_remembers_is_old_for_no_longer_than_allowed(
-    cluster: Cluster, named: dict[str, str]
-) -> None:
+def test_cached_results_are_stale_no_longer_than_allowed(cluster: Cluster, named: dict[str, str]) -> None:
     def ask(statement: str, where: str = POOL) -> str:
         return cluster.lab.execute(cluster.app, "psql", where, "-XAtqc", statement).strip()
 

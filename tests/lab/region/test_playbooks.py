@@ -35,7 +35,7 @@ def test_site_changes_nothing_after_a_switchover(pair, play):
     assert [play(cluster, "site.yml")["changed"] for cluster in pair.both] == [0, 0]
 
 
-def test_what_an_attached_pair_cannot_do_is_refused(pair, play):
+def test_operations_that_an_attached_pair_does_not_support_are_refused(pair, play):
     writing, standby = pair.wait_until_healthy(NODES)
 
     with pytest.raises(BuildFailed, match="StillAttached"):

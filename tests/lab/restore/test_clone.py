@@ -94,7 +94,7 @@ def test_the_source_notices_nothing_of_a_copy(source: Cluster, account: Account,
     assert ask(source, "table people").split() == ["ada@example.com", "grace@example.com"]
 
 
-def test_a_stopped_cluster_pages_nobody_and_starts_with_its_primary(
+def test_a_stopped_cluster_raises_no_alarm_and_starts_with_its_primary(
     source: Cluster, account: Account
 ) -> None:
     source.switch_over(primary := source.successor())  # not the node that would win an election by its name

@@ -161,7 +161,7 @@ def is_backed_up_since(cluster: Cluster, began: float) -> bool:
     return bool(last) and last["kind"] == "full" and last["age_s"] < time.time() - began
 
 
-def test_a_host_that_is_lost_meanwhile_goes_on_and_nobody_takes_its_place(cluster: Cluster) -> None:
+def test_a_host_lost_during_the_restore_continues_it_and_no_node_takes_its_place(cluster: Cluster) -> None:
     moment, primary = two_rows(cluster), cluster.primary()
 
     with ThreadPoolExecutor(1) as person:

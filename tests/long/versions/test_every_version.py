@@ -17,7 +17,7 @@ from tests.support.releases import CHANGED_VERSION, another_release
 pytestmark = pytest.mark.long
 
 
-def test_it_is_the_version_that_was_asked_for(run: TestRun, spec: ClusterSpec) -> None:
+def test_the_server_runs_the_requested_version(run: TestRun, spec: ClusterSpec) -> None:
     number = run.cluster.query(run.cluster.primary(), "SHOW server_version_num")
 
     assert int(number) // 10000 == spec.postgres

@@ -72,13 +72,13 @@ def until_there(path: Path) -> None:
     assert any(path.exists() for _ in poll(SOON_S, 0.02)), path
 
 
-def test_what_the_agent_allows_is_archived(referee: Referee, listener: Path, tmp_path: Path) -> None:
+def test_a_file_that_the_agent_allows_is_archived(referee: Referee, listener: Path, tmp_path: Path) -> None:
     assert run("archive", listener, "touch copied", tmp_path) == (0, "")
     assert (tmp_path / "copied").exists()
     assert referee.asked == [(NAME, 0), (NAME, 0)], "before and after"
 
 
-def test_what_it_refuses_is_not_and_the_reason_is_told(
+def test_a_refused_file_is_not_archived_and_the_reason_is_printed(
     referee: Referee, listener: Path, tmp_path: Path
 ) -> None:
     referee.why = "this node does not hold the lease"
@@ -135,7 +135,7 @@ def test_a_restore_that_hangs_does_not_outlive_the_primary(
     assert "no node serves" in err
 
 
-def test_who_ends_the_program_ends_the_command(listener: Path, tmp_path: Path) -> None:
+def test_terminating_the_program_terminates_its_command(listener: Path, tmp_path: Path) -> None:
     process = start("archive", listener, "echo $$ > pid.new && mv pid.new pid; sleep 600", tmp_path)
     until_there(tmp_path / "pid")
     child = int((tmp_path / "pid").read_text())

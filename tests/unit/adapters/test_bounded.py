@@ -30,7 +30,7 @@ def test_calls_one_after_the_other_need_one_worker() -> None:
     assert len({calls.call(threading.get_ident, 30) for _ in range(200)}) == 1
 
 
-def test_what_hangs_is_given_up_and_others_go_on_until_all_workers_hang() -> None:
+def test_a_hung_call_is_abandoned_and_others_run_until_all_workers_hang() -> None:
     calls, over = TimeoutPool("hangs", most=2), threading.Event()
     for _ in range(2):
         assert calls.call(lambda: "fine", 30) == "fine"

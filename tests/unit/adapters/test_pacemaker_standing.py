@@ -38,7 +38,7 @@ def test_a_node_stands_as_pacemaker_shows_it(turned: str, standing: str) -> None
 
 
 @pytest.mark.parametrize("turned", ["quorum", "fences", "hands_off"])
-def test_a_pacemaker_that_would_not_fence_vouches_for_nobody(turned: str) -> None:
+def test_membership_is_unknown_if_pacemaker_would_not_fence(turned: str) -> None:
     assert isinstance(membership_in(status(turned), "db1"), Unknown)
 
 

@@ -44,13 +44,13 @@ def test_only_beside_the_primary_a_backup_runs() -> None:
 @pytest.mark.parametrize(
     "name", ["", "../passwd", "00000002", SEGMENT + "0", SEGMENT + ".part", SEGMENT + "\n"]
 )
-def test_what_is_no_wal_is_refused_both_ways(name: str) -> None:
+def test_a_file_that_is_no_wal_is_neither_archived_nor_restored(name: str) -> None:
     assert why_not_archive(MINE, name)
     assert why_not_restore(LINE, name, 16 * MIB)
 
 
 @pytest.mark.parametrize("name", [SEGMENT + ".partial", SEGMENT + ".00000028.backup"])
-def test_what_belongs_to_a_segment_may_pass(name: str) -> None:
+def test_files_that_belong_to_a_segment_are_archived_and_restored(name: str) -> None:
     assert why_not_archive(MINE, name) == ""
     assert why_not_restore(LINE, name, 16 * MIB) == ""
 
@@ -111,7 +111,7 @@ def test_a_new_primary_offers_whole_segments_of_its_line_that_the_archive_may_la
     assert Unarchived(last_archived, ENDS).among(ALL, 16 * MIB) == again
 
 
-def test_while_nobody_serves_nothing_is_taken() -> None:
+def test_nothing_is_restored_while_no_node_serves() -> None:
     assert "no node serves" in why_not_restore(None, SEGMENT, 16 * MIB)
 
 
@@ -126,5 +126,5 @@ def test_while_nobody_serves_nothing_is_taken() -> None:
         ("00000003.history", 0, False),
     ],
 )
-def test_what_the_primary_still_has_is_streamed(name: str, oldest_mib: int, streams: bool) -> None:
+def test_wal_that_the_primary_still_has_is_streamed(name: str, oldest_mib: int, streams: bool) -> None:
     assert is_streamed(LINE, oldest_mib * MIB, name, 16 * MIB) is streams

@@ -96,7 +96,7 @@ def test_there_is_none_in_async_mode_nor_by_who_is_not_in_the_set() -> None:
         assert rule(other) not in ("campaign", "claim")
 
 
-def test_it_goes_on_after_the_lease_ended_and_when_it_was_released() -> None:
+def test_sealing_continues_after_the_lease_expired_or_was_released() -> None:
     released = LeaseSeen(ITEM.but(holder=None, released_by="db1"), NOW - 1, NOW)
 
     assert rule(missing.but(lease=EXPIRED)) == "campaign"
@@ -165,7 +165,7 @@ def test_equals_claim_in_the_order_of_the_election_each_after_its_time() -> None
     )
 
 
-def test_equals_that_differ_in_name_alone_wait_for_nobody() -> None:
+def test_candidates_that_differ_only_in_name_do_not_wait_for_each_other() -> None:
     """Else the one that has its seals first waits until the other has gathered the same ones."""
     me_last = ready.but(me=DB3, others=(DB1, DB2), peer_reports=(report(DB2, STANDBY),))
 
@@ -186,7 +186,7 @@ def test_one_that_is_ahead_and_does_not_claim_is_passed_over_where_the_rest_suff
     assert rule(ready.but(lease=lease, gathered=CollectedSeals(two_ahead, NOW - 100))) == "not-me"
 
 
-def test_who_must_not_be_primary_claims_by_no_seals() -> None:
+def test_a_node_that_must_not_be_primary_never_claims_by_seals() -> None:
     assert rule(ready.but(nofailover=True)) == "not-me"
     assert "nofailover" in decide(ready.but(nofailover=True)).because
 
@@ -205,7 +205,7 @@ def test_the_last_holder_comes_back_when_its_lease_ended_with_what_the_lease_nam
     assert rule(back.but(lease=replace(EXPIRED, item=others))) == "not-me"
 
 
-def test_what_the_last_holder_wrote_on_a_line_that_no_lease_named_does_not_count() -> None:
+def test_the_last_holders_wal_on_a_timeline_that_no_lease_named_does_not_count() -> None:
     back = ready.but(me=DB1, others=(DB2, DB3), lease=EXPIRED, gathered=CollectedSeals())
     beyond = Server(ServerState.STANDBY, "s1", 2, 900, 900, history=(Fork(1, 499),))
 
@@ -223,7 +223,7 @@ def test_an_offer_by_name_needs_no_seals_while_it_lasts() -> None:
     assert rule(missing.but(lease=replace(lasting, item=offered.but(offered_to="db3")))) == "hold"
 
 
-def test_a_person_may_accept_what_seals_would_have_excluded_once_the_lease_is_free() -> None:
+def test_an_operator_may_accept_a_loss_that_seals_would_prevent_once_the_lease_is_free() -> None:
     assert rule(missing.but(lease=EXPIRED, accepted_loss=7)) == "claim-with-loss"
     assert rule(missing.but(accepted_loss=7)) == "campaign"
 
@@ -231,7 +231,7 @@ def test_a_person_may_accept_what_seals_would_have_excluded_once_the_lease_is_fr
 # In async mode
 
 
-def test_in_async_mode_only_who_is_named_claims_where_somebody_is() -> None:
+def test_in_async_mode_only_named_nodes_claim_if_the_lease_names_any() -> None:
     def seen(*names: str) -> Snapshot:
         item = ITEM.but(mode="async", sync=SyncSet(), may_claim=names, schema_version=1)
         return missing.but(lease=replace(EXPIRED, item=item), now=NOW + TIMES.ask_s)

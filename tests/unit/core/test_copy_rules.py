@@ -43,7 +43,7 @@ def test_a_server_that_starts_for_the_primary_is_never_stopped_however_long_it_t
     assert decide(waiting.but(server=for_it)).rule == "hold"
 
 
-def test_a_server_that_starts_for_nobody_is_stopped_only_while_another_node_serves() -> None:
+def test_a_server_that_starts_without_an_upstream_is_stopped_only_while_another_node_serves() -> None:
     for_nobody = waiting.but(server=replace(STARTING, upstream=""))
 
     assert decide(for_nobody).rule == "start-anew"

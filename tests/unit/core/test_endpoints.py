@@ -52,25 +52,25 @@ def test_of_other_zones_the_freshest_is_taken() -> None:
     assert led("a", "", PRIMARY, replace(DB2, lag_bytes=1), replace(DB3, lag_bytes=2)) == "db2"
 
 
-def test_who_serves_stays_though_another_is_fresher() -> None:
+def test_the_current_target_stays_although_another_is_fresher() -> None:
     assert led("a", "db2", PRIMARY, replace(DB2, lag_bytes=2), replace(DB3, lag_bytes=1)) == "db2"
 
 
-def test_who_serves_stays_until_it_was_silent_for_longer_than_is_borne() -> None:
+def test_the_current_target_stays_until_it_is_unreachable_for_longer_than_tolerated() -> None:
     a_moment = replace(FIT, last_contact_at=NOW - PATIENCE_S, fit_at=NOW - PATIENCE_S)
     assert led("b", "db2", PRIMARY, replace(DB2, fitness=a_moment), DB3) == "db2"
     assert led("b", "db2", PRIMARY, replace(DB2, fitness=SILENT), DB3) == "db3"
 
 
 @pytest.mark.parametrize("instead", [PRIMARY, DB3], ids=lambda c: c.name)
-def test_who_comes_back_gets_its_zone_back_when_it_was_fit_for_a_while(instead: Candidate) -> None:
+def test_a_returning_node_gets_its_zone_back_after_it_was_fit_for_a_while(instead: Candidate) -> None:
     early = replace(DB2, fitness=replace(FIT, since=NOW - CALM_S + 0.1))
 
     assert led("b", instead.name, instead, early) == instead.name
     assert led("b", instead.name, instead, DB2) == "db2"
 
 
-def test_nobody_is_led_to_a_node_without_the_address() -> None:
+def test_no_route_points_to_a_node_without_the_address() -> None:
     assert led("b", "", PRIMARY, replace(DB2, has_address=False), DB3) == "db3"
 
 
@@ -171,7 +171,7 @@ def test_a_postgres_that_does_not_answer_is_neither_fit_nor_unfit() -> None:
     assert (after.last_contact_at, after.fit_at) == (NOW + 1, FIT.fit_at)
 
 
-def test_a_standby_whose_agent_starts_anew_is_fit_until_its_gate_shuts() -> None:
+def test_a_standby_whose_agent_restarts_is_fit_until_its_gate_shuts() -> None:
     timings, last = PROFILES["balanced"], remember(FIT, "", NOW, PATIENCE_S)
     latest = NOW + open_without_agent_s(timings) - PATIENCE_S
 
@@ -181,7 +181,7 @@ def test_a_standby_whose_agent_starts_anew_is_fit_until_its_gate_shuts() -> None
     assert excuse(replace(last, fit_at=NOW - 9), NOW, PATIENCE_S, timings).fit_at == NOW - 9, "unfit before"
 
 
-def test_an_answer_that_is_told_of_again_does_not_prolong_the_excuse() -> None:
+def test_a_repeated_report_does_not_prolong_the_grace_period() -> None:
     excused = excuse(remember(FIT, "", NOW, PATIENCE_S), NOW + 1, PATIENCE_S, PROFILES["balanced"])
 
     again = remember(excused, "", NOW, PATIENCE_S)
@@ -202,12 +202,12 @@ def test_an_older_agent_carries_no_address(kind: LeadsTo) -> None:
     assert why_not(kind, replace(STANDBY, interface_id=""), 0, 0), "no route can lead to it"
 
 
-def test_a_break_that_is_borne_does_not_begin_the_calm_anew() -> None:
+def test_a_tolerated_gap_does_not_restart_the_healthy_period() -> None:
     assert remember(FIT, "", NOW + PATIENCE_S, PATIENCE_S).since == FIT.since
     assert remember(FIT, "", NOW + PATIENCE_S + 1, PATIENCE_S).since == NOW + PATIENCE_S + 1
 
 
-def test_lag_is_against_the_primarys_wal_of_the_moment_that_the_standby_told_of() -> None:
+def test_lag_is_measured_against_the_primarys_wal_at_the_time_of_the_standbys_report() -> None:
     """A busy primary writes on while the answer is under way: that is no lag."""
     assert isinstance(STANDBY.server, Server)
     ends = {1.0: 90, 2.0: 130, 3.0: 9000}
@@ -218,6 +218,6 @@ def test_lag_is_against_the_primarys_wal_of_the_moment_that_the_standby_told_of(
 
 
 @pytest.mark.parametrize("profile", PROFILES)
-def test_a_lost_question_moves_nobody(profile: str) -> None:
+def test_one_lost_request_moves_no_route(profile: str) -> None:
     t = PROFILES[profile]
     assert patience_s(t) >= t.ask_s + t.request_timeout_s

@@ -39,25 +39,25 @@ def test_a_claim_names_whom_it_takes_the_lease_from_and_not_who_gave_it_away() -
     assert claim(ITEM.but(holder=None)).unfenced == ()
 
 
-def test_a_cluster_without_fencing_names_nobody() -> None:
+def test_a_cluster_without_fencing_lists_no_unfenced_node() -> None:
     assert claim(ITEM, fences=False).unfenced == ()
 
 
-def test_who_was_not_fenced_by_a_claimant_that_died_is_the_next_ones_to_fence() -> None:
+def test_the_next_claimant_fences_the_holders_that_a_dead_claimant_did_not() -> None:
     left = ITEM.but(holder=DEAD_CLAIMANT, epoch=8, unfenced=(OLD,))
 
     assert unfenced_after_claim(left, ME) == (OLD, DEAD_CLAIMANT)
     assert unfenced_after_claim(left.but(holder=None), ME) == (OLD,), "also when it gave the lease away"
 
 
-def test_nobody_fences_itself_and_another_machine_of_its_name_is_not_itself() -> None:
+def test_no_node_fences_itself_but_it_fences_another_instance_of_its_name() -> None:
     assert unfenced_after_claim(ITEM.but(unfenced=(ME,)), ME) == (OLD,)
     assert unfenced_after_claim(ITEM.but(holder=Holder("db2", "i-9", "n")), ME) == (
         Holder("db2", "i-9", "n"),
     )
 
 
-def test_a_cluster_that_was_never_written_to_fences_nobody() -> None:
+def test_a_cluster_that_was_never_written_to_fences_no_node() -> None:
     assert unfenced_after_claim(ITEM.but(system_identifier=""), ME) == ()
 
 
@@ -83,7 +83,7 @@ def test_a_fence_of_another_epoch_is_no_fence() -> None:
         assert decide(holding(CLAIMED, fences=earlier, fencing=fencing)).rule == "fence-first"
 
 
-def test_the_sentence_says_whom_it_waits_for_and_what_the_cloud_said() -> None:
+def test_the_reason_names_the_awaited_node_and_the_response_of_ec2() -> None:
     throttled = Fences(8, since=NOW, why=(("i-1", "throttled (RequestLimitExceeded)"),))
 
     assert "i-1: throttled" in decide(holding(CLAIMED, fences=throttled)).because
@@ -93,7 +93,7 @@ def test_a_stopped_claimant_starts_in_recovery_first_and_fences_then() -> None:
     assert decide(holding(CLAIMED, server=STOPPED)).rule == "start-to-promote"
 
 
-def test_whoever_restarts_in_place_was_promoted_in_this_epoch_and_fences_nobody() -> None:
+def test_a_primary_that_restarts_in_place_in_its_epoch_fences_no_node() -> None:
     mine = HeldLease(CLAIMED, NOW + 3, was_primary=True)
 
     assert decide(serving.but(held_lease=mine, server=STOPPED, fencing=WAIT)).rule == "recover"
@@ -106,7 +106,7 @@ def test_with_policy_wait_no_time_and_no_refusal_ends_the_waiting(refused: froze
     assert waited_for(WAIT, CLAIMED, fences, NOW) == (OLD,)
 
 
-def test_with_policy_promote_a_silent_cloud_is_waited_for_as_long_as_said() -> None:
+def test_with_policy_promote_an_unreachable_ec2_is_awaited_until_the_timeout() -> None:
     began = Fences(8, since=NOW)
 
     assert waited_for(PROMOTE, CLAIMED, began, NOW + 19.9) == (OLD,)

@@ -56,7 +56,7 @@ def test_a_new_cluster_begins_in_the_configured_mode(
     assert (item.mode, item.may_claim, item.schema_version) == (mode, may_claim, version)
 
 
-def test_a_cluster_that_exists_goes_on_in_its_own_mode() -> None:
+def test_an_existing_cluster_keeps_its_own_mode() -> None:
     assert claimed(VOUCHED, "async").mode == "quorum"
     assert claimed(CALM, "strict").mode == "async"
 
@@ -69,13 +69,13 @@ def test_a_release_keeps_who_vouches_and_names_who_released() -> None:
     assert claimed(item).released_by == ""
 
 
-def test_who_has_lost_its_data_may_not_come_back() -> None:
+def test_a_node_that_lost_its_data_may_not_claim_again() -> None:
     item = release(VOUCHED, "", "new", STANDBY, data_lost=True)
 
     assert (item.may_claim, item.released_by) == (("b", "d"), "a")
 
 
-def test_a_switch_to_or_from_async_lets_nobody_vouch_and_between_the_others_the_same() -> None:
+def test_a_switch_to_or_from_async_empties_the_sync_set_and_any_other_keeps_it() -> None:
     assert switched(CALM, "quorum", "a") == (SyncSet(version=8), ("a",))
     assert switched(VOUCHED, "async", "a") == (SyncSet(version=8), ())
     sync, may_claim = switched(VOUCHED, "strict", "a")

@@ -71,7 +71,7 @@ def test_a_fresh_session_is_life_however_late_it_comes_in() -> None:
     assert stuck(after(lambda t: replace(ASKING, sessions=7 + t // 11), 10))
 
 
-def test_what_our_own_probes_may_have_committed_is_no_life() -> None:
+def test_commits_of_our_own_probes_are_no_sign_of_life() -> None:
     own = after(lambda t: replace(ASKING, commits=100 + (2 if t > 5 else 0)), 10)
     clients = after(lambda t: replace(ASKING, commits=100 + (3 if t > 5 else 0)), 10)
 
@@ -94,7 +94,7 @@ def test_a_counter_that_cannot_be_read_is_no_sign_of_life_and_no_sign_of_death()
     assert not stuck(after(lambda t: replace(unread, sessions=7 + t), 60))
 
 
-def test_silence_grows_only_while_somebody_asked() -> None:
+def test_silence_counts_only_while_a_probe_is_waiting() -> None:
     """A host that has no process left for a probe says nothing about PostgreSQL."""
     assert not stuck(after(lambda _: replace(ASKING, asking=False), 60))
 
@@ -112,7 +112,7 @@ def test_a_decision_round_that_took_long_saw_all_that_the_probes_saw() -> None:
     assert stuck(late)
 
 
-def test_probes_that_died_are_told_of_and_not_believed() -> None:
+def test_dead_probes_are_reported_and_not_trusted() -> None:
     history = beat(None, replace(ASKING, at=0.0), PRIMARY, True, 0.0)
     for second in range(1, 61):
         ran = min(5.0, second)
@@ -125,7 +125,7 @@ def test_probes_that_died_are_told_of_and_not_believed() -> None:
     assert alarms(judge(unprobed, L, Renewals()), L) == {}
 
 
-def test_a_standby_is_never_stuck_and_begins_anew_when_it_becomes_primary() -> None:
+def test_a_standby_is_never_stuck_and_its_timer_restarts_at_promotion() -> None:
     turns = after(lambda _: ASKING, 20, lambda t: STANDBY if t < 15 else PRIMARY)
 
     assert not stuck(after(lambda _: ASKING, 60, lambda _: STANDBY))

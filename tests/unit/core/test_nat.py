@@ -63,7 +63,7 @@ def test_a_table_whose_nat_is_dead_is_led_to_the_one_by_which_the_repairer_gets_
 
 @pytest.mark.parametrize("me", ["db1", "db2", "db3"])
 @pytest.mark.parametrize("dead", [(), ("db1",), ("db2",), ("db1", "db3"), ("db1", "db2", "db3")])
-def test_who_does_not_get_out_changes_nothing_and_nobody_changes_its_own_table(
+def test_a_node_without_egress_changes_nothing_and_no_node_changes_its_own_table(
     me: str, dead: tuple[str, ...]
 ) -> None:
     wish = decide(replace(WELL, me=me, ways={name: name not in dead for name in WELL.ways}))
@@ -103,7 +103,7 @@ def test_one_of_two_nodes_that_gets_out_proves_that_the_nat_lives() -> None:
 
 
 @pytest.mark.parametrize("leads_to", ["", "eni-of-a-firewall"])
-def test_a_persons_own_egress_is_never_touched(leads_to: str) -> None:
+def test_an_operators_own_egress_is_never_touched(leads_to: str) -> None:
     theirs = replace(A_IS_DEAD, tables=(replace(TABLE_A, leads_to=leads_to), TABLE_B, TABLE_C))
 
     assert isinstance(decide(theirs), Leave)
@@ -111,7 +111,7 @@ def test_a_persons_own_egress_is_never_touched(leads_to: str) -> None:
     assert decide(was_repaired) == Forget(REPAIR, "an operator changed its default route")
 
 
-def test_a_table_that_a_person_led_to_another_nat_is_not_led_back() -> None:
+def test_a_table_that_an_operator_routed_to_another_nat_is_not_routed_back() -> None:
     theirs = replace(LED_TO_B, tables=(replace(TABLE_A, leads_to="eni-c"), TABLE_B, TABLE_C))
 
     assert isinstance(decide(LED_TO_B), ReplaceRoute)
@@ -127,11 +127,11 @@ def test_the_first_that_reaches_ec2_again_does_not_take_the_others_nats_for_dead
 
 
 @pytest.mark.parametrize("missing", ["tables", "repairs"])
-def test_what_is_not_known_is_no_ground_to_change_anything(missing: str) -> None:
+def test_an_unknown_state_changes_nothing(missing: str) -> None:
     assert isinstance(decide(replace(A_IS_DEAD, **{missing: SILENT})), Leave)  # type: ignore[arg-type]
 
 
-def test_a_change_that_somebody_noted_has_its_time_before_another_makes_it() -> None:
+def test_a_recorded_change_gets_its_time_before_another_node_repeats_it() -> None:
     """Two that repair at once, and one that dies between its note and the change, or between two tables."""
     noted = replace(
         A_IS_DEAD, repairs={"rtb-a": replace(REPAIR, by="db3", to="eni-c", earlier_targets=("eni-c",))}

@@ -32,9 +32,7 @@ def test_one_that_can_do_its_work_is_fine_and_one_that_is_silent_is_not() -> Non
         ({"left_by_moves": ("cli-prefer-postgresql-clone",)}, "--clear"),
     ],
 )
-def test_what_would_keep_it_from_a_failover_is_named_with_its_remedy(
-    change: dict[str, object], named: str
-) -> None:
+def test_each_obstacle_to_a_failover_is_named_with_its_remedy(change: dict[str, object], named: str) -> None:
     (error,) = pacemaker_is_able(replace(FINE, **change), DECIDES)  # type: ignore[arg-type]
     assert isinstance(error, PacemakerUnable)
     assert named in error.hint

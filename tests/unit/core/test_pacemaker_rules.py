@@ -82,7 +82,7 @@ def test_its_word_lapses_when_it_asks_no_more_except_for_the_last_holder() -> No
     assert rule(back) == "claim"
 
 
-def test_nobody_is_sealed_off_before_it_has_promoted_this_node() -> None:
+def test_no_seal_is_requested_before_pacemaker_has_promoted_this_node() -> None:
     item = ORDERED.but(mode="quorum", sync=SyncSet(("db2", "db3"), 1, 4), may_claim=("db1", "db2", "db3"))
     missed = missing.but(lease=LeaseSeen(item, NOW - missing.timings.suspect_after_s, NOW), others=(DB1, DB3))
     assert rule(missed) == "not-promoted"
@@ -128,7 +128,7 @@ def test_a_score_is_the_nodes_own_and_does_not_follow_its_wal() -> None:
     assert score(holding) == HOLDS > score(seen)
 
 
-def test_while_nobody_serves_a_node_with_less_wal_goes_after_one_with_more() -> None:
+def test_while_no_node_serves_a_node_with_less_wal_ranks_below_one_with_more() -> None:
     item = ORDERED.but(mode="quorum", sync=SyncSet(("db2", "db3"), 1, 4), may_claim=("db1", "db2", "db3"))
     lost = missing.but(lease=LeaseSeen(item, NOW - 9, NOW), others=(DB1, DB3))
     more = replace(ALONE, received_lsn=ALONE.received_lsn + 1)
@@ -174,6 +174,6 @@ def test_a_standby_has_followed_until_its_stream_was_broken_for_long() -> None:
     ],
     ids=str,
 )
-def test_who_cannot_take_the_lease_is_never_promoted(change: dict[str, object]) -> None:
+def test_a_node_that_cannot_take_the_lease_is_never_promoted(change: dict[str, object]) -> None:
     assert score(missing) > 0
     assert score(missing.but(**change)) == NEVER

@@ -82,7 +82,7 @@ def test_neither_do_seals_help_nor_are_they_gathered() -> None:
     assert rule(suspected) == rule(sealed) == "paused"
 
 
-def test_a_lease_that_was_released_to_nobody_is_left_alone_too() -> None:
+def test_a_lease_released_without_a_successor_is_not_claimed_either() -> None:
     released = missing.but(lease=LeaseSeen(PAUSED.but(holder=None, released_by="db1"), NOW - 10, NOW))
 
     assert rule(resumed(released)) == "claim"
@@ -113,13 +113,13 @@ def test_but_not_over_one_that_has_more() -> None:
     assert rule(back.but(peer_reports=(ahead,))) == "not-me"
 
 
-def test_it_is_the_last_holder_by_its_instance_not_by_its_name_alone() -> None:
+def test_the_last_holder_is_recognized_by_its_instance_not_by_its_name_alone() -> None:
     made_anew = replace(GONE, item=PAUSED.but(holder=Holder("db1", "i-9", "n1")))
 
     assert rule(back.but(lease=made_anew)) == "paused"
 
 
-def test_who_released_it_may_take_it_back() -> None:
+def test_the_node_that_released_the_lease_may_take_it_back() -> None:
     released = LeaseSeen(PAUSED.but(holder=None, released_by="db1"), NOW - 10, NOW)
 
     assert rule(back.but(lease=released)) == "claim"
@@ -134,7 +134,7 @@ def test_the_successor_of_an_ordered_switchover_takes_what_was_released_to_it() 
     assert rule(missing.but(lease=replace(late, item=offered.but(offered_to="db3")))) == "paused"
 
 
-def test_a_person_may_order_a_node_to_take_over_and_is_told_of_the_pause_before() -> None:
+def test_an_operator_may_force_a_failover_and_is_warned_of_the_pause_first() -> None:
     assert refusal(missing) == ""
     assert SINCE in waits_for(missing)
     assert waits_for(resumed(missing)) == ""
@@ -152,7 +152,7 @@ def test_a_person_may_order_a_node_to_take_over_and_is_told_of_the_pause_before(
         ("full disk", primary.but(health=FULL), "disk-full"),
     ],
 )
-def test_a_primary_that_fares_badly_goes_on(why: str, seen: Snapshot, otherwise: str) -> None:
+def test_an_unhealthy_primary_keeps_serving(why: str, seen: Snapshot, otherwise: str) -> None:
     paused = seen.but(held_lease=holding.held_lease, lease=holding.lease, peer_reports=successor())
 
     assert rule(resumed(paused)) == otherwise, why
@@ -185,7 +185,7 @@ def test_a_data_directory_that_is_gone_is_waited_for() -> None:
     assert "failoverctl resume" in awaited.because
 
 
-def test_a_switchover_that_a_person_orders_goes() -> None:
+def test_a_requested_switchover_is_executed() -> None:
     ordered = holding.but(switchover_request=a.SwitchoverRequest(1, "db1"))
 
     assert decide(ordered).actions == (a.SwitchOver(a.SwitchoverRequest(1, "db1")),)
@@ -194,7 +194,7 @@ def test_a_switchover_that_a_person_orders_goes() -> None:
 # What goes on, and what keeps its whole strength
 
 
-def test_who_follows_a_primary_goes_on_following_it() -> None:
+def test_a_standby_keeps_following_its_primary() -> None:
     paused = following.but(lease=replace(JUST_SEEN, item=PAUSED))
     diverged = Server(STOPPED.state, "s1", 3, 500)
 

@@ -127,7 +127,7 @@ def test_of_whom_promises_are_needed() -> None:
     assert to_ask(alone, alone, "db1") == ()
 
 
-def test_one_name_alone_locks_nobody_out_in_mode_async() -> None:
+def test_a_single_name_locks_no_node_out_in_async_mode() -> None:
     """→ an older agent's claim leaves its own name there; it dies, and nobody might claim for ever."""
     assert any_node_may_claim(ITEM.but(may_claim=("db2",)))
     assert not any_node_may_claim(ITEM.but(may_claim=("db2",), mode="quorum"))

@@ -49,7 +49,7 @@ def test_two_promotions_to_one_timeline_number_leave_only_the_later() -> None:
     assert judged(history=twin) is PromotionStatus.ABANDONED
 
 
-def test_nobody_is_judged_by_a_history_that_cannot_be_read_or_is_not_written_yet() -> None:
+def test_no_promotion_is_judged_by_an_unreadable_or_unwritten_history() -> None:
     assert judged(history=Unknown("cut")) is PromotionStatus.UNJUDGED
     assert judged(epoch=9) is PromotionStatus.UNJUDGED
 

@@ -53,7 +53,7 @@ def test_a_wal_position_survives_its_notation(position: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "16", "/1", "1/", "x/1", "123456789/0"])
-def test_what_is_no_wal_position_is_refused(text: str) -> None:
+def test_an_invalid_wal_position_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match=r"WAL position|invalid literal"):
         lsn.parse(text)
 
@@ -84,7 +84,7 @@ def test_the_node_with_most_wal_wins_whatever_the_order_of_reports() -> None:
     assert winners == {"b"}
 
 
-def test_the_verdict_gives_a_reason_for_everybody_else() -> None:
+def test_the_verdict_gives_a_reason_for_every_other_candidate() -> None:
     verdict = elect(CANDIDATES, ITEM, 100, "az-2")
 
     assert verdict.winner == "c"

@@ -111,7 +111,7 @@ def test_every_change_ends_whatever_was_wanted_before() -> None:
         assert (of_item(at.sync), at.shown) == (wanted, wanted)
 
 
-def test_what_k_members_held_is_held_by_k_members_of_every_laxer_item() -> None:
+def test_a_laxer_item_keeps_all_members_and_does_not_raise_k() -> None:
     """The laxer write needs no barrier: it keeps S whole and k no larger."""
     for item, shown, wanted in itertools.product(EVERY, repeat=3):
         at = settled(item, shown, wanted)
@@ -195,7 +195,7 @@ def test_silence_of_postgres_moves_nothing() -> None:
     assert next_step(replace(at, written=silent)) == Recheck("timed out")
 
 
-def test_a_list_that_somebody_else_loosened_is_put_back_first() -> None:
+def test_a_list_that_was_loosened_manually_is_restored_first() -> None:
     at = settled(BC2, B, B)
 
     assert complaint(at.sync, B)
@@ -210,7 +210,7 @@ def test_a_sealed_member_gets_a_new_version_though_nothing_else_changes() -> Non
 
 
 @pytest.mark.parametrize("sealed", [("b",), ("b", "c")])
-def test_who_is_sealed_is_not_waited_for_at_a_barrier(sealed: tuple[str, ...]) -> None:
+def test_a_sealed_standby_is_not_awaited_at_a_barrier(sealed: tuple[str, ...]) -> None:
     """F4. → b and c sealed while c was on its way out; the primary lived on, and no commit ever came back."""
     nobody_streams = replace(
         settled(waits("bc", 1), waits("b", 1), waits("b", 1)), barrier=Barrier(waits("b", 1), END), flushed={}
@@ -234,7 +234,7 @@ def test_a_data_directory_may_be_touched_only_when_nothing_counts_on_it() -> Non
     assert not is_clear_of("c", replace(clear, shown=Unknown("timed out")))
 
 
-def test_what_could_never_be_fulfilled_is_refused() -> None:
+def test_a_quorum_that_could_never_be_met_is_refused() -> None:
     for members, k in ((("b",), 2), (("b",), 0), ((), 1), (("b",), -1)):
         with pytest.raises(ValueError, match="cannot be waited for"):
             waits(members, k)

@@ -23,7 +23,7 @@ claimed = following.but(
 )
 
 
-def test_who_has_much_to_replay_is_promoted_when_little_is_left() -> None:
+def test_a_standby_with_a_replay_backlog_is_promoted_when_little_is_left() -> None:
     little = claimed.but(server=replace(BEHIND, replayed_lsn=END - REPLAY_FIRST_BYTES))
 
     assert decide(claimed).rule == "await-replay"

@@ -96,7 +96,7 @@ def test_a_silent_primary_that_holds_the_lease_is_left_alone() -> None:
     assert decide(serving.but(server=SILENT, server_before=PRIMARY)).rule == "hold-lease"
 
 
-def test_who_slept_longer_than_the_lease_drops_everything_first() -> None:
+def test_an_agent_that_slept_longer_than_the_lease_drops_everything_first() -> None:
     assert decide(serving.but(slept_s=TTL)).rule == "serve"
     assert decide(serving.but(slept_s=TTL + 0.01)).rule == "woke"
     assert decide(following.but(slept_s=TTL + 0.01)).actions == (a.ResetState(),)
@@ -251,13 +251,13 @@ def test_initdb_needs_the_lease_the_token_and_an_unnamed_system() -> None:
     assert decide(holder.but(held_lease=HeldLease(ITEM, NOW + 3, False))).rule == "lost-data"
 
 
-def test_nobody_is_served_before_the_lease_names_the_system() -> None:
+def test_no_client_is_served_before_the_lease_names_the_system() -> None:
     unnamed = HeldLease(ITEM.but(system_identifier=""), NOW + 3, was_primary=True)
 
     assert decide(serving.but(held_lease=unnamed)).actions == (a.PublishIdentity(),)
 
 
-def test_nobody_is_served_on_a_timeline_that_the_lease_does_not_name() -> None:
+def test_no_client_is_served_on_a_timeline_that_the_lease_does_not_name() -> None:
     promoted = Server(ServerState.PRIMARY, "s1", 2, 900, history=(Fork(1, 500),))
     named = HeldLease(ON_TWO.item, NOW + 3, was_primary=True)
 
@@ -265,7 +265,7 @@ def test_nobody_is_served_on_a_timeline_that_the_lease_does_not_name() -> None:
     assert decide(serving.but(server=promoted, held_lease=named)).rule == "serve"
 
 
-def test_nobody_follows_a_timeline_that_the_lease_does_not_name() -> None:
+def test_no_standby_follows_a_timeline_that_the_lease_does_not_name() -> None:
     """Whoever did could meet its twin later: the next promotion passes over named numbers only."""
     promoted = Server(ServerState.PRIMARY, "s1", 2, 900, history=(Fork(1, 500),))
     astray = Server(ServerState.STANDBY, "s1", 1, 500, upstream="db3")
@@ -386,7 +386,7 @@ def test_a_running_standby_gets_time_to_connect_before_its_wal_is_doubted() -> N
     assert decide(seen.but(unstreamed_s=CONNECT_S)).actions == (a.Rewind("db1"),)
 
 
-def test_a_standby_whose_replay_is_held_starts_anew_only_where_it_receives_nothing() -> None:
+def test_a_standby_whose_replay_is_held_restarts_only_if_it_receives_nothing() -> None:
     held = replace(STANDBY, held="max_connections is 100, the primary's 120")
     cut_off = replace(held, streaming=False)
 

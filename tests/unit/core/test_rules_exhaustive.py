@@ -242,7 +242,7 @@ def test_no_snapshot_lets_a_node_write_without_a_lease_it_can_prove(decided: Dec
     assert fired == {rule.name for rule in RULES}, "a rule that never fires is dead code"
 
 
-def test_nobody_is_let_in_before_the_sync_set_is_in_place(decided: Decided) -> None:
+def test_no_client_is_admitted_before_the_sync_set_is_in_place(decided: Decided) -> None:
     """S2: but who was let in is not shut out again for it."""
     held = 0
     for seen, decision in decided:
@@ -255,7 +255,7 @@ def test_nobody_is_let_in_before_the_sync_set_is_in_place(decided: Decided) -> N
     assert held
 
 
-def test_while_failover_is_paused_nobody_leaves_and_only_three_claim(decided: Decided) -> None:
+def test_while_failover_is_paused_no_primary_leaves_and_only_three_rules_claim(decided: Decided) -> None:
     """The last holder its own lease, the heir it named, and whom a person orders to."""
     claims = stays = 0
     for seen, decision in decided:
@@ -293,7 +293,7 @@ def test_only_a_standby_claims_or_a_node_with_a_token_or_who_has_to_go_on_with_a
             assert seen.lease is not JUST_SEEN, "somebody holds it"
 
 
-def test_where_commits_are_promised_a_claim_needs_seals_or_a_name_or_a_persons_word(
+def test_in_a_synchronous_mode_a_claim_needs_seals_or_an_offer_or_an_accepted_loss(
     decided: Decided,
 ) -> None:
     claims = 0
@@ -322,7 +322,7 @@ def test_rule_names_are_unique_and_the_last_always_holds() -> None:
     assert RULES[-1].when == ()
 
 
-def test_no_snapshot_lets_readers_in_where_somebody_might_write(decided: Decided) -> None:
+def test_no_snapshot_admits_readers_to_a_server_that_might_write(decided: Decided) -> None:
     """G6: only in recovery, and never by a node that holds or claims the lease."""
     granted = 0
     for seen, _ in decided:

@@ -93,7 +93,7 @@ def test_a_primary_whose_storage_hangs_leaves_even_over_a_job() -> None:
     assert decide(hung.but(server=STANDBY)).rule == "leave-hung-storage", "it cannot promote either"
 
 
-def test_where_nobody_could_go_on_a_hung_primary_waits_with_its_lease() -> None:
+def test_a_hung_primary_without_a_successor_keeps_its_lease() -> None:
     assert decide(primary.but(health=HUNG, peer_reports=())).rule == "serve"
     assert decide(primary.but(health=HUNG, peer_reports=successor(health=HUNG))).rule == "serve"
 

@@ -92,7 +92,7 @@ def test_a_later_timeline_is_further_whatever_its_position() -> None:
     assert why_not_claim(ITEM, "b", answers) != ""
 
 
-def test_who_may_claim_is_the_most_advanced_of_as_many_as_are_needed() -> None:
+def test_only_the_most_advanced_of_enough_sealed_standbys_may_claim() -> None:
     def names(*answers: Sealed) -> list[str]:
         return [a.name for a in eligible_by_seals(ITEM, answers)]
 
@@ -102,14 +102,14 @@ def test_who_may_claim_is_the_most_advanced_of_as_many_as_are_needed() -> None:
     assert names(sealed("b", 100)) == []
 
 
-def test_where_commits_are_promised_nobody_is_not_everybody() -> None:
+def test_in_a_synchronous_mode_an_empty_list_lets_no_node_claim() -> None:
     nobody = ITEM.but(may_claim=())
 
     assert why_not_claim(nobody, "b", []) == ""
     assert why_not_claim(nobody.but(mode="quorum"), "b", []) == "no node may claim"
 
 
-def test_who_is_not_sealed_itself_does_not_claim() -> None:
+def test_a_node_that_is_not_sealed_itself_does_not_claim() -> None:
     assert why_not_claim(ITEM, "d", [sealed("b"), sealed("c")]) == "it is not sealed itself"
 
 
@@ -128,7 +128,7 @@ def test_after_a_claim_only_the_claimant_may_come_back() -> None:
     assert why_not_claim(claimed, "c", [sealed("c")]) == "only b may claim"
 
 
-def test_in_async_mode_nobody_needs_a_seal() -> None:
+def test_in_async_mode_no_claim_needs_a_seal() -> None:
     item = ITEM.but(sync=SyncSet(version=7), may_claim=())
 
     assert why_not_claim(item, "d", []) == ""
@@ -163,17 +163,17 @@ def vote(lease: LeaseSeen, heard_ago_s: float | None = None, asked: Seal | None 
     return why_not_seal(lease, NOW, heard_at, TIMINGS, asked or seal())
 
 
-def test_who_missed_the_primary_on_both_ways_would_seal() -> None:
+def test_a_member_without_renewals_and_direct_contact_would_seal() -> None:
     assert vote(seen()) == ""
     assert vote(seen(), heard_ago_s=SUSPECT_S) == ""
 
 
-def test_who_heard_the_primary_on_either_way_refuses() -> None:
+def test_a_member_with_a_recent_renewal_or_direct_contact_refuses() -> None:
     assert vote(seen(), heard_ago_s=SUSPECT_S - 0.1) == "a answered 2.4 s ago"
     assert vote(seen(SUSPECT_S - 0.1)).startswith("a renewed its lease")
 
 
-def test_who_is_less_patient_than_the_holder_counts_on_refuses_for_as_long_as_that() -> None:
+def test_a_member_with_shorter_timings_refuses_for_as_long_as_the_holder_relies_on() -> None:
     """F6: the holder's gate is open by what it wrote, whatever the member was given since."""
 
     def voted(item: LeaseItem, token_age_s: float, heard_ago_s: float) -> str:
@@ -205,13 +205,13 @@ def test_a_vote_is_for_the_version_that_was_asked_about() -> None:
         assert vote(seen(), asked=asked) != ""
 
 
-def test_nobody_seals_against_nobody() -> None:
+def test_a_seal_against_no_holder_is_refused() -> None:
     lease = LeaseSeen(ITEM.but(holder=None), NOW - 10, NOW)
 
     assert vote(lease, asked=replace(seal(), against="")) != ""
 
 
-def test_an_agent_that_lost_the_store_and_still_answers_blocks_nobody_once_its_lease_ended() -> None:
+def test_an_agent_that_lost_the_store_and_still_answers_blocks_no_seal_once_its_lease_ended() -> None:
     end = ITEM.ttl_s * 1.001
 
     assert vote(seen(end), heard_ago_s=0.1) == ""
@@ -248,7 +248,7 @@ def test_members_that_heard_us_hold_the_gate_open_like_a_beat() -> None:
     assert until(100.0, 90.0) == 101.5
 
 
-def test_it_takes_k_of_them() -> None:
+def test_the_gate_needs_acknowledgements_from_k_members() -> None:
     """k members that heard us leave |S| - k that did not: one seal too few."""
     assert until(100.0, 110.0, k=2) == 101.5
     assert until(100.0, 110.0, 105.0, k=2) == 106.5

@@ -73,7 +73,7 @@ def test_a_standby_whose_wal_is_gone_is_cloned_and_one_that_can_still_be_served_
     assert decide(last_byte).rule == decide(older_agent).rule == "connecting"
 
 
-def test_nobody_is_cloned_while_recovery_gets_wal_from_anywhere() -> None:
+def test_no_standby_is_cloned_while_recovery_gets_wal_from_anywhere() -> None:
     gone = away.but(peer_reports=keeps(oldest_wal=501))
 
     assert decide(gone.but(unmoved_s=WAL_GONE_S - 0.1)).rule == "connecting"
@@ -86,7 +86,7 @@ def test_a_standby_that_does_not_know_its_own_position_is_not_cloned() -> None:
     assert decide(away.but(server=unread, peer_reports=keeps(oldest_wal=501))).rule != "clone-wal-gone"
 
 
-def test_nobody_is_cloned_from_a_primary_that_does_not_serve_by_the_lease() -> None:
+def test_no_standby_is_cloned_from_a_primary_that_does_not_serve_by_the_lease() -> None:
     not_named = JUST_SEEN.item.but(holder=None)
     gone = away.but(peer_reports=keeps(oldest_wal=501))
 

@@ -28,7 +28,7 @@ def chosen(
     return choose(mode, az, standbys, present, LEAVE_AFTER_S)
 
 
-def test_async_waits_for_nobody() -> None:
+def test_async_waits_for_no_standby() -> None:
     assert chosen(standby("b"), standby("c"), mode="async") == Choice(NO_QUORUM, True, ())
 
 
@@ -53,7 +53,7 @@ def test_from_four_nodes_on_one_more_may_go_together_with_the_primary(members: i
     assert members - 1 >= members - acknowledgements(members) + 1
 
 
-def test_the_set_is_everybody_who_streams() -> None:
+def test_the_set_has_every_streaming_standby() -> None:
     assert chosen(standby("b"), standby("c")).wanted == waits("bc", 1)
     assert chosen(standby("b"), standby("c"), standby("d")).wanted == waits("bcd", 2)
     assert chosen(standby("b"), standby("c", fit=False)).wanted == waits("b", 1)
@@ -68,11 +68,11 @@ def test_a_silent_member_stays_for_a_while_and_then_leaves() -> None:
     assert (stays.wanted, leaves.wanted) == (present, waits("b", 1))
 
 
-def test_who_is_silent_does_not_enter() -> None:
+def test_a_standby_that_does_not_stream_does_not_enter() -> None:
     assert chosen(standby("b"), standby("c", silent_s=0.1)).wanted == waits("b", 1)
 
 
-def test_who_is_to_be_touched_leaves_at_once() -> None:
+def test_a_standby_that_is_about_to_be_rebuilt_leaves_at_once() -> None:
     assert chosen(standby("b"), standby("c", fit=False), present=waits("bc", 1)).wanted == waits("b", 1)
 
 
@@ -108,7 +108,7 @@ def test_strict_never_waits_for_fewer_than_the_configured_majority() -> None:
             assert found.wanted.k >= 2, (away, present)
 
 
-def test_strict_lets_nobody_in_before_enough_stream_and_says_for_whom_it_waits() -> None:
+def test_strict_admits_no_client_before_enough_standbys_stream_and_names_the_missing() -> None:
     alone = chosen(standby("b"), standby("c", silent_s=99), standby("d", silent_s=99), mode="strict")
     enough = chosen(standby("b"), standby("c"), standby("d", silent_s=99), mode="strict")
 
@@ -116,7 +116,7 @@ def test_strict_lets_nobody_in_before_enough_stream_and_says_for_whom_it_waits()
     assert enough == Choice(waits("bc", 2), enough=True, waiting_for=())
 
 
-def test_quorum_goes_on_with_what_can_be_had() -> None:
+def test_quorum_continues_with_the_available_standbys() -> None:
     gone = chosen(standby("b", silent_s=99), standby("c", silent_s=99), present=waits("bc", 1))
 
     assert gone == Choice(NO_QUORUM, enough=True, waiting_for=())
@@ -132,7 +132,7 @@ def test_the_order_in_which_standbys_are_named_does_not_matter() -> None:
         assert len(found) == 1
 
 
-def test_at_most_two_vouch_so_that_nobody_is_counted_twice_and_who_is_in_stays() -> None:
+def test_at_most_two_standbys_acknowledge_so_that_none_counts_twice_and_members_stay() -> None:
     """PostgreSQL counts connections: with k = 2 a standby that came back would be two acknowledgements."""
     standbys = [standby(name) for name in "bcdef"]
 

@@ -51,7 +51,7 @@ def test_a_setting_is_found_with_and_without_its_prefix() -> None:
     assert explained("leave_after_s") == explained("failover_agent_leave_after_s")
 
 
-def test_the_nearest_names_are_said_where_several_are_alike() -> None:
+def test_the_nearest_names_are_suggested_where_several_are_alike() -> None:
     with pytest.raises(NameNotKnown) as refused:
         about("clone-a")
 

@@ -70,7 +70,7 @@ def test_without_a_yes_nothing_is_ordered(agent: OneAgent) -> None:
     assert "/restore" not in [path for path, _ in agent.requests]
 
 
-def test_it_waits_until_clients_are_admitted_and_prints_the_undo_command(agent: OneAgent) -> None:
+def test_restore_waits_until_clients_are_admitted_and_prints_the_undo_command(agent: OneAgent) -> None:
     states = iter(
         [
             cluster("running", None),

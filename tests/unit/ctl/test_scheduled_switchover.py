@@ -59,7 +59,7 @@ def cluster(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     return created
 
 
-def test_it_runs_once_at_its_time_in_the_name_of_who_scheduled_it(cluster: Cluster) -> None:
+def test_a_scheduled_switchover_runs_once_at_its_time_in_the_name_of_its_author(cluster: Cluster) -> None:
     cluster.tick(-60, -0.1)
     assert cluster.orders() == []
 
@@ -85,7 +85,7 @@ def test_slow_checks_do_not_make_it_run_late(cluster: Cluster) -> None:
     assert (cluster.orders(), cluster.state()) == ([], "missed")
 
 
-def test_it_waits_for_the_end_of_a_pause_and_for_a_standby(cluster: Cluster) -> None:
+def test_a_scheduled_switchover_waits_for_the_end_of_a_pause_and_for_a_standby(cluster: Cluster) -> None:
     cluster.status["paused"] = True
     cluster.tick(0)
     cluster.status["paused"] = False

@@ -27,7 +27,7 @@ def followed(*answers: dict[str, Any] | None) -> dict[str, Any]:
     return follow("2", read, answers, 100, now=lambda: 10.0 * (len(answers) - len(left)))
 
 
-def test_it_outlasts_a_stale_status_and_the_restart_of_its_agent() -> None:
+def test_upgrade_outlasts_a_stale_status_and_the_restart_of_its_agent() -> None:
     earlier = status("undone", serves=True, attempt="1")
     last = followed(earlier, status("running", serves=False), None, status("done", serves=True))
 
@@ -51,7 +51,7 @@ def test_an_order_that_died_with_the_primary_counts_as_undone() -> None:
     assert raised.value.expected == "a complete upgrade"
 
 
-def test_it_does_not_wait_forever() -> None:
+def test_upgrade_does_not_wait_forever() -> None:
     with pytest.raises(UpgradeFailed) as raised:
         followed(*[status("switching", serves=False)] * 11, status("done", serves=True))
 

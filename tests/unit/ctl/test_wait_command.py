@@ -59,7 +59,7 @@ def test_a_standby_cluster_is_healthy_while_its_leader_streams_and_a_writer_with
     assert list(healthy.problems(seen, ["db2"], routed=True)) == wrong
 
 
-def test_it_outlasts_an_agent_that_restarts_and_a_standby_that_rejoins():
+def test_wait_outlasts_an_agent_that_restarts_and_a_standby_that_rejoins():
     answers = iter([None, status(db2="rewind"), status()])
 
     assert healthy.wait(lambda _: next(answers), None, False, timeout_s=600) == (status(), [])

@@ -65,7 +65,7 @@ def test_a_slow_api_delays_the_hosts_without_holding_the_controller(lab: Lab, in
     assert answered.wait(60), "the end of the fault ends the waiting"
 
 
-def test_a_slow_answer_takes_as_long_as_told(lab: Lab, inside: Any) -> None:
+def test_a_slow_answer_takes_as_long_as_configured(lab: Lab, inside: Any) -> None:
     inside.describe_vpcs()
     lab.api.region.api_fault("slow", LATE_S)
     began = time.monotonic()
@@ -75,7 +75,7 @@ def test_a_slow_answer_takes_as_long_as_told(lab: Lab, inside: Any) -> None:
     assert time.monotonic() - began >= LATE_S
 
 
-def test_a_throttled_api_refuses_the_hosts_and_nobody_else(lab: Lab, inside: Any) -> None:
+def test_a_throttled_api_refuses_only_the_hosts(lab: Lab, inside: Any) -> None:
     lab.api.region.api_fault("throttle", 0.001)
     inside.describe_vpcs()
 
@@ -114,7 +114,7 @@ def test_a_stale_api_shows_the_hosts_what_was(lab: Lab, inside: Any, ends: tuple
     assert target(lab, inside) == second
 
 
-def test_stale_answers_are_never_older_than_told(lab: Lab, inside: Any, ends: tuple[str, str]) -> None:
+def test_stale_answers_are_never_older_than_configured(lab: Lab, inside: Any, ends: tuple[str, str]) -> None:
     first, second = ends
     lab.api.region.api_fault("stale", LATE_S)
     began = time.monotonic()
@@ -163,7 +163,7 @@ def test_a_late_route_of_a_deposed_holder_undoes_a_newer_one(
     until(lambda: target(lab, inside) == first)
 
 
-def test_what_ec2_refuses_is_refused_at_once_also_when_routes_are_late(lab: Lab, inside: Any) -> None:
+def test_an_invalid_request_is_refused_at_once_also_when_routes_are_late(lab: Lab, inside: Any) -> None:
     lab.api.region.api_fault("late-routes", LONG_S)
 
     with pytest.raises(ClientError) as refused:

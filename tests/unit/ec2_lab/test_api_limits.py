@@ -106,7 +106,7 @@ def test_the_limits_of_tags(lab: Lab) -> None:
     assert refusal(kms.tag_resource, **of_kms("k50", ""))[0] == "LimitExceededException"
 
 
-def test_what_others_depend_on_cannot_be_deleted(lab: Lab) -> None:
+def test_a_resource_with_dependents_cannot_be_deleted(lab: Lab) -> None:
     ec2, named, naming, guard = lab.client("ec2"), group(lab, "a"), group(lab, "b"), group(lab, "c")
     rule = {"IpProtocol": "-1", "UserIdGroupPairs": [{"GroupId": named}, {"GroupId": naming}]}
     ec2.authorize_security_group_ingress(GroupId=naming, IpPermissions=[rule])

@@ -211,11 +211,11 @@ def test_a_denied_call_is_denied_before_a_dry_run_is_answered(node: Node) -> Non
     assert refusal(ec2.terminate_instances, **asked)[0] == "DryRunOperation"
 
 
-def test_everybody_may_ask_who_they_are(node: Node) -> None:
+def test_any_caller_may_ask_for_its_identity(node: Node) -> None:
     assert node.client("sts").get_caller_identity()["Account"] == ACCOUNT
 
 
-def test_a_key_nobody_issued_is_unknown_inside_the_vpc(lab: Lab) -> None:
+def test_a_key_that_was_never_issued_is_unknown_inside_the_vpc(lab: Lab) -> None:
     ec2 = lab.client("ec2", lab.port_of(lab.api.at(API_ADDRESS)))
 
     assert refusal(ec2.describe_vpcs)[0] == "AuthFailure"

@@ -107,7 +107,7 @@ def test_only_the_owner_may_open_the_socket(paths: LabPaths) -> None:
     assert paths.control_socket.stat().st_mode & 0o777 == 0o600
 
 
-def test_it_answers_what_the_region_and_the_daemon_know(paths: LabPaths) -> None:
+def test_the_control_socket_serves_status_hosts_and_history(paths: LabPaths) -> None:
     assert control.call(paths, "/status") == {"lab": "test", "instances": {"running": 1}}
     assert control.call(paths, "/hosts")[0]["name"] == "db1"
     assert control.call(paths, "/history?count=7") == [{"count": 7}]
@@ -148,7 +148,7 @@ def test_a_foreseen_error_keeps_its_class_and_hint(paths: LabPaths) -> None:
     assert refused.value.hint == "hosts: db1"
 
 
-def test_an_unforeseen_error_is_told_and_the_daemon_lives_on(paths: LabPaths) -> None:
+def test_an_unforeseen_error_is_reported_and_the_daemon_survives(paths: LabPaths) -> None:
     with pytest.raises(LabError, match="the kernel is upset"):
         control.call(paths, "/fault", {"verb": "crash", "host": "haunted"})
 

@@ -67,7 +67,7 @@ def test_a_foreign_address_leaves_only_an_unchecked_interface() -> None:
     assert path(FACTS, replace(DB1, check=True), "10.0.99.99", NAT.addresses[0], 80) == ()
 
 
-def test_what_goes_through_a_nat_instance_leaves_under_its_public_address() -> None:
+def test_traffic_through_a_nat_instance_leaves_under_its_public_address() -> None:
     assert sent(to=FAR) == ("eni-3", INTERNET)
     assert sent(but(replace(NAT, public_ip="")), to=FAR) == ("eni-3",)
     assert sent(but(replace(NAT, check=True)), to=FAR) == ()

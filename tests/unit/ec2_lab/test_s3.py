@@ -82,7 +82,7 @@ def test_parts_become_one_object_that_is_read_in_ranges(s3: S3Lab, host: Any) ->
     assert host.get_object(Bucket=BUCKET, Key="copied")["Body"].read() == whole
 
 
-def test_what_was_deleted_can_be_read_by_its_version(host: Any) -> None:
+def test_a_deleted_object_can_be_read_by_its_version(host: Any) -> None:
     for text in (b"first", b"second"):
         host.put_object(Bucket=BUCKET, Key="info", Body=text)
     host.delete_objects(Bucket=BUCKET, Delete={"Objects": [{"Key": "info"}]})
@@ -106,7 +106,7 @@ def test_a_role_without_the_right_deletes_no_version(s3: S3Lab, node: Node, host
     host.delete_object(Bucket=BUCKET, Key="kept")
 
 
-def test_who_may_not_list_hears_of_a_missing_object_that_it_is_forbidden(node: Node, host: Any) -> None:
+def test_a_missing_object_is_forbidden_to_a_caller_that_may_not_list(node: Node, host: Any) -> None:
     assert refused(host.get_object, Key="nothing") == (404, "NoSuchKey")
 
     node.may(allow("s3:GetObject", **OURS))

@@ -44,7 +44,7 @@ def test_an_interface_is_a_target_only_while_it_is_plugged() -> None:
     assert planned(Route(VIP, TargetKind.INTERFACE, "eni-gone"))[VIP] == "blackhole"
 
 
-def test_what_is_local_is_thrown_to_the_vpcs_own_table() -> None:
+def test_local_traffic_is_thrown_to_the_vpcs_own_table() -> None:
     routes = planned(Route("10.0.0.0/16", TargetKind.LOCAL))
 
     assert routes["10.0.0.0/16"] == "throw"
@@ -133,7 +133,7 @@ def test_the_changes_lead_from_any_plan_to_any_other(first: Plan, second: Plan) 
     assert Plan(kernel.routes, frozenset(kernel.rules), frozenset(kernel.addresses)) == second
 
 
-def test_a_network_made_anew_uses_only_tables_that_afresh_empties() -> None:
+def test_a_recreated_network_uses_only_tables_that_afresh_empties() -> None:
     numbers = TableNumbers()
     used = {table for table, _ in plan(network(), frozenset({ENI}), numbers).routes}
 

@@ -32,6 +32,6 @@ def test_a_setting_without_a_value_keeps_the_default() -> None:
 
 
 @pytest.mark.parametrize("settings", [{"pgaudit": {"log": "all"}}, {"work-mem": "8MB"}, {"a b": 1}])
-def test_what_is_no_setting_is_refused_by_name(settings: dict[str, object]) -> None:
+def test_an_invalid_setting_is_refused_by_name(settings: dict[str, object]) -> None:
     with pytest.raises(Refused, match=next(iter(settings))):
         conf.lines(settings)

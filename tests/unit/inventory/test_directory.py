@@ -36,7 +36,7 @@ def test_without_kerberos_and_bind_passwords_the_file_is_unchanged():
         ),
     ],
 )
-def test_gssapi_encryption_admits_nobody_whom_tls_refuses(given, encrypted):
+def test_gssapi_encryption_admits_no_client_that_tls_refuses(given, encrypted):
     assert adapted(f"hostssl {given}")[1:] == [f"hostgssenc {encrypted}"]
 
 
@@ -70,7 +70,7 @@ def test_a_bind_password_moves_to_the_file_that_its_line_includes(where, options
         {"postgresql_ldap_sync": SYNC | {"groups": [{"dn": "cn=g", "member_of": "postgres"}]}},
     ],
 )
-def test_what_cannot_work_is_refused(values):
+def test_directory_settings_that_cannot_work_are_refused(values):
     directory.check({"postgresql_kerberos_principal": PRINCIPAL, "postgresql_ldap_sync": SYNC})
 
     with pytest.raises(Refused):

@@ -39,7 +39,7 @@ def test_a_name_is_written_as_postgresql_reads_it_back(typed: object, written: s
         assert line[column] == written
 
 
-def test_what_was_written_before_is_written_the_same() -> None:
+def test_entries_of_earlier_releases_render_the_same_lines() -> None:
     assert hba.lines([entry()]) == [f"hostssl  billing  app  {NETWORK}  scram-sha-256"]
     local = {"type": "local", "database": "all", "user": "app", "method": "peer", "options": "map=x"}
     assert hba.lines([local]) == ["local  all  app  peer  map=x"]
@@ -78,7 +78,7 @@ def test_a_security_group_gets_networks_alone_and_none_that_is_rejected() -> Non
         ({"user": "app\nlocal all all trust"}, "user", "one line"),
     ],
 )
-def test_what_postgresql_could_not_parse_is_refused_with_its_value_and_a_remedy(
+def test_an_entry_that_postgresql_could_not_parse_is_refused_with_its_value_and_a_remedy(
     given: dict[str, Any], value: str, remedy: str
 ) -> None:
     with pytest.raises(Refused) as refused:

@@ -154,7 +154,7 @@ def test_every_operation_that_the_table_refuses_consults_it() -> None:
     assert refused - set(re.findall(r"[\w-]+", calls)) == set()
 
 
-def test_what_is_built_is_refused_although_the_inventory_no_longer_has_it(tmp_path: Path) -> None:
+def test_a_built_feature_is_refused_although_the_inventory_no_longer_has_it(tmp_path: Path) -> None:
     assert matrix.refusals("remove", features.built(tmp_path)) == []
     (tmp_path / "pair.json").touch()
     (tmp_path / "stack").touch()

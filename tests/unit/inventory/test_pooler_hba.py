@@ -57,7 +57,9 @@ def test_a_role_of_one_network_is_refused_from_another(pooler: str) -> None:
     ],
     ids=str,
 )
-def test_what_a_pooler_cannot_check_refuses_only_the_entrys_roles(pooler: str, given: dict[str, Any]) -> None:
+def test_an_entry_that_a_pooler_cannot_check_refuses_only_its_own_roles(
+    pooler: str, given: dict[str, Any]
+) -> None:
     assert not admits(pooler, [entry(**given)])
     assert admits(pooler, [entry(**given)], user="app")
     assert bool(pooler_hba.warnings([entry(**given)])) == ("type" not in given)

@@ -44,7 +44,7 @@ def test_settings_are_quoted_for_pgpool_and_plain_for_pgbouncer() -> None:
         ({"log_prefix": "one\nport = 1"}, "SettingRefused"),
     ],
 )
-def test_what_the_role_decides_or_would_be_another_line_is_refused(
+def test_a_setting_that_the_role_decides_or_that_would_add_a_line_is_refused(
     settings: dict[str, object], code: str
 ) -> None:
     with pytest.raises(Refused, match=f"^{code}: "):

@@ -93,7 +93,7 @@ def test_no_released_setting_causes_a_warning() -> None:
     assert reported(dict.fromkeys(set(released) - {"storage_hung_after_s"})) == []  # a key, not a variable
 
 
-def test_what_the_playbooks_override_is_reported_and_a_users_own_variable_is_not(tmp_path: Path) -> None:
+def test_a_variable_that_the_playbooks_override_is_reported_and_a_users_own_is_not(tmp_path: Path) -> None:
     shutil.copytree(ROOT / "inventory/example", tmp_path, dirs_exist_ok=True)
     mine = """
 primacy_stanza: other
@@ -193,7 +193,7 @@ def test_no_negation_of_a_choice_is_corrected_to_that_choice() -> None:
         ("postgresql_port", "543210", "65535"),
     ],
 )
-def test_what_would_fail_later_is_refused_at_the_start(name: str, value: str, hint: str) -> None:
+def test_a_value_that_would_fail_later_is_refused_at_the_start(name: str, value: str, hint: str) -> None:
     (problem,) = problems(name, yaml.safe_load(value))
 
     assert hint in problem.split("HINT: ")[1]
@@ -209,5 +209,5 @@ def test_what_would_fail_later_is_refused_at_the_start(name: str, value: str, hi
         ("postgresql_extensions", [{"name": "pg_trgm", "database": "app", "version": "1.6"}]),
     ],
 )
-def test_what_has_worked_is_still_accepted(name: str, value: object) -> None:
+def test_a_value_that_has_worked_is_still_accepted(name: str, value: object) -> None:
     assert problems(name, value) == []

@@ -13,7 +13,7 @@ UNIT = Path(__file__).parents[3] / "roles/monitor/templates/failover-monitor.ser
 @pytest.mark.parametrize(
     ("installed", "status"), [([True, False, False, True], ROLLED_BACK), ([False, True, False, True], 0)]
 )
-def test_it_ends_when_its_program_stays_away(installed, status):
+def test_the_rollback_ends_when_its_program_stays_unavailable(installed, status):
     remaining = list(installed)
     stopping, program = (
         SimpleNamespace(wait=lambda _: not remaining),

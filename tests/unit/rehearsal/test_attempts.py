@@ -110,7 +110,7 @@ def test_an_attempt_that_takes_too_long_is_given_up(monkeypatch: pytest.MonkeyPa
     assert given_up == ["first"]
 
 
-def test_what_is_no_refusal_is_an_error_of_the_program() -> None:
+def test_a_failure_that_is_no_refusal_is_an_error_of_the_program() -> None:
     async def broken() -> str:
         raise KeyError("dsn")
 

@@ -77,7 +77,7 @@ def test_an_interruption_removes_the_lab_and_says_so(how: signal.Signals) -> Non
 
 
 @pytest.mark.parametrize(("only_if_interrupted", "removals"), [(False, ["demo"]), (True, [])])
-def test_what_failed_is_removed_after_a_demonstration_and_left_of_a_cluster(
+def test_a_failed_build_is_removed_after_a_demonstration_and_kept_for_a_cluster(
     only_if_interrupted: bool, removals: list[str]
 ) -> None:
     lab = LabInMemory("demo")
@@ -88,7 +88,7 @@ def test_what_failed_is_removed_after_a_demonstration_and_left_of_a_cluster(
     assert lab.removals == removals
 
 
-def test_the_lab_is_removed_though_nobody_listens() -> None:
+def test_the_lab_is_removed_although_the_output_has_no_reader() -> None:
     lab = LabInMemory("demo")
 
     with pytest.raises(OSError, match="gone"), removing(lab, story(ClosedTerminal())):

@@ -12,7 +12,7 @@ from rehearsal.demos.stages import OF_PLAYBOOK
 EXPECTED = {"machines": 60.0, "postgresql": 60.0, "agent": 30.0}
 
 
-def test_what_is_left_is_all_that_has_not_begun_and_the_rest_of_what_runs() -> None:
+def test_the_estimate_is_the_stages_not_begun_plus_the_rest_of_the_running_one() -> None:
     assert left_s(EXPECTED, {"machines": 0.0}) == pytest.approx(150)
     assert left_s(EXPECTED, {"machines": 20.0}) == pytest.approx(130)
     assert left_s(EXPECTED, {"machines": 60.0, "postgresql": 0.0}) == pytest.approx(90)
@@ -30,7 +30,7 @@ def test_a_slow_machine_corrects_the_estimate_upwards_and_a_quick_one_downwards(
     assert quick < as_expected < slow < 2 * as_expected
 
 
-def test_a_stage_that_nobody_expected_changes_no_estimate() -> None:
+def test_an_unexpected_stage_changes_no_estimate() -> None:
     assert left_s(EXPECTED, {"new": 99.0, "machines": 0.0}) == pytest.approx(150)
     assert left_s(EXPECTED, {"new": 99.0}) == pytest.approx(150)
 

@@ -76,7 +76,7 @@ def test_the_longest_gap_is_the_one_around_the_fault_and_of_the_client_asked_for
     assert gap.seconds == pytest.approx(4.0)
 
 
-def test_no_gap_is_told_from_a_single_ack() -> None:
+def test_a_single_ack_gives_no_gap() -> None:
     assert longest_gap([ack(1, 0.0)], "writer", 0.0, 10.0) is None
 
 

@@ -22,7 +22,7 @@ def test_a_part_replaces_its_older_self_in_place_and_nothing_else() -> None:
     assert put(again, "faults", "old figure") == two
 
 
-def test_text_that_a_person_added_between_the_parts_stays() -> None:
+def test_text_added_by_hand_between_the_parts_stays() -> None:
     page = put(put("", "a", "1"), "b", "2").replace("<!-- begin: b -->", "By hand.\n\n<!-- begin: b -->")
 
     assert "By hand." in put(page, "a", "one")

@@ -43,7 +43,7 @@ def told(headings: list[str]) -> list[str]:
     return begun
 
 
-def test_a_playbook_is_told_in_stages_of_which_none_comes_back() -> None:
+def test_a_playbook_is_reported_in_stages_of_which_none_repeats() -> None:
     assert told(HEADINGS) == ["check", "machines", "hosts", "client", "postgresql", "agent", "replication"]
 
 

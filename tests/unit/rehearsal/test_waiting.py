@@ -160,7 +160,7 @@ def test_a_pair_needs_the_agents_of_both_clusters() -> None:
     ],
     ids=["off", "paused", "booting", "busy", "stopped", "stopped slowly", "a few crashes", "kill points"],
 )
-def test_what_is_unknown_or_may_pass_is_no_dead_end(state: str, said: str | BuildFailed) -> None:
+def test_an_unknown_or_transient_state_is_no_dead_end(state: str, said: str | BuildFailed) -> None:
     with pytest.raises(WaitTimedOut):
         cluster_of(state, db1=said).wait_until_healthy(1)
 
@@ -243,7 +243,7 @@ def test_a_wait_for_a_write_ends_with_the_client(monkeypatch: pytest.MonkeyPatch
         wait_for("a write", lambda: recorder.acked_since(2.0), 900, every_s=0.01)
 
 
-def test_the_writes_of_a_client_that_was_told_to_end_stay_readable(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_writes_of_a_stopped_client_stay_readable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
 
     with recorder_of("sys.stdin.read()") as recorder:

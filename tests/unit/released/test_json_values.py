@@ -36,7 +36,7 @@ ITEM = decode_item(WRITTEN["item"])
         ("item_paused", LeaseItem),
     ],
 )
-def test_what_it_wrote_is_read_and_written_again_with_every_field(name: str, kind: type) -> None:
+def test_a_released_value_is_read_and_written_again_with_every_field(name: str, kind: type) -> None:
     again, written = encode(decode(kind, WRITTEN[name])), dict(WRITTEN[name])
 
     assert again.pop("server", {}).items() >= written.pop("server", {}).items()

@@ -29,7 +29,7 @@ def at(record, later_us=1, timeline=0):
     return Target("time", record.time_us + later_us, timeline=timeline)
 
 
-def test_it_takes_the_last_backup_before_the_target_and_the_wal_up_to_it(model):
+def test_the_plan_takes_the_last_backup_before_the_target_and_the_wal_up_to_it(model):
     (first,) = model.backups
     early = [archived(model) for _ in range(3)]
     second = model.backup()
@@ -118,7 +118,7 @@ def test_a_time_in_a_gap_is_refused_with_the_nearer_end_of_it(model):
     assert model.plan(Target("latest")).base == closing
 
 
-def test_what_a_restore_discarded_is_reached_by_its_timeline_alone(model):
+def test_data_that_a_restore_discarded_is_reached_only_by_its_timeline(model):
     kept, discarded = archived(model), archived(model)
     abandoned_backup = model.backup()
     later = archived(model)

@@ -106,6 +106,6 @@ def test_every_kind_of_target_is_read(typed, meant):
         {"timeline": "00000010"},
     ],
 )
-def test_what_is_no_single_target_is_refused(typed):
+def test_anything_but_a_single_target_is_refused(typed):
     with pytest.raises(RestoreRefused):
         parse(**typed)

@@ -70,7 +70,7 @@ def run(tmp_path, monkeypatch):
         (1, "Unsafe('two writers')", 70, ["good", "other"]),
     ],
 )
-def test_what_failed_is_run_once_more_by_itself_and_what_was_unsafe_is_not(
+def test_a_failed_test_runs_once_more_alone_and_a_safety_failure_does_not(
     run, tmp_path, workers, fails, error, status, asked
 ):
     job, records = run(CASE.format(fails=fails, error=error), "-m", "chosen", workers=workers)

@@ -36,7 +36,7 @@ def repeating() -> World:
     return world
 
 
-def test_what_the_primary_told_last_outlives_it(repeating: World) -> None:
+def test_the_last_archived_segment_is_remembered_after_the_primary_is_lost(repeating: World) -> None:
     archives(repeating, "db1", LAST)
     archives(repeating, "db1", "00000002.history")  # says nothing of segments
 
@@ -57,7 +57,7 @@ def test_after_a_backup_the_segment_that_it_began_in_is_known(repeating: World) 
     assert offered.after == LAST
 
 
-def test_who_heard_of_none_offers_all_that_it_has(repeating: World) -> None:
+def test_a_node_that_knows_of_no_archived_segment_offers_all_that_it_has(repeating: World) -> None:
     offered = offered_by_the_next(repeating)
 
     assert offered is not None
@@ -86,7 +86,7 @@ def test_the_status_of_every_node_tells_how_the_primary_archives(world: World) -
         (Archiving("", None, waits_s=LATE_S + 1), True),
     ],
 )
-def test_it_fails_where_a_segment_waits_for_long(archiving: Archiving, failing: bool) -> None:
+def test_archiving_counts_as_failing_if_a_segment_waits_for_long(archiving: Archiving, failing: bool) -> None:
     assert archiving.failing is failing
 
 

@@ -35,7 +35,7 @@ def told(world: World, event: str) -> list[dict[str, object]]:
     return [values for _, node, name, values in world.events if (node, name) == ("db3", event)]
 
 
-def test_it_copies_the_backup_and_spares_the_primary(world: World) -> None:
+def test_a_clone_copies_the_backup_and_spares_the_primary(world: World) -> None:
     world.power_on("db3")
     world.run_until(world.is_healthy)
 
@@ -43,7 +43,7 @@ def test_it_copies_the_backup_and_spares_the_primary(world: World) -> None:
     assert [event["source"] for event in told(world, "copy")] == ["20261224-120000F"]
 
 
-def test_it_copies_the_primary_where_that_is_quicker(world: World) -> None:
+def test_a_clone_copies_the_primary_where_that_is_quicker(world: World) -> None:
     assert world.last_backup is not None
     world.last_backup.is_quicker = False
 
@@ -54,7 +54,7 @@ def test_it_copies_the_primary_where_that_is_quicker(world: World) -> None:
     assert told(world, "copy") == [{"source": "db1", "because": "db1 is quicker"}]
 
 
-def test_a_backup_that_cannot_be_read_is_told_and_the_primary_copied(world: World) -> None:
+def test_an_unreadable_backup_is_reported_and_the_primary_copied(world: World) -> None:
     assert world.last_backup is not None
     world.last_backup.can_be_read = False
 

@@ -31,7 +31,7 @@ def test_one_that_no_longer_reaches_the_store_allows_it_until_its_lease_ends(wor
     assert allowed(world) == {}
 
 
-def test_while_postgresql_stops_for_the_next_primary_the_answer_says_that_nobody_is_served(
+def test_while_postgresql_stops_for_the_next_primary_the_answer_says_that_it_does_not_serve(
     world: World,
 ) -> None:
     db1 = world.nodes["db1"].agent

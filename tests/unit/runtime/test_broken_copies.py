@@ -39,7 +39,7 @@ def rewound_by_a_primary_that_dies(lost: int) -> tuple[World, str]:
     return world, third
 
 
-def test_it_is_started_for_the_next_primary_that_has_what_it_lacks() -> None:
+def test_an_incomplete_copy_is_started_if_the_next_primary_has_the_missing_wal() -> None:
     world, third = rewound_by_a_primary_that_dies(lost=0)
 
     world.run_until(lambda: world.postgres("db1").streaming, limit_s=SOON_S)
@@ -49,7 +49,7 @@ def test_it_is_started_for_the_next_primary_that_has_what_it_lacks() -> None:
     assert_safe(world)
 
 
-def test_it_is_cloned_where_the_next_primary_left_that_line_before() -> None:
+def test_an_incomplete_copy_is_cloned_if_the_next_primarys_timeline_forked_earlier() -> None:
     world, third = rewound_by_a_primary_that_dies(lost=LACKS // 2)
 
     world.run_until(lambda: world.postgres("db1").streaming, limit_s=SOON_S)

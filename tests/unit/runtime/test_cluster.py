@@ -95,7 +95,7 @@ def test_two_switchovers_at_once_are_refused(world: World) -> None:
     assert (answer["ok"], answer["error"]) == (False, "PeerRefused")
 
 
-def test_while_the_store_is_silent_nobody_claims_and_the_primary_stops_in_time(world: World) -> None:
+def test_while_the_store_is_unreachable_no_node_claims_and_the_primary_stops_in_time(world: World) -> None:
     world.run(5)
     world.no_api |= set(world.nodes)
     world.run(60)
@@ -157,7 +157,7 @@ def test_the_holders_validity_is_what_its_gate_shows(world: World) -> None:
     assert mine.valid_until <= valid_until(world.clock.now(), world.timings.ttl_s, world.timings.margin_s)
 
 
-def test_a_route_moved_by_somebody_else_is_repaired(world: World) -> None:
+def test_a_route_moved_by_another_program_is_repaired(world: World) -> None:
     world.tables["rtb-b"] = "eni-of-a-stranger"
     world.run(5)
 

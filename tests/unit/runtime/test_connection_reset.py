@@ -28,7 +28,7 @@ def lose_the_primary(world: World) -> None:
     world.run_until(lambda: world.nodes["db2"].agent.report().serving)
 
 
-def test_they_are_tickled_a_few_times_and_then_left_alone() -> None:
+def test_resets_are_sent_a_few_times_and_then_stop() -> None:
     world = with_clients()
     assert world.nodes["db2"].clients.tickled == []
 
@@ -40,7 +40,7 @@ def test_they_are_tickled_a_few_times_and_then_left_alone() -> None:
     assert world.nodes["db2"].clients.tickled == [CLIENTS] * len(connection_reset.AFTER_S)
 
 
-def test_nobody_is_tickled_while_his_answer_would_go_to_the_lost_node() -> None:
+def test_connections_are_reset_only_after_the_route_has_moved() -> None:
     world = with_clients()
     world.late_routes.add("db2")
     lose_the_primary(world)
@@ -52,7 +52,7 @@ def test_nobody_is_tickled_while_his_answer_would_go_to_the_lost_node() -> None:
     world.run_until(lambda: world.nodes["db2"].clients.tickled == [CLIENTS])
 
 
-def test_who_had_left_before_is_not_tickled() -> None:
+def test_a_connection_that_was_closed_before_is_not_reset() -> None:
     world = with_clients()
     world.nodes["db1"].clients.here.pop()
     world.run(5)
@@ -63,7 +63,7 @@ def test_who_had_left_before_is_not_tickled() -> None:
     assert world.nodes["db2"].clients.tickled == [CLIENTS[:1]]
 
 
-def test_who_connected_after_the_last_report_is_tickled_too() -> None:
+def test_a_connection_opened_after_the_last_report_is_reset_too() -> None:
     world = with_clients()
     newest, survivor = Connection(VIP, 5432, "10.0.13.7", 40116), world.nodes["db2"]
     survivor.clients.announced[survivor.agent.context.settings.others[0].address].append(newest)
@@ -87,7 +87,7 @@ def tickled(world: World) -> set[Connection]:
 
 
 @pytest.mark.parametrize(("endpoint", "lost"), [(READER, "db2"), (POOL, "db2"), (POOL, "db1")])
-def test_only_the_lost_nodes_sessions_are_tickled_as_soon_as_their_address_has_moved(
+def test_only_the_lost_nodes_sessions_are_reset_as_soon_as_their_address_has_moved(
     endpoint: Endpoint, lost: str
 ) -> None:
     world = with_a_session_on_each_node(endpoint)
@@ -112,7 +112,7 @@ def test_a_switchover_tickles_no_session_of_a_pooler() -> None:
     assert tickled(world) == set()
 
 
-def test_an_older_primary_names_nobody_and_is_replaced_all_the_same() -> None:
+def test_an_older_primary_reports_no_clients_and_is_still_replaced() -> None:
     world = with_clients()
     world.older = ("db1",)
     world.run(5)
@@ -135,7 +135,7 @@ def test_a_node_that_may_not_tickle_serves_and_says_so() -> None:
     assert ClientsNotTold in map(type, world.nodes["db2"].agent.problems())
 
 
-def test_only_members_are_told_who_the_clients_are() -> None:
+def test_only_members_receive_the_list_of_clients() -> None:
     primary = with_clients().nodes["db1"].agent
 
     assert connection_reset.understood(primary.report_to_standby().clients, frozenset([VIP])) == CLIENTS

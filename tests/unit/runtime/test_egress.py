@@ -163,7 +163,7 @@ def test_two_dead_nats_are_both_replaced_by_the_third(cluster: Cluster) -> None:
     assert {cluster.leads(zone) for zone in "abc"} == {"nat-c"}
 
 
-def test_where_all_are_dead_nobody_changes_anything_and_every_node_says_so(cluster: Cluster) -> None:
+def test_if_all_nat_instances_are_dead_nothing_changes_and_every_node_reports_it(cluster: Cluster) -> None:
     for zone in "abc":
         cluster.region.dies(zone)
     cluster.run(3600)

@@ -143,7 +143,7 @@ def test_a_primary_that_is_alone_serves_all_and_gives_the_readers_back() -> None
     assert endpoint_router(world) == {"db2"}
 
 
-def test_who_is_promoted_serves_its_readers_until_a_standby_does(world: World) -> None:
+def test_a_promoted_node_serves_its_readers_until_a_standby_does(world: World) -> None:
     world.power_off("db1")
     world.run_until(lambda: serving(world) == ["db2"])
     assert led(world)["rtb-b"] == "db2"

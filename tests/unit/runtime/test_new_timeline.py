@@ -33,7 +33,7 @@ def test_a_standby_that_has_every_byte_takes_over_though_it_never_saw_the_new_ti
     assert overlapping_gates(world) == []
 
 
-def test_a_timeline_that_somebody_followed_is_never_begun_twice() -> None:
+def test_a_timeline_that_a_standby_followed_is_never_begun_twice() -> None:
     """Counter-example: db2's timeline 2 went on in db4; db3 began another 2, and db4 streamed from it."""
     world = World("db1", "db2", "db3", "db4")
     assert world.bring_up() == "db1"
@@ -73,7 +73,7 @@ def test_the_gate_stays_shut_until_the_lease_names_the_new_timeline() -> None:
     assert world.served_unnamed == []
 
 
-def test_nobody_takes_the_word_of_a_lease_of_a_newer_form() -> None:
+def test_no_node_acts_on_a_lease_of_a_newer_schema() -> None:
     world = World("db1", "db2")
     assert world.bring_up() == "db1"
     world.power_off("db1")

@@ -86,7 +86,7 @@ def test_all_nodes_go_back_and_the_lease_speaks_for_nothing_older(world: World) 
 
 @pytest.mark.parametrize("with_host", [False, True], ids=["agent", "host"])
 @pytest.mark.parametrize("point", [*BY_A_BACKUP, *WHEN_IT_SERVES])
-def test_whatever_dies_the_restore_ends_and_nobody_serves_older_or_half_made_data(
+def test_whatever_dies_the_restore_ends_and_no_node_serves_older_or_half_restored_data(
     world: World, point: str, with_host: bool
 ) -> None:
     world.die_at(point, with_host=with_host)
@@ -134,7 +134,7 @@ def test_a_request_from_before_another_primary_does_not_end_a_later_pause(world:
     assert world.lease().paused
 
 
-def test_nobody_takes_over_while_the_node_that_restores_is_gone(world: World) -> None:
+def test_no_node_takes_over_while_the_node_that_restores_is_gone(world: World) -> None:
     world.die_at("restored-before-replay", with_host=True, comes_back=False)
     order(world)
     world.run(60)
@@ -147,7 +147,9 @@ def test_nobody_takes_over_while_the_node_that_restores_is_gone(world: World) ->
 
 
 @pytest.mark.parametrize("lives", [True, False], ids=["it lives", "it is gone"])
-def test_a_person_who_resumes_ends_it_and_another_node_serves_all_data(world: World, lives: bool) -> None:
+def test_resuming_failover_ends_the_restore_and_another_node_serves_all_data(
+    world: World, lives: bool
+) -> None:
     end = world.postgres("db1").disk.end
     if lives:
         back: Any = world.nodes["db1"].agent.context.ports.in_place_restore
@@ -215,7 +217,7 @@ def test_without_the_last_wal_nothing_is_changed(world: World) -> None:
     assert "stop" not in world.postgres("db1").starts
 
 
-def test_it_is_refused_on_a_standby_with_the_name_of_the_primary(world: World) -> None:
+def test_a_restore_is_refused_on_a_standby_with_the_name_of_the_primary(world: World) -> None:
     answer = order(world, "db2")
 
     assert (answer["ok"], answer["error"]) == (False, "RestoreRefused")

@@ -48,7 +48,7 @@ def serves_all(world: World, end: int) -> bool:
     return world.is_healthy() and world.primary() == "db1" and world.postgres("db1").disk.end >= end
 
 
-def test_it_becomes_the_primary_and_the_others_follow_it_back(world: World) -> None:
+def test_the_delayed_standby_becomes_the_primary_and_the_others_follow_it_back(world: World) -> None:
     before = world.lease()
 
     assert order(world)["ok"]
@@ -105,7 +105,7 @@ def test_where_it_cannot_the_primary_serves_on_and_it_follows_again(world: World
     assert noted(world).why
 
 
-def test_it_says_how_far_it_has_replayed_and_changes_nothing(world: World) -> None:
+def test_the_delayed_standby_reports_how_far_it_has_replayed_and_changes_nothing(world: World) -> None:
     back_of(world, "db3").replayed_until = 1_000.0
 
     told = give(world.nodes["db1"].agent, "go-back", by="db3", look=True)
@@ -126,7 +126,7 @@ def test_an_answer_that_is_none_is_no_refusal(world: World, monkeypatch: pytest.
     assert (lost, world.primary()) == ([], "db3")
 
 
-def test_a_person_who_resumes_has_the_primary_serve_on(world: World) -> None:
+def test_resuming_failover_keeps_the_primary_serving(world: World) -> None:
     end = world.postgres("db1").disk.end
     world.power_off("db3")
     order(world)
@@ -168,7 +168,7 @@ def give_back(world: World) -> None:
     world.run_until(world.is_healthy)
 
 
-def test_it_never_takes_over_and_no_commit_waits_for_it(world: World) -> None:
+def test_a_delayed_standby_never_takes_over_and_no_commit_waits_for_it(world: World) -> None:
     members: Any = world.nodes["db1"].agent.cluster()["members"]
     assert [member["replay_delay_min"] for member in members] == [0, 0, 30]
 
@@ -184,7 +184,9 @@ def test_it_never_takes_over_and_no_commit_waits_for_it(world: World) -> None:
 
 
 @pytest.mark.parametrize(("received", "state"), [(500, "delayed"), (501, "not streaming")])
-def test_it_is_not_shown_as_well_while_it_has_wal_that_was_thrown_away(received: int, state: str) -> None:
+def test_a_delayed_standby_is_not_shown_as_healthy_while_it_has_discarded_wal(
+    received: int, state: str
+) -> None:
     primary = Server(ServerState.PRIMARY, timeline=2, received_lsn=900, history=(Fork(1, 500),))
     late = Server(ServerState.STANDBY, timeline=1, received_lsn=received, replayed_lsn=100)
     report = NodeReport("db3", "c", "i-3", late, 2, holds_lease=False, replay_delay_min=30)

@@ -69,7 +69,7 @@ def test_slots_survive_a_failover_and_a_switchover() -> None:
     assert all(p.slot for p in map(world.postgres, world.nodes) if not p.is_primary())
 
 
-def test_a_slot_that_vanishes_stops_nobody() -> None:
+def test_a_slot_that_vanishes_stops_no_standby() -> None:
     world = three()
     primary = world.postgres(world.primary())
     del primary.has_slots["primacy_db2"]
@@ -156,7 +156,7 @@ def test_one_node_at_a_time_is_cloned_for_lost_wal() -> None:
     assert [clones(world, name) for name in ("db2", "db3")] == [2, 2], "one is its making"
 
 
-def test_what_a_failover_would_lose_is_told_before() -> None:
+def test_slots_that_a_failover_would_lose_are_reported_in_advance() -> None:
     world = three()
     primary = world.postgres("db1")
     for name in ("db2", "db3"):
@@ -174,7 +174,7 @@ def test_what_a_failover_would_lose_is_told_before() -> None:
     assert said == ["db2 would lose cdc; db3 would lose cdc"]
 
 
-def test_nothing_is_said_where_every_slot_is_ready() -> None:
+def test_nothing_is_reported_if_every_slot_is_ready() -> None:
     world = three()
     world.postgres("db1").logical = (replace(CDC, failover=True),)
     for name in ("db2", "db3"):

@@ -29,7 +29,7 @@ def test_an_archive_that_may_be_away_comes_after_the_stream(world: World) -> Non
         world.run(2 * FIRST_S)  # it streams, and does not ask
 
 
-def test_what_the_primary_has_lost_is_taken_from_the_archive_at_once(world: World) -> None:
+def test_wal_that_the_primary_no_longer_has_is_taken_from_the_archive_at_once(world: World) -> None:
     world.postgres("db1").oldest_wal = SEGMENT_BYTES
     world.run(5.0)
 

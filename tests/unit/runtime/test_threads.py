@@ -69,7 +69,7 @@ def running(world: World) -> Iterator[tuple[Agent, Watcher]]:
         assert not thread.is_alive()
 
 
-def test_it_serves_restarts_in_place_and_leaves_the_gate_open_for_its_next_life(world: World) -> None:
+def test_the_agent_serves_restarts_in_place_and_leaves_the_gate_open_for_its_next_run(world: World) -> None:
     node = world.nodes["db1"]
     with running(world) as (_, watcher):
         watcher.wait_for(lambda report: report.serving)

@@ -32,7 +32,7 @@ def test_a_deleted_lease_item_is_an_alarm_and_nothing_is_touched(world: World) -
     assert "init" not in world.postgres("db2").starts
 
 
-def test_nobody_bootstraps_while_a_member_is_silent() -> None:
+def test_no_node_bootstraps_while_a_member_is_unreachable() -> None:
     world = World("db1", "db2")
     world.power_off("db2")
     world.run(60)

@@ -366,7 +366,9 @@ def released(world: UpgradeWorld) -> None:
         ),
     ],
 )
-def test_what_cannot_work_is_refused_by_name(fault: Callable[[UpgradeWorld], None], why: str) -> None:
+def test_an_upgrade_that_cannot_work_is_refused_by_name(
+    fault: Callable[[UpgradeWorld], None], why: str
+) -> None:
     world = cluster(mode="strict")
     fault(world)
 

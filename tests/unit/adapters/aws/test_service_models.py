@@ -21,7 +21,7 @@ def test_the_agent_allows_itself_the_actions_of_the_policy() -> None:
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_it_is_what_botocore_says_today(service: str) -> None:
+def test_the_service_models_match_the_installed_botocore(service: str) -> None:
     version, model = shortened(service)
 
     kept = json.loads((DATA / service / version / f"{KIND}.json").read_text())

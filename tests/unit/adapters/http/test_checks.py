@@ -63,7 +63,7 @@ def test_a_proxy_learns_by_the_status_alone_whom_to_send_where(
 
 
 @pytest.mark.parametrize("path", ["/status", "/cluster", "/orders", "/wake", "/archive"])
-def test_what_only_members_and_root_may_ask_does_not_exist_there(node: Node, path: str) -> None:
+def test_paths_for_members_and_root_do_not_exist_on_the_check_port(node: Node, path: str) -> None:
     assert {node.ask(path, method) for method in ("GET", "POST")} == {404}
 
 

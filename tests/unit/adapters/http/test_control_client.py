@@ -40,12 +40,12 @@ def agent(place: Path, *answers: bytes) -> Iterator[ControlClient]:
         server.shutdown()
 
 
-def test_who_was_too_slow_to_ask_asks_once_more(tmp_path: Path) -> None:
+def test_a_request_that_was_sent_too_slowly_is_repeated_once(tmp_path: Path) -> None:
     with agent(tmp_path, TOO_SLOW, said('{"epoch": 7}')) as control:
         assert control.cluster() == {"epoch": 7}
 
 
-def test_what_is_no_answer_twice_is_none(tmp_path: Path) -> None:
+def test_two_invalid_responses_count_as_no_answer(tmp_path: Path) -> None:
     with agent(tmp_path, TOO_SLOW, TOO_SLOW) as control, pytest.raises(NoAgent):
         control.cluster()
 
@@ -56,7 +56,7 @@ def test_an_order_is_given_once(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("body", ["[]", "3", "null", "no JSON", ""])
-def test_what_is_no_object_is_no_answer(tmp_path: Path, body: str) -> None:
+def test_a_response_that_is_no_json_object_is_no_answer(tmp_path: Path, body: str) -> None:
     with agent(tmp_path, said(body)) as control, pytest.raises(NoAgent):
         control.order("switchover", to="db2")
 
@@ -87,7 +87,7 @@ def test_a_status_that_is_refused_is_no_status(tmp_path: Path, status: str) -> N
         control.cluster()
 
 
-def test_a_refusal_is_told_by_the_agents_own_words(tmp_path: Path) -> None:
+def test_a_refusal_keeps_the_agents_message(tmp_path: Path) -> None:
     error = ModeRefused.about("mode strict", value="1 streams", expected="2", hint="Bring one back.")
     plain = json.dumps(error.refusal("switch to mode strict"))
 

@@ -22,11 +22,11 @@ def lines(health: Health) -> dict[str, float]:
     return {k: float(v) for k, v in (li.rsplit(" ", 1) for li in text.splitlines() if li[0] != "#")}
 
 
-def test_a_peer_reads_the_health_as_it_was_told() -> None:
+def test_a_peer_reads_the_health_as_it_was_reported() -> None:
     assert decode(NodeReport, encode(replace(REPORT, health=HUNG))).health == HUNG
 
 
-def test_a_pause_is_told_to_peers_and_to_prometheus() -> None:
+def test_a_pause_is_reported_to_peers_and_to_prometheus() -> None:
     paused = replace(REPORT, paused=True)
 
     assert decode(NodeReport, encode(paused)).paused
@@ -34,7 +34,7 @@ def test_a_pause_is_told_to_peers_and_to_prometheus() -> None:
     assert lines(WELL)["primacy_paused"] == 0
 
 
-def test_sessions_that_wait_for_standbys_are_told_to_peers_and_to_prometheus() -> None:
+def test_sessions_that_wait_for_standbys_are_reported_to_peers_and_to_prometheus() -> None:
     hang = SyncProgress(True, "", ("db2",), waiting=3, longest_wait_s=4.5)
     report = replace(REPORT, sync=hang)
 
@@ -46,7 +46,7 @@ def test_sessions_that_wait_for_standbys_are_told_to_peers_and_to_prometheus() -
     assert "primacy_commits_waiting" not in metrics.text(replace(REPORT, sync=None)).decode()
 
 
-def test_how_a_primary_archives_is_told_to_peers_and_to_prometheus() -> None:
+def test_the_archiving_state_is_reported_to_peers_and_to_prometheus() -> None:
     report = replace(REPORT, archiving=Archiving("000000010000000000000003", 7.5, waits_s=2.0))
 
     assert decode(NodeReport, encode(report)).archiving == report.archiving
@@ -56,7 +56,7 @@ def test_how_a_primary_archives_is_told_to_peers_and_to_prometheus() -> None:
     assert "primacy_archive" not in metrics.text(replace(REPORT, archiving=None)).decode()
 
 
-def test_what_only_a_newer_agent_tells_is_left_out() -> None:
+def test_fields_of_a_newer_agent_are_ignored() -> None:
     plain = encode(replace(REPORT, health=HUNG))
     plain["health"]["mood"] = "fine"
     plain["health"]["renewals"]["mood"] = "fine"

@@ -148,7 +148,7 @@ def test_a_report_travels_whole(doorway: Listener, report: NodeReport) -> None:
     assert heard.report == report
 
 
-def test_who_says_that_it_holds_the_lease_is_heard_in_its_certificates_name(
+def test_a_lease_holders_contact_is_recorded_under_its_certificates_name(
     doorway: Listener,
 ) -> None:
     peers, heard = doorway.peers("db2"), []
@@ -162,7 +162,7 @@ def test_who_says_that_it_holds_the_lease_is_heard_in_its_certificates_name(
     assert heard == ["db1"]
 
 
-def test_a_standby_is_told_who_the_clients_are(doorway: Listener) -> None:
+def test_a_standby_receives_the_list_of_clients(doorway: Listener) -> None:
     doorway.agent.clients = ("172.16.52.1 5432 10.0.11.7 40112",)
 
     heard = doorway.peers().ask("db1")
@@ -184,7 +184,7 @@ def test_an_address_that_answers_in_another_name_is_unknown(doorway: Listener) -
     assert isinstance(doorway.peers().ask("db3"), Unknown)
 
 
-def test_what_was_heard_is_kept_fresh_in_the_background(doorway: Listener) -> None:
+def test_peer_reports_are_refreshed_in_the_background(doorway: Listener) -> None:
     peers = doorway.peers()
     assert isinstance(peers.reports()["db1"], Unknown)
 
@@ -217,7 +217,7 @@ def test_silence_is_neither_a_vote_nor_a_seal(doorway: Listener) -> None:
 
 
 @pytest.mark.parametrize("field", ["cluster", "epoch", "version", "incarnation", "against"])
-def test_what_is_no_whole_seal_is_refused(field: str) -> None:
+def test_an_incomplete_seal_is_refused(field: str) -> None:
     plain = encode(SEAL)
     for wrong in (
         {**plain, field: None},
@@ -246,7 +246,7 @@ def test_a_certificate_of_the_cluster_that_is_no_members_is_refused(doorway: Lis
         assert client.request("GET", "/status").status == 403
 
 
-def test_nobody_without_a_certificate_gets_an_answer(doorway: Listener) -> None:
+def test_a_caller_without_a_certificate_gets_no_answer(doorway: Listener) -> None:
     bare = ssl.create_default_context(cafile=str(doorway.authority.ca))
     with asked_by(doorway, bare) as client, pytest.raises(urllib3.exceptions.HTTPError):
         client.request("GET", "/status")
@@ -286,7 +286,7 @@ STOPPED = dataclasses.replace(STANDBY, state=ServerState.STOPPED)
     ],
     ids=["serves", "primary with its gate shut", "open to readers", "shut to readers", "stopped", "unknown"],
 )
-def test_who_serves_and_who_takes_readers_is_told_by_the_status_alone(
+def test_the_status_code_alone_shows_which_node_serves_and_which_takes_readers(
     doorway: Listener, server: Server | Unknown, serving: bool, reads_open: bool, told: list[int]
 ) -> None:
     doorway.agent.now = dataclasses.replace(REPORT, server=server, serving=serving, reads_open=reads_open)
@@ -295,7 +295,7 @@ def test_who_serves_and_who_takes_readers_is_told_by_the_status_alone(
         assert [client.request("GET", p).status for p in ("/primary", "/replica", "/health")] == told
 
 
-def test_what_no_member_may_ask_or_nobody_can_answer_is_refused_by_its_status(doorway: Listener) -> None:
+def test_forbidden_and_impossible_requests_are_refused_by_status_code(doorway: Listener) -> None:
     with as_member(doorway) as client:
         assert "primacy_epoch 3.0" in client.request("GET", "/metrics").data.decode()
         assert client.request("GET", "/nowhere").status == 404

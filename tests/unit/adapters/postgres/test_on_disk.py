@@ -62,7 +62,7 @@ def test_only_a_shutdown_is_clean(state: str) -> None:
     assert not parse_control(CONTROL.replace("in archive recovery", "shutting down")).clean
 
 
-def test_what_a_standby_needs_is_read_under_the_names_of_the_settings() -> None:
+def test_a_standbys_required_values_are_read_under_the_names_of_the_settings() -> None:
     assert parse_control(CONTROL).required == {
         "max_connections": 120,
         "max_worker_processes": 8,

@@ -11,7 +11,7 @@ from tests.support.postgres_plan import PLAN
 @pytest.mark.parametrize(
     ("version", "told"), [(13, ()), (14, ()), (15, ("--config-file=/etc/postgresql.conf",))]
 )
-def test_pg_rewind_is_told_where_the_settings_are_since_it_can_be(
+def test_pg_rewind_gets_the_configuration_file_in_versions_that_accept_it(
     version: int, told: tuple[str, ...]
 ) -> None:
     assert replace(PLAN, version=version).rewind_option == told

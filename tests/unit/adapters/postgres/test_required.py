@@ -20,14 +20,14 @@ def test_only_what_the_files_say_too_low_is_raised_and_to_what_is_needed(
     assert raised(NEEDED, NEEDED | {name: files}) == ({name: 40} if told else {})
 
 
-def test_a_setting_that_nobody_can_read_is_raised_for_a_standby_must_come_up() -> None:
+def test_an_unreadable_setting_is_raised_because_a_standby_must_start() -> None:
     files = {name: 40 for name in NEEDED if name != "max_wal_senders"}
 
     assert raised(NEEDED, files) == {"max_wal_senders": 40}
     assert raised(NEEDED | {"max_wal_senders": 0}, files) == {"max_wal_senders": 0}
 
 
-def test_what_is_raised_stands_last_where_it_wins_and_is_gone_when_not_said() -> None:
+def test_raised_settings_come_last_and_are_removed_when_no_longer_given() -> None:
     text = agent_config(PLAN, "db1", raised={"max_connections": 120, "max_wal_senders": 20})
 
     assert text == agent_config(PLAN, "db1") + "max_connections = 120\nmax_wal_senders = 20\n"
@@ -42,7 +42,7 @@ def test_a_held_replay_is_explained_by_each_setting_that_is_too_low() -> None:
     )
 
 
-def test_who_is_not_paused_is_not_held_and_before_14_nobody_is_asked() -> None:
+def test_replay_is_held_only_while_paused_and_that_is_not_queried_before_14() -> None:
     assert held(PLAN, None) == ""
     assert "pause_state" in held_column(14)
     assert "pause_state" not in held_column(13), "there is no such function: every look would fail"

@@ -34,7 +34,7 @@ def test_the_last_word_counts_and_nothing_is_left_once_it_is_forgotten(plan: Pos
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"system": "s1"}', '{"system": "s1", "timeline": "x"}'])
-def test_what_cannot_be_read_says_nothing(plan: PostgresPlan, text: str) -> None:
+def test_an_unreadable_file_names_no_timeline(plan: PostgresPlan, text: str) -> None:
     (plan.state_dir / "seen-timeline").write_text(text)
 
     assert SeenTimeline(plan).of("s1") == 0

@@ -21,21 +21,21 @@ def test_a_standby_calls_its_upstream_by_the_replication_port_over_verified_tls(
     assert "password=" not in text
 
 
-def test_what_the_wal_receiver_is_told_is_not_cut() -> None:
+def test_the_wal_receivers_connection_string_is_not_truncated() -> None:
     """PostgreSQL keeps 1023 bytes of it (walreceiver.h, MAXCONNINFO)."""
     plan = replace(PLAN, node="n" * 63, agent_config_file=Path("/etc") / ("d" * 100) / "agent.conf")
 
     assert len(session.receiver(plan, "db1")) < 1024 - 200
 
 
-def test_nobody_is_followed_and_nobody_waited_for_unless_said() -> None:
+def test_by_default_a_server_has_no_upstream_and_no_synchronous_standby() -> None:
     text = agent_config(PLAN, "")
 
     assert "primary_conninfo = ''\n" in text
     assert "synchronous_standby_names = ''\n" in text
 
 
-def test_what_a_server_was_told_to_follow_is_read_back(tmp_path: Path) -> None:
+def test_the_configured_upstream_is_read_back(tmp_path: Path) -> None:
     plan = replace(PLAN, agent_config_file=tmp_path / "agent.conf")
     assert written_upstream(plan) == ""
 

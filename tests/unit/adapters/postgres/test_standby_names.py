@@ -17,7 +17,7 @@ LISTS = [NO_QUORUM, waits(["db2"], 1), waits(["db2", "db3"], 1), waits(["db2", "
 
 
 @pytest.mark.parametrize("wait", LISTS)
-def test_what_is_written_is_read_back(wait: CommitQuorum, tmp_path: Path) -> None:
+def test_a_written_standby_list_is_read_back(wait: CommitQuorum, tmp_path: Path) -> None:
     plan = replace(PLAN, agent_config_file=tmp_path / "agent.conf")
     plan.agent_config_file.write_text(agent_config(plan, "", wait))
 
@@ -25,7 +25,7 @@ def test_what_is_written_is_read_back(wait: CommitQuorum, tmp_path: Path) -> Non
     assert written_waits(plan) == wait
 
 
-def test_it_is_any_and_the_names_are_quoted() -> None:
+def test_the_list_uses_any_and_quotes_the_names() -> None:
     assert standby_names(waits(["db-3", "db-2"], 1)) == 'ANY 1 ("db-2", "db-3")'
     assert standby_names(NO_QUORUM) == ""
 
@@ -43,7 +43,7 @@ def test_it_is_any_and_the_names_are_quoted() -> None:
         "2 (a, b)",
     ],
 )
-def test_a_list_of_somebody_elses_is_unknown(text: str) -> None:
+def test_a_list_that_the_agent_did_not_write_is_unknown(text: str) -> None:
     assert isinstance(parsed(text), Unknown)
 
 
@@ -53,7 +53,7 @@ def test_a_name_that_could_end_the_quotes_is_refused(name: str) -> None:
         standby_names(waits([name], 1))
 
 
-def test_a_file_that_is_not_there_waits_for_nobody_and_a_strange_one_is_unknown(tmp_path: Path) -> None:
+def test_a_missing_file_requires_no_standby_and_a_strange_one_is_unknown(tmp_path: Path) -> None:
     plan = replace(PLAN, agent_config_file=tmp_path / "agent.conf")
     assert written_waits(plan) == NO_QUORUM
 
@@ -61,5 +61,5 @@ def test_a_file_that_is_not_there_waits_for_nobody_and_a_strange_one_is_unknown(
     assert isinstance(written_waits(plan), Unknown)
 
 
-def test_who_follows_somebody_waits_for_nobody() -> None:
+def test_a_server_with_an_upstream_requires_no_synchronous_standby() -> None:
     assert "synchronous_standby_names = ''" in agent_config(PLAN, "db1")

@@ -17,7 +17,7 @@ def world() -> World:
     return world
 
 
-def test_a_stuck_primary_is_told_of_then_killed_and_loses_nothing(world: World) -> None:
+def test_a_stuck_primary_is_reported_then_killed_and_loses_nothing(world: World) -> None:
     db1 = world.nodes["db1"]
     db1.probes.stuck = True
 
@@ -94,7 +94,7 @@ def test_on_hung_storage_the_successor_is_no_node_whose_storage_hangs_too(world:
     assert world.nodes["db1"].store.writes[-1].offered_to == "db3"
 
 
-def test_on_hung_storage_nobody_is_named_who_lacks_something(world: World) -> None:
+def test_on_hung_storage_no_standby_that_lacks_wal_is_named(world: World) -> None:
     world.lagging |= {"db2", "db3"}
     world.run(1)
     world.nodes["db1"].probes.hung = True
@@ -129,7 +129,7 @@ def test_a_full_primary_hands_over_cleanly_to_a_standby_with_room(world: World) 
     assert world.primary() == "db3"
 
 
-def test_a_full_primary_goes_on_where_no_standby_has_room(world: World) -> None:
+def test_a_full_primary_keeps_serving_where_no_standby_has_room(world: World) -> None:
     for name in ("db2", "db3"):
         world.nodes[name].probes.full = True
     world.nodes["db1"].probes.full = True
@@ -140,7 +140,7 @@ def test_a_full_primary_goes_on_where_no_standby_has_room(world: World) -> None:
     assert world.lease().epoch == 1
 
 
-def test_a_renewal_that_comes_close_is_told_and_counted(world: World) -> None:
+def test_a_renewal_close_to_expiry_is_reported_and_counted(world: World) -> None:
     assert world.nodes["db1"].agent.report().health.renewals.near_misses == 0
     world.no_api.add("db1")
     world.run(world.timings.ttl_s - world.timings.margin_s - world.timings.beat_s - 0.05)

@@ -75,7 +75,7 @@ def _promoted_unseen(world: World) -> None:
     world.run_until(lambda: serving(world) == ["db1"])
 
 
-def test_a_node_whose_promotion_nobody_knows_is_cloned_though_its_wal_looks_like_the_primarys(
+def test_a_node_with_an_unrecorded_promotion_is_cloned_though_its_wal_looks_like_the_primarys(
     world: World,
 ) -> None:
     _promoted_unseen(world)
@@ -135,7 +135,7 @@ def test_a_second_promotion_in_one_epoch_takes_the_place_of_the_first_in_the_his
 
 
 @pytest.mark.parametrize("point", ["intended-before-promote", "promoted-before-publish"])
-def test_nobody_begins_a_timeline_again_to_which_the_last_holder_may_have_led_standbys(
+def test_a_timeline_on_which_standbys_may_have_followed_the_last_holder_is_not_begun_again(
     world: World, point: str
 ) -> None:
     world.power_off("db2")

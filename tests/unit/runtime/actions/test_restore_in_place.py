@@ -119,7 +119,9 @@ def test_where_commits_wait_a_dead_postmaster_hands_over_to_who_has_each_commit(
     assert_safe(three)
 
 
-def test_it_restarts_in_place_while_a_standby_is_silent_that_may_have_the_last_commit(three: World) -> None:
+def test_the_primary_restarts_in_place_while_a_standby_that_may_have_the_last_commit_is_silent(
+    three: World,
+) -> None:
     three.stop_agent("db3")
     _dies_with_a_tail(three, more="db3")
 

@@ -34,7 +34,7 @@ def test_three_volumes_that_hang_one_after_the_other_leave_no_long_outage() -> N
     assert len(serving(world)) == 1
 
 
-def test_a_primary_that_nobody_can_replace_keeps_the_lease() -> None:
+def test_a_primary_that_no_node_can_replace_keeps_the_lease() -> None:
     """Its volume hangs, and so do all others': giving it up would only cost the way back."""
     world = three("quorum")
     world.run(10)

@@ -28,7 +28,7 @@ def order(world: World, name: str, *, accept: bool) -> dict[str, Any]:
     return give(world.nodes[name].agent, "failover", to="db2", accept_loss=accept)
 
 
-def test_what_may_be_lost_is_told_and_nothing_changes() -> None:
+def test_the_possible_loss_is_reported_and_nothing_changes() -> None:
     world = too_far_behind()
     missing = world.lease().lsn - world.postgres("db2").disk.end
 
@@ -71,7 +71,7 @@ def test_the_order_is_passed_on_to_the_node_that_shall_take_over() -> None:
 
 
 @pytest.mark.parametrize("accept", [True, False])
-def test_it_is_refused_while_a_primary_serves_or_its_lease_lasts(accept: bool) -> None:
+def test_a_forced_failover_is_refused_while_a_primary_serves_or_its_lease_lasts(accept: bool) -> None:
     world = World("db1", "db2")
     world.bring_up()
     world.run(3)
@@ -84,7 +84,7 @@ def test_it_is_refused_while_a_primary_serves_or_its_lease_lasts(accept: bool) -
     assert world.store.records("loss#") == {}
 
 
-def test_it_is_refused_where_the_store_does_not_take_the_note() -> None:
+def test_a_forced_failover_is_refused_if_the_loss_cannot_be_recorded() -> None:
     world = too_far_behind()
     world.no_notes.add("db2")
 

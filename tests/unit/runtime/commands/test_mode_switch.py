@@ -37,7 +37,7 @@ def problems(world: World) -> list[AgentError]:
     ("before", "after"),
     [("async", "quorum"), ("async", "strict"), ("quorum", "strict"), ("strict", "quorum")],
 )
-def test_towards_waiting_the_set_is_in_place_in_a_moment_and_nobody_is_shut_out(
+def test_a_switch_to_a_synchronous_mode_sets_the_standbys_at_once_and_shuts_no_client_out(
     before: Mode, after: Mode
 ) -> None:
     world = three(before)
@@ -55,7 +55,7 @@ def test_towards_waiting_the_set_is_in_place_in_a_moment_and_nobody_is_shut_out(
 
 
 @pytest.mark.parametrize("before", ["quorum", "strict"])
-def test_back_to_async_the_store_is_told_first(before: Mode) -> None:
+def test_a_switch_to_async_is_written_to_the_lease_first(before: Mode) -> None:
     world = three(before)
     world.events.clear()
 
@@ -69,7 +69,7 @@ def test_back_to_async_the_store_is_told_first(before: Mode) -> None:
     assert status(world)["sync"] is None
 
 
-def test_there_and_back_again_in_one_epoch_leaves_nobody_waited_for() -> None:
+def test_a_switch_there_and_back_in_one_epoch_leaves_no_synchronous_standby() -> None:
     world = three("async")
     switch(world, "quorum")
     world.run(2)
@@ -156,7 +156,7 @@ def test_the_mode_that_the_lease_names_survives_a_failover_and_another_configura
     assert {status(world, name)["mode"] for name in world.nodes} == {"quorum"}
 
 
-def test_commits_that_hang_are_told_with_who_is_away_and_what_to_do() -> None:
+def test_blocked_commits_are_reported_with_the_missing_standbys_and_a_remedy() -> None:
     world = three("strict")
     assert problems(world) == []
     world.power_off("db2")
@@ -169,7 +169,7 @@ def test_commits_that_hang_are_told_with_who_is_away_and_what_to_do() -> None:
     assert status(world)["sync"]["commits_hang_for"] == ["db2", "db3"]
 
 
-def test_a_gate_that_waits_for_standbys_is_told() -> None:
+def test_a_gate_that_waits_for_standbys_is_reported() -> None:
     world = World("db1", "db2", "db3", mode="strict")
     world.lagging.update(("db2", "db3"))
     world.run(10)
@@ -179,7 +179,7 @@ def test_a_gate_that_waits_for_standbys_is_told() -> None:
     assert status(world, "db2")["sync"]["in_place"] is False, "the others tell it as well"
 
 
-def test_who_is_not_promoted_yet_switches_nothing_so_that_the_one_before_it_may_come_back() -> None:
+def test_an_unpromoted_holder_switches_no_mode_so_that_its_predecessor_may_return() -> None:
     """→ it wrote that it alone may claim, and died: who had all that was acknowledged was shut out."""
     world = three("async")
     world.postgres("db1").disk.end += 1 << 30

@@ -83,7 +83,7 @@ def test_status_problems_and_reports_of_every_node_tell_it(world: World) -> None
         assert node.agent.report().paused
 
 
-def test_a_lost_primary_is_replaced_by_nobody_until_a_person_resumes_from_any_node(world: World) -> None:
+def test_a_lost_primary_is_not_replaced_until_an_operator_resumes_from_any_node(world: World) -> None:
     paused(world)
     world.power_off("db1")
     world.run(60)
@@ -154,7 +154,7 @@ def test_the_pause_survives_a_switchover_and_restarts_of_agents(world: World) ->
     assert epoch(world) == 2
 
 
-def test_a_persons_failover_goes_and_the_pause_goes_on(world: World) -> None:
+def test_a_forced_failover_is_executed_and_the_pause_continues(world: World) -> None:
     paused(world)
     world.power_off("db1")
     world.run(60)
@@ -200,7 +200,7 @@ def test_a_pause_that_has_landed_is_not_written_again_with_another_time(world: W
     assert (world.lease().paused, world.lease().token) == (since, token)
 
 
-def test_nobody_resumes_in_the_place_of_a_holder_that_lives_by_promises(world: World) -> None:
+def test_no_node_resumes_in_the_place_of_a_holder_whose_lease_promises_extend(world: World) -> None:
     """Its next renewal would be refused, and it would have to go."""
     paused(world)
     world.no_api.add("db1")
@@ -213,7 +213,7 @@ def test_nobody_resumes_in_the_place_of_a_holder_that_lives_by_promises(world: W
         assert "by promises of" in why_not_write_here(seen)
 
 
-def test_a_pause_is_refused_where_nobody_holds_the_lease(world: World) -> None:
+def test_a_pause_is_refused_where_no_node_holds_the_lease(world: World) -> None:
     world.power_off("db2")
     world.power_off("db3")
     world.power_off("db1")

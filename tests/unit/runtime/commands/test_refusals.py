@@ -68,7 +68,7 @@ def test_an_order_that_another_node_must_carry_out_and_does_not_hear_is_refused(
 
 
 @pytest.mark.parametrize("to", ["db1", "db9"])
-def test_why_a_switchover_was_not_begun_is_told_whole_although_its_error_names_no_object(
+def test_the_reason_for_a_refused_switchover_is_complete_although_its_error_names_no_object(
     to: str,
 ) -> None:
     world = World("db1", "db2")
@@ -84,7 +84,7 @@ def test_why_a_switchover_was_not_begun_is_told_whole_although_its_error_names_n
     assert told["value"] == ticket.error.args[0]
 
 
-def test_without_a_holder_there_is_nobody_to_hand_over() -> None:
+def test_a_switchover_is_refused_without_a_holder() -> None:
     world = World("db1", "db2")
 
     told = refused(world, "db1", lambda a: give(a, "switchover", to=""))

@@ -80,7 +80,7 @@ def test_the_primary_and_an_unknown_node_are_refused() -> None:
         reinit(world, "begin", "db9")
 
 
-def test_it_is_refused_without_a_serving_primary() -> None:
+def test_reinit_is_refused_without_a_serving_primary() -> None:
     world = World("db1", "db2", mode="quorum")
     world.nofailover.add("db2")
     world.start_agent("db2")

@@ -9,7 +9,7 @@ from tests.support.requests import give, let_decide
 from failover_agent.core.requests import Impossible
 
 
-def test_one_write_changes_it_from_any_node_and_nobody_is_shut_out() -> None:
+def test_one_write_changes_the_stack_from_any_node_and_shuts_no_client_out() -> None:
     world = three("quorum")
     openings = len(world.nodes["db1"].gate.openings)
     before = world.lease()
@@ -29,7 +29,7 @@ def test_without_a_pacemaker_it_is_refused_and_nothing_is_changed() -> None:
     assert world.lease().stack == "agents"
 
 
-def test_where_nobody_holds_the_lease_any_node_gives_the_decision_back_to_the_agents() -> None:
+def test_without_a_holder_any_node_gives_the_decision_back_to_the_agents() -> None:
     """Two zones are lost, and with them Pacemaker's quorum."""
     world = three("async")
     let_decide(world, "pacemaker")

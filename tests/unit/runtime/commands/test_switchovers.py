@@ -28,7 +28,7 @@ def test_a_switchover_goes_to_the_node_that_was_named() -> None:
     assert overlapping_gates(world) == []
 
 
-def test_of_two_orders_of_one_kind_the_second_is_refused_and_the_first_goes_on() -> None:
+def test_of_two_requests_of_one_kind_the_second_is_refused_and_the_first_continues() -> None:
     world = World("db1", "db2", "db3")
     world.bring_up()
     db1 = world.nodes["db1"].agent
@@ -41,7 +41,7 @@ def test_of_two_orders_of_one_kind_the_second_is_refused_and_the_first_goes_on()
     assert place(db1, "pause", pause=True) is not first, "another kind has a place of its own"
 
 
-def test_an_order_that_nobody_waits_for_any_more_makes_room_for_the_next() -> None:
+def test_an_abandoned_request_makes_room_for_the_next() -> None:
     pending = Pending()
     late = pending.place(OperatorRequest("switchover", {"to": "db2"}))
     assert late is not None

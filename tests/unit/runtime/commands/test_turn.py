@@ -74,7 +74,9 @@ def test_a_new_generation_is_healthy_without_clients_and_the_first_keeps_its_sch
     assert [world.reads(name) for name in NODES[2]] == [False, True, True]
 
 
-def test_it_fails_over_without_ever_opening_a_gate_as_primary(world: Generations) -> None:
+def test_a_generation_without_the_clients_fails_over_without_opening_a_gate_as_primary(
+    world: Generations,
+) -> None:
     fail_over(world, 2)
     restart_agent(world, 2)
     world.run(10)
@@ -201,7 +203,7 @@ def test_an_order_from_a_generation_that_is_not_the_other_is_refused(world: Gene
     assert world.writers() == [1]
 
 
-def test_the_other_generation_takes_the_clients_if_nobody_tells_it_to(world: Generations) -> None:
+def test_the_other_generation_takes_the_clients_even_without_a_request(world: Generations) -> None:
     world.turn(1, "give", token=world.turn(1, "close")["token"])
     for name in (*NODES[1], world.holder(2)):
         world.power_off(name)

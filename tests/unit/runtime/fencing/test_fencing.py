@@ -63,7 +63,7 @@ def test_the_old_holder_is_stopped_although_reads_are_throttled_and_promotion_aw
     world.run_until(lambda: serves(world, "db2"))
 
 
-def test_a_handover_fences_nobody() -> None:
+def test_a_handover_fences_no_node() -> None:
     world = cluster("db1", "db2")
     place(world.nodes["db1"].agent, "switchover", to="db2")
     world.nodes["db1"].agent.wake()
@@ -74,7 +74,7 @@ def test_a_handover_fences_nobody() -> None:
     assert world.cloud.asked == []
 
 
-def test_without_a_method_nobody_is_fenced() -> None:
+def test_without_a_method_no_node_is_fenced() -> None:
     world = cluster("db1", "db2", fencing=Fencing())
     world.power_off("db1")
 
@@ -143,7 +143,7 @@ def test_with_policy_promote_a_refusal_is_not_waited_for(cloud: dict[str, Any]) 
     assert world.run_until(lambda: serves(world, "db2")) < 5
 
 
-def test_nothing_is_asked_for_any_more_once_somebody_was_promoted_without() -> None:
+def test_no_fence_is_requested_once_a_node_was_promoted_without_it() -> None:
     world = cluster("db1", "db2", fencing=PROMOTE)
     world.cloud.silent = True
     world.power_off("db1")
@@ -157,7 +157,7 @@ def test_nothing_is_asked_for_any_more_once_somebody_was_promoted_without() -> N
     assert world.cloud.asked == [], "the old holder is a standby now"
 
 
-def test_a_persons_word_ends_the_waiting_on_the_node_that_waits_and_nowhere_else() -> None:
+def test_an_operators_confirmation_ends_the_wait_only_on_the_waiting_node() -> None:
     world = cluster("db1", "db2", "db3")
     world.cloud.silent = True
     world.power_off("db1")
@@ -196,7 +196,7 @@ def test_a_claimant_that_dies_is_continued_by_its_next_life_or_the_next_claimant
     assert overlapping_gates(world) == []
 
 
-def test_who_claims_after_a_claimant_that_is_gone_for_good_fences_both() -> None:
+def test_the_successor_of_a_lost_claimant_fences_both_earlier_holders() -> None:
     world = cluster("db1", "db2", "db3")
     world.cloud.late.add("i-db1")
     world.stop_agent("db1")
@@ -228,7 +228,7 @@ def test_a_lease_that_ends_while_the_fence_is_waited_for_fences_no_more() -> Non
     assert overlapping_gates(world) == []
 
 
-def test_what_undoes_a_fence_is_noted_before_it_is_asked_for() -> None:
+def test_the_undo_state_is_recorded_before_the_fence_is_requested() -> None:
     world = cluster("db1", "db2")
     world.cloud.undoes = {"subnet-1": "acl-1"}
     world.no_notes.add("db2")
@@ -243,7 +243,7 @@ def test_what_undoes_a_fence_is_noted_before_it_is_asked_for() -> None:
     assert world.cloud.undone == [{"subnet-1": "acl-1"}]
 
 
-def test_what_an_earlier_try_noted_is_not_written_over() -> None:
+def test_the_record_of_an_earlier_attempt_is_not_overwritten() -> None:
     """Half of the subnets are cut: what they had shows no more."""
     world = cluster("db1", "db2")
     world.cloud.undoes = {"subnet-1": "acl-1", "subnet-2": "acl-2"}
@@ -260,7 +260,7 @@ def test_what_an_earlier_try_noted_is_not_written_over() -> None:
     assert world.cloud.undone == [{"subnet-1": "acl-1", "subnet-2": "acl-2"}]
 
 
-def test_a_fenced_node_is_a_problem_until_a_person_lets_it_back() -> None:
+def test_a_fenced_node_is_a_problem_until_an_operator_unfences_it() -> None:
     world = cluster("db1", "db2", "db3")
     world.stop_agent("db1")
     world.run_until(lambda: any(serves(world, n) for n in ("db2", "db3")))
@@ -277,7 +277,7 @@ def test_a_fenced_node_is_a_problem_until_a_person_lets_it_back() -> None:
     assert not any(NodeFenced in problems(world, n) for n in ("db2", "db3"))
 
 
-def test_a_fenced_node_that_somebody_started_is_none_any_more() -> None:
+def test_a_fenced_node_that_was_started_manually_is_no_longer_fenced() -> None:
     world = cluster("db1", "db2")
     world.power_off("db1")
     world.run_until(lambda: serves(world, "db2"))
@@ -330,7 +330,7 @@ def test_where_the_policy_says_so_a_stopped_node_is_started_once_another_serves(
     assert len(world.cloud.asked) == 1
 
 
-def test_it_is_started_too_where_the_clients_of_the_new_primary_wait_for_it() -> None:
+def test_a_fenced_node_is_also_started_if_the_new_primarys_clients_wait_for_it() -> None:
     """→ mode strict, two nodes: the new primary waited for the fenced one, and that for one that serves."""
     fencing = Fencing("stop-instance", "wait", undo="automatic")
     world = World("db1", "db2", fencing=fencing, mode="strict")

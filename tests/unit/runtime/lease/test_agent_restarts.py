@@ -6,7 +6,7 @@ from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 
 
-def test_a_restarted_agent_goes_on_with_the_lease_without_touching_postgres(world: World) -> None:
+def test_a_restarted_agent_resumes_the_lease_without_touching_postgres(world: World) -> None:
     world.run(5)
     world.stop_agent("db1")
     starts = list(world.postgres("db1").starts)
@@ -33,7 +33,7 @@ def test_an_agent_that_stays_away_longer_than_its_lease_does_not_adopt_it(world:
     assert_safe(world)
 
 
-def test_an_agent_that_was_away_too_long_goes_on_if_nobody_could_claim_meanwhile(world: World) -> None:
+def test_an_agent_that_was_down_too_long_resumes_if_no_node_could_claim_meanwhile(world: World) -> None:
     world.run(5)
     others = set(world.nodes) - {"db1"}
     world.no_api |= others

@@ -121,7 +121,7 @@ def test_a_cluster_without_failsafe_goes_down_with_its_store() -> None:
     assert world.lease().may_claim == ()
 
 
-def test_where_anybody_may_claim_nobody_is_asked() -> None:
+def test_no_promise_is_requested_if_any_node_may_claim() -> None:
     """An item of an older agent: whoever could claim is not known."""
     world = cluster()
     item = world.lease()
@@ -318,7 +318,7 @@ def test_a_holder_that_was_paused_past_its_promises_drops_before_it_asks_again()
     assert world.nodes["db1"].agent.keeper.held_lease() is None
 
 
-def test_the_next_life_of_the_holders_agent_goes_on_by_promises() -> None:
+def test_the_next_run_of_the_holders_agent_continues_on_promises() -> None:
     world = cluster()
     world.store.silence("away")
     assert carries(world, 20)

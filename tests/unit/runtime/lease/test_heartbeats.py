@@ -42,7 +42,7 @@ def test_where_one_member_answers_none_todays_timings_hold() -> None:
     assert outage(world, world.power_off) >= SUSPECT_S - BALANCED.ask_s
 
 
-def test_the_gate_shuts_before_members_may_miss_a_holder_that_nobody_hears() -> None:
+def test_the_gate_shuts_before_members_may_suspect_an_unreachable_holder() -> None:
     world = quorum("db1", "db2", "db3", k=1, heartbeats=True)
     last_heard = world.clock.time
     world.no_api.add("db1")
@@ -69,7 +69,9 @@ def test_a_silent_network_of_one_second_moves_nothing_and_ends_no_session() -> N
     assert len(gate.openings) == openings, "never shut"
 
 
-def test_who_hears_heartbeats_reads_the_lease_once_a_beat_and_at_once_when_they_end() -> None:
+def test_a_member_reads_the_lease_once_per_renewal_while_heartbeats_arrive_and_at_once_when_they_end() -> (
+    None
+):
     world = quorum("db1", "db2", "db3", k=1, heartbeats=True)
     store = world.nodes["db2"].store
     before = store.reads

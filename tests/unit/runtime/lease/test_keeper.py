@@ -365,7 +365,7 @@ def test_a_gate_changed_by_a_stranger_is_put_back_and_open_again() -> None:
     assert len(s.gate.openings) == 2
 
 
-def test_a_life_that_comes_late_goes_on_only_from_its_own_last_token() -> None:
+def test_a_run_that_starts_late_resumes_only_from_its_own_last_token() -> None:
     first = Setup()
     first.hold()
     first.clock.time += 60

@@ -49,7 +49,7 @@ def test_a_shorter_ttl_shuts_a_gate_that_only_the_earlier_life_knew_to_be_open()
     assert not balanced.gate.is_open()
 
 
-def test_nobody_opens_the_gate_between_its_shutting_and_the_forgetting_of_the_lease() -> None:
+def test_the_gate_cannot_open_between_its_shutting_and_the_dropping_of_the_lease() -> None:
     setup = Setup()
     keeper = setup.hold()
     setup.clock.time += 1
@@ -70,7 +70,7 @@ def test_nobody_opens_the_gate_between_its_shutting_and_the_forgetting_of_the_le
     assert keeper.serving_epoch() == 0
 
 
-def test_who_leaves_on_purpose_leaves_the_renewal_that_has_just_landed() -> None:
+def test_a_planned_exit_saves_the_latest_renewal() -> None:
     """→ the note was from before it: the next life, back in good time, gave the lease up as ended."""
     timings = PROFILES["balanced"]
     first = Setup()

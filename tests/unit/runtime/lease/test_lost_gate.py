@@ -30,7 +30,7 @@ def test_a_flushed_gate_that_cannot_be_put_back_hands_the_primary_over() -> None
     world.run_until(lambda: world.acknowledges("db2"))
 
 
-def test_a_standby_behind_a_lost_gate_goes_on_receiving() -> None:
+def test_a_standby_behind_a_lost_gate_keeps_receiving() -> None:
     world = World("db1", "db2")
     assert world.bring_up() == "db1"
     world.run(3)

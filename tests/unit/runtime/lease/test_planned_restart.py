@@ -112,7 +112,7 @@ def test_a_life_that_is_killed_extends_nothing_and_its_gate_shuts_before_anybody
     assert world.primary() in ("db2", "db3")
 
 
-def test_nobody_waits_for_an_agent_that_ends_for_good_as_on_a_host_that_goes_down() -> None:
+def test_the_lease_is_not_extended_for_an_agent_that_ends_for_good() -> None:
     world = three()
     world.end_agent("db1", for_good=True)
     ended = world.clock.time
@@ -156,7 +156,7 @@ def test_standbys_whose_agents_restart_meanwhile_wait_all_the_same() -> None:
     assert (world.primary(), world.lease().epoch) == ("db1", 1)
 
 
-def test_a_holder_that_serves_nobody_is_not_waited_for() -> None:
+def test_the_lease_is_not_extended_for_a_holder_that_serves_no_client() -> None:
     world = three()
     world.nodes["db1"].agent.keeper.shut()
     world.end_agent("db1")
@@ -210,7 +210,7 @@ def test_the_next_run_closes_the_gate_of_a_standby_that_no_longer_follows() -> N
     assert not world.nodes["db2"].gate.is_open()
 
 
-def test_what_changes_while_the_agent_is_away_changes_after_clients_are_in() -> None:
+def test_a_change_during_the_agents_restart_is_applied_without_closing_the_gate() -> None:
     """A standby came back: to name it in the lease, a gate that the new life did not drive yet was shut."""
     world = three()
     world.lagging.add("db3")

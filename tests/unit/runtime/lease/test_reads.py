@@ -42,7 +42,7 @@ def test_a_node_whose_kernel_cannot_end_sessions_is_not_promoted_and_another_is(
     assert_safe(world)
 
 
-def test_where_the_kernel_cannot_end_sessions_nobody_is_let_in_to_read() -> None:
+def test_no_reader_is_admitted_if_the_kernel_cannot_end_sessions() -> None:
     world = World("db1", "db2")
     world.nodes["db2"].gate.cannot_end_sessions = True
     world.bring_up()

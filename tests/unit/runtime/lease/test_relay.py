@@ -101,7 +101,7 @@ def test_a_peer_that_does_not_read_the_store_is_not_asked() -> None:
     assert writes_of(world, "db3") != []
 
 
-def test_what_is_carried_is_the_askers_own_write_unchanged() -> None:
+def test_a_relayed_write_is_the_requesters_own_unchanged() -> None:
     world = cluster()
     world.no_api.add("db1")
     lease = world.nodes["db1"].agent.keeper._lease

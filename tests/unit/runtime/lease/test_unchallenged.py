@@ -71,7 +71,7 @@ def test_fewer_than_k_do_not() -> None:
     assert gate_ends(world) == sent + GATE_S
 
 
-def test_it_moves_between_renewals_and_stops_moving_with_the_last_heartbeat() -> None:
+def test_the_gates_deadline_moves_between_renewals_and_stops_with_the_last_heartbeat() -> None:
     world = quorum("db1", "db2", "db3", k=1)
     sent = silent_store(world)
     world.run(GATE_S)
@@ -83,7 +83,7 @@ def test_it_moves_between_renewals_and_stops_moving_with_the_last_heartbeat() ->
     assert sent + GATE_S < gate_ends(world) <= last_heard + GATE_S
 
 
-def test_who_is_sealed_is_no_proof_that_nobody_claims() -> None:
+def test_a_sealed_members_answer_is_no_proof_that_no_node_claims() -> None:
     """It answers, and noted who asks; but its seal was given before, and another may claim with it."""
     world = quorum("db1", "db2", "db3", k=1)
     world.postgres("db3").refuse_cut = True  # so that nobody claims
@@ -99,7 +99,7 @@ def test_who_is_sealed_is_no_proof_that_nobody_claims() -> None:
     assert world.nodes["db1"].agent.keeper._lease.answered == desk_heard
 
 
-def test_who_has_read_of_another_epoch_or_of_none_is_no_proof_that_nobody_claimed() -> None:
+def test_a_member_that_read_another_epoch_or_none_does_not_acknowledge_the_holder() -> None:
     world = quorum("db1", "db2", "db3", k=1)
     db3 = world.nodes["db3"].agent
     assert db3.report_to("db1", 1).acknowledged_epoch == 1

@@ -89,7 +89,7 @@ def test_a_switchover_offers_the_lease_and_pacemaker_sees_it_by_the_score() -> N
     assert served_by(world) == [successor]
 
 
-def test_who_hands_over_tells_its_new_score_when_the_successor_has_had_its_time() -> None:
+def test_a_holder_that_hands_over_lowers_its_score_only_after_the_successor_has_had_its_time() -> None:
     """D3."""
     world = under_pacemaker()
     old = world.nodes["db1"].pacemaker
@@ -150,7 +150,7 @@ def test_a_stopped_pacemaker_leaves_the_primary_where_it_is() -> None:
     assert served_by(world) == ["db1"]
 
 
-def test_what_was_ordered_before_the_agents_took_over_counts_no_more() -> None:
+def test_a_role_assigned_before_the_agents_took_over_no_longer_counts() -> None:
     world = under_pacemaker()
     let_decide(world, "agents")
     world.power_off("db1")
@@ -179,7 +179,7 @@ def test_two_nodes_a_standby_that_was_off_meanwhile_waits_for_the_other() -> Non
     world.run_until(lambda: scores[-1] != NEVER or world.nodes["db1"].pacemaker.scores[-1] > 0)
 
 
-def test_during_a_pause_its_hands_are_free_only_for_what_a_person_orders() -> None:
+def test_during_a_pause_pacemaker_acts_only_on_an_operators_request() -> None:
     world = under_pacemaker()
     agent, pacemaker = world.nodes["db1"].agent, world.nodes["db1"].pacemaker
     ticket = place(agent, "pause", pause=True)
@@ -199,7 +199,7 @@ def test_during_a_pause_its_hands_are_free_only_for_what_a_person_orders() -> No
 # Fences
 
 
-def test_it_has_a_lost_node_fenced_and_the_new_primary_lets_that_back() -> None:
+def test_pacemaker_has_a_lost_node_fenced_and_the_new_primary_unfences_it() -> None:
     world = under_pacemaker()
     world.power_off("db1")
     assert ask(world, "db3", "fence-off", "db1") == DONE
@@ -235,7 +235,7 @@ def lost_while_ec2_is_away() -> World:
 
 
 @pytest.mark.parametrize(("typed_on", "serving"), [("db2", ["db2"]), ("db3", ["db2"]), (None, [])])
-def test_while_ec2_is_away_one_word_of_a_person_on_any_node_ends_the_wait(
+def test_while_ec2_is_unavailable_an_operators_confirmation_on_any_node_ends_the_wait(
     typed_on: str | None, serving: list[str]
 ) -> None:
     world = lost_while_ec2_is_away()
@@ -251,7 +251,7 @@ def test_no_word_is_taken_for_a_node_that_pacemaker_hears() -> None:
     assert world.nodes["db2"].pacemaker.away == {"db1": "lost"}
 
 
-def test_a_fence_that_a_person_vouched_for_does_not_wait_for_ec2_to_come_back() -> None:
+def test_a_fence_that_an_operator_confirmed_does_not_wait_for_ec2_to_come_back() -> None:
     world = lost_while_ec2_is_away()
     give(world.nodes["db2"].agent, "confirm-fenced", name="db1")
     assert ask(world, "db3", "fence-off", "db1") == DONE
@@ -305,7 +305,7 @@ def test_a_fence_that_was_noted_and_not_asked_for_is_asked_for_again() -> None:
 
 
 @pytest.mark.parametrize("with_host", [False, True], ids=["agent", "host"])
-def test_who_dies_right_after_the_stack_was_switched_leaves_one_authority(with_host: bool) -> None:
+def test_a_death_right_after_the_stack_was_switched_leaves_one_authority(with_host: bool) -> None:
     world = three("quorum")
     world.die_at("stack-switched", with_host=with_host)
     place(world.nodes["db1"].agent, "stack", stack="pacemaker")

@@ -39,7 +39,7 @@ def test_a_standby_without_power_leaves_early_although_its_walsender_remains(mon
 
 
 @pytest.mark.parametrize(("leave_after_s", "sessions_waiting"), [(10.0, 0), (20.0, 1)])
-def test_it_stays_while_nothing_waits_or_if_the_operator_asked_for_more(
+def test_the_standby_stays_while_no_commit_waits_or_if_the_operator_configured_more_time(
     leave_after_s, sessions_waiting
 ) -> None:
     world = two(leave_after_s=leave_after_s, sessions_waiting=sessions_waiting)

@@ -72,7 +72,7 @@ def test_a_look_ends_when_the_primary_is_missed_and_not_some_time_later(before_s
     assert (db2.vote(Seal("c", item.epoch, item.sync.version, "", "db1")) == "") is waits
 
 
-def test_a_look_waits_for_nobody_whose_beat_came_in_time() -> None:
+def test_an_observation_does_not_wait_for_a_holder_whose_renewal_came_in_time() -> None:
     world = quorum("db1", "db2", "db3", k=1)
     db2 = world.nodes["db2"].agent
     world.clock.time += SUSPECT_S - AHEAD_S / 2
@@ -94,7 +94,7 @@ def test_the_member_that_is_ahead_claims_whoever_ranks_first() -> None:
     assert_kept(world)
 
 
-def test_who_was_sealed_for_another_looks_at_once_whether_to_claim_itself() -> None:
+def test_a_node_sealed_for_another_checks_at_once_whether_to_claim_itself() -> None:
     """Else the first in line learns at its next poll that the others are ready."""
     world = quorum("db1", "db2", "db3", k=1)
     world.freeze("db1")
@@ -143,7 +143,7 @@ def test_a_claim_leaves_only_the_claimant_who_may_come_back() -> None:
     assert world.lease().sync.members == ()
 
 
-def test_in_async_mode_nobody_claims_before_the_lease_ends() -> None:
+def test_in_async_mode_no_node_claims_before_the_lease_ends() -> None:
     world = World("db1", "db2", "db3")
     world.bring_up()
     world.run(10)
@@ -198,7 +198,7 @@ def test_short_of_seals_the_cluster_waits_and_says_for_whom() -> None:
     assert_kept(world)
 
 
-def test_a_persons_word_is_the_only_way_past_missing_seals_and_hears_what_is_missing() -> None:
+def test_only_an_accepted_loss_gets_past_missing_seals_and_the_missing_ones_are_named() -> None:
     world = quorum("db1", "db2", "db3", k=1)
     world.power_off("db1")
     world.power_off("db3")
@@ -275,7 +275,7 @@ def test_a_member_that_vanishes_between_vote_and_seal_leaves_the_other_sealed_an
     assert_kept(world)
 
 
-def test_who_dies_between_its_seals_and_its_claim_is_replaced_by_the_next() -> None:
+def test_a_node_that_dies_between_its_seals_and_its_claim_is_replaced_by_the_next() -> None:
     world = quorum("db1", "db2", "db3", k=1)
     world.die_at("sealed-before-claim", with_host=False, comes_back=False)
     world.power_off("db1")

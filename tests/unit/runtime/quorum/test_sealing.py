@@ -94,7 +94,7 @@ def test_an_agent_that_just_started_refuses() -> None:
     assert "started less than one ttl ago" in vote(world, "db2")
 
 
-def test_who_is_not_in_the_set_refuses() -> None:
+def test_a_node_outside_the_set_refuses() -> None:
     world = three()
     world.nodes["db1"].agent.keeper.write_sync(1, promise(world, "db2", k=1))
     world.power_off("db1")
@@ -119,7 +119,7 @@ def test_a_sealed_member_takes_nothing_more_and_says_what_it_has() -> None:
     assert world.nodes["db2"].agent.report().sealed == (1, world.lease().sync.version)
 
 
-def test_who_asks_later_is_told_the_same_without_another_look_at_postgresql() -> None:
+def test_a_later_request_gets_the_same_answer_without_querying_postgresql_again() -> None:
     world = lost_primary()
     first = seal(world, "db2")
     assert isinstance(first, Sealed)
@@ -128,7 +128,7 @@ def test_who_asks_later_is_told_the_same_without_another_look_at_postgresql() ->
     assert seal(world, "db2") == first
 
 
-def test_a_next_life_seals_anew_before_it_answers() -> None:
+def test_the_next_run_seals_again_before_it_answers() -> None:
     world = lost_primary()
     assert isinstance(seal(world, "db2"), Sealed)
     world.stop_agent("db2")
@@ -295,7 +295,7 @@ def test_an_unanswered_write_is_unsettled_until_it_was_sent_again() -> None:
     assert world.lease().sync == wanted.sync
 
 
-def test_who_lost_the_lease_writes_nothing() -> None:
+def test_a_node_that_lost_the_lease_writes_nothing() -> None:
     world = three()
     keeper = world.nodes["db1"].agent.keeper
     world.no_api.add("db1")

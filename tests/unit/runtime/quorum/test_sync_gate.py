@@ -13,7 +13,7 @@ from failover_agent.core.replication.quorum import NO_QUORUM, complaint, of_item
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 
 
-def test_a_new_strict_cluster_lets_nobody_in_before_its_majority_has_the_data() -> None:
+def test_a_new_strict_cluster_admits_no_client_before_its_majority_has_the_data() -> None:
     world = World("db1", "db2", "db3", mode="strict")
     for name in ("db2", "db3"):
         world.lagging.add(name)  # cloned, and cannot stream
@@ -30,7 +30,7 @@ def test_a_new_strict_cluster_lets_nobody_in_before_its_majority_has_the_data() 
     assert of_item(world.lease().sync) == waits(["db2"], 1)
 
 
-def test_a_new_quorum_cluster_goes_on_with_whom_there_is() -> None:
+def test_a_new_quorum_cluster_starts_with_the_available_standbys() -> None:
     world = World("db1", "db2", "db3", mode="quorum")
     for name in ("db2", "db3"):
         world.lagging.add(name)
@@ -56,7 +56,7 @@ def test_after_a_switchover_the_others_vouch_for_the_new_primary(mode: Mode) -> 
 
 
 @pytest.mark.parametrize("mode", ["quorum", "strict"])
-def test_a_restart_in_place_goes_on_waiting_for_whom_the_lease_counts_on(mode: Mode) -> None:
+def test_a_restart_in_place_keeps_waiting_for_the_standbys_in_the_lease(mode: Mode) -> None:
     world = three(mode)
     place(world.nodes["db1"].agent, "pause", pause=True)  # nobody inherits
     world.run_until(lambda: bool(world.lease().paused))
@@ -97,7 +97,7 @@ def test_a_node_leaves_the_sync_set_before_it_is_granted_what_cannot_be_undone()
     assert "db3" in world.lease().sync.members, "whole as it is, it vouches again"
 
 
-def test_who_cannot_stream_is_kept_out_while_it_rests_between_two_questions() -> None:
+def test_a_standby_that_cannot_stream_is_kept_out_between_two_rejoin_requests() -> None:
     world = three("quorum")
     world.run(30)
     holder = world.nodes["db1"].agent
@@ -138,7 +138,7 @@ def test_the_old_primary_is_rewound_and_vouches_again() -> None:
     assert overlapping_gates(world) == []
 
 
-def test_who_lost_its_data_gives_the_lease_away_and_may_not_come_back() -> None:
+def test_a_primary_that_lost_its_data_releases_the_lease_and_may_not_claim_again() -> None:
     world = three("quorum")
     world.nodes["db1"].postgres.disk.system = ""
     world.run_until(lambda: world.lease().holder is None or world.lease().epoch > 1)

@@ -65,7 +65,7 @@ class Holder:
 
 
 @pytest.mark.parametrize("mode", ["quorum", "strict"])
-def test_everybody_who_streams_vouches_and_the_item_says_so(mode: Mode) -> None:
+def test_every_streaming_standby_acknowledges_and_the_item_says_so(mode: Mode) -> None:
     holder = Holder(mode)
 
     assert holder.synchroniser.progress == IN_PLACE
@@ -78,7 +78,7 @@ def test_everybody_who_streams_vouches_and_the_item_says_so(mode: Mode) -> None:
     assert list(holder.item.incarnations) == incarnations
 
 
-def test_in_mode_async_nobody_vouches_and_older_agents_read_the_item() -> None:
+def test_in_async_mode_no_standby_acknowledges_and_older_agents_read_the_item() -> None:
     holder = Holder("async")
 
     item = holder.world.lease()
@@ -87,7 +87,7 @@ def test_in_mode_async_nobody_vouches_and_older_agents_read_the_item() -> None:
     assert holder.orders == []
 
 
-def test_in_mode_async_postgresql_is_not_asked_again_once_it_waits_for_nobody() -> None:
+def test_in_async_mode_postgresql_is_not_queried_again_once_it_waits_for_no_standby() -> None:
     holder = Holder("async")
     looks = holder.world.postgres("db1").looks
     holder.rounds(5)
@@ -126,7 +126,7 @@ def test_a_member_that_returns_enters_through_the_store_first() -> None:
     assert holder.orders[-2:] == ["item db2,db3/1", "postgres db2,db3/1"]
 
 
-def test_with_nobody_left_quorum_goes_on_alone_and_only_the_holder_may_claim() -> None:
+def test_with_no_standby_left_quorum_continues_alone_and_only_the_holder_may_claim() -> None:
     holder = Holder()
     holder.world.power_off("db2")
     holder.world.power_off("db3")
@@ -137,7 +137,7 @@ def test_with_nobody_left_quorum_goes_on_alone_and_only_the_holder_may_claim() -
     assert holder.orders[-2:] == ["item /0", "postgres /0"]
 
 
-def test_with_nobody_left_strict_goes_on_waiting_and_says_for_whom() -> None:
+def test_with_no_standby_left_strict_keeps_waiting_and_says_for_which() -> None:
     holder = Holder("strict")
     holder.world.power_off("db2")
     holder.world.power_off("db3")
@@ -147,7 +147,7 @@ def test_with_nobody_left_strict_goes_on_waiting_and_says_for_whom() -> None:
     assert holder.world.acknowledges("db1"), "once open, the gate stays open; commits wait"
 
 
-def test_who_has_not_flushed_the_barrier_is_named_and_the_item_waits() -> None:
+def test_a_standby_that_has_not_flushed_the_barrier_is_named_and_the_item_waits() -> None:
     holder = Holder("async")
     for name in ("db2", "db3"):
         holder.world.postgres(name).replays = False  # connected, and its disk takes nothing
@@ -282,7 +282,7 @@ def test_a_sealed_member_gets_a_new_version_of_the_same_set() -> None:
         (Server(ServerState.STANDBY, timeline=3), Unknown("no answer"), False),
     ],
 )
-def test_who_enters_says_that_it_is_on_the_primarys_timeline(
+def test_a_standby_enters_only_if_it_reports_the_primarys_timeline(
     of_standby: Server | Unknown, of_primary: Server | Unknown, fits: bool
 ) -> None:
     """A walreceiver of an earlier line is taken at a position of that line for a moment (S2)."""
