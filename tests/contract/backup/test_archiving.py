@@ -40,11 +40,11 @@ class Agent(SealsNothing):
     """Decides as the agent does, over a lease and a line of timelines that the test gives and takes."""
 
     def __init__(self) -> None:
-        self.mine: HeldLease | None = HELD
+        self.held_lease: HeldLease | None = HELD
         self.line: TimelineHistory | None = None
 
     def may_archive(self, name: str) -> dict[str, object]:
-        why = why_not_archive(self.mine, name)
+        why = why_not_archive(self.held_lease, name)
         return {"may": not why, "why": why}
 
     def may_restore(self, name: str, segment_bytes: int) -> dict[str, object]:
@@ -57,13 +57,13 @@ class Agent(SealsNothing):
     def cluster(self) -> dict[str, object]:
         return {}
 
-    def woken_by_peer(self) -> None: ...
+    def wake_for_peer(self) -> None: ...
 
     def grant_rejoin(self, name: str) -> bool:
         return name == ""
 
     def may_back_up(self) -> dict[str, object]:
-        why = why_not_back_up(self.mine)
+        why = why_not_back_up(self.held_lease)
         return {"may": not why, "why": why, "epoch": 0}
 
 
@@ -149,13 +149,13 @@ def test_archiving_stops_and_resumes_with_the_lease(node: Node, agent: Agent, pl
     until(lambda: archiver(node)[2] >= first)
     failed_before = archiver(node)[1]
 
-    agent.mine = None
+    agent.held_lease = None
     second = end_segment(node)
     until(lambda: archiver(node)[1] > failed_before)
     assert archiver(node)[3] == second
     assert not (place / "archive" / second).exists()
 
-    agent.mine = HELD
+    agent.held_lease = HELD
     third = end_segment(node)
     until(lambda: (place / "archive" / third).exists())
     assert (place / "archive" / second).exists(), "nothing is skipped"

@@ -68,12 +68,12 @@ def plan(owned: Owned) -> PostgresPlan:
 def test_the_agents_queries_and_probes(plan: PostgresPlan) -> None:
     sql, probe = LocalSql(plan), SessionProbe(plan)
 
-    assert isinstance(sql.look(30), tuple)
+    assert isinstance(sql.observe(30), tuple)
     assert sql.again("the probe of commits", _SAMPLE, 30)
     unprotected_commits.outside(plan)
     until(lambda: probe.round(time.monotonic()) or probe.answered > 0)
     sql.forget()
-    probe.rest()
+    probe.pause()
 
 
 def test_the_agents_roles_and_their_sessions_on_other_members(plan: PostgresPlan) -> None:

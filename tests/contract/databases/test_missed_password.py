@@ -34,7 +34,7 @@ class Pair:
             self.install(node.name, "first", age_s=0)
 
     def _ask(self, name: str) -> Mapping[str, object] | Unknown:
-        return passwords.told(self.nodes[name].plan) if self.in_touch else Unknown("down")
+        return passwords.for_peers(self.nodes[name].plan) if self.in_touch else Unknown("down")
 
     def install(self, name: str, password: str, age_s: float) -> None:
         plan = self.nodes[name].plan
@@ -43,12 +43,12 @@ class Pair:
             os.utime(path, (time.time() - age_s,) * 2)
 
     def mend(self) -> tuple[str, ...]:
-        return self.nodes["db1"].postgres.mend_roles()
+        return self.nodes["db1"].postgres.repair_roles()
 
     def standby_logs_in_with(self, password: str) -> None:
         db2 = self.nodes["db2"]
         with entered(db2.namespace):
-            db2.postgres.prove_upstream("db1")
+            db2.postgres.verify_upstream("db1")
         assert db2.plan.passfile.read_text().count(f":{password}\n") == 2
 
 

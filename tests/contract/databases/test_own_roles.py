@@ -35,13 +35,13 @@ def pair() -> Iterator[tuple[Node, Node]]:
 
 def prove(db2: Node) -> None:
     with entered(db2.namespace):
-        db2.postgres.prove_upstream("db1")
+        db2.postgres.verify_upstream("db1")
 
 
 def test_as_they_are_made_nothing_is_missing(pair: tuple[Node, Node]) -> None:
     db1, db2 = pair
 
-    assert db1.postgres.mend_roles() == ()
+    assert db1.postgres.repair_roles() == ()
     prove(db2)
 
 
@@ -56,10 +56,10 @@ def test_privileges_revoked_from_the_internal_roles_are_named_and_granted_again(
         prove(db2)
     assert isinstance(refused.value, PasswordRefused) == (harm in ("renamed", "played back"))
 
-    assert db1.postgres.mend_roles()
+    assert db1.postgres.repair_roles()
 
     prove(db2)
-    assert db1.postgres.mend_roles() == (), "once is enough"
+    assert db1.postgres.repair_roles() == (), "once is enough"
 
 
 def test_a_database_that_admits_no_other_role_stays_closed_to_them(pair: tuple[Node, Node]) -> None:
@@ -68,6 +68,6 @@ def test_a_database_that_admits_no_other_role_stays_closed_to_them(pair: tuple[N
     db1.sql("GRANT CONNECT ON DATABASE postgres TO PUBLIC")
     db1.sql("ALTER DATABASE postgres CONNECTION LIMIT 0")
 
-    db1.postgres.mend_roles()
+    db1.postgres.repair_roles()
 
     assert db1.sql("SELECT has_database_privilege('somebody', 'postgres', 'CONNECT')") == [(False,)]

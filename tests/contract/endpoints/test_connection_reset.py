@@ -61,7 +61,7 @@ def test_a_client_that_waits_for_a_lost_server_is_reset(serving: Net, vip: str) 
             lost.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # it ends without a word, as by a power loss
         assert not has_news(client)
 
-        TcpClients(SystemClock()).tickle(known)
+        TcpClients(SystemClock()).send_tickle_acks(known)
 
         until(lambda: has_news(client))
         with pytest.raises(ConnectionResetError):
@@ -74,7 +74,7 @@ def test_a_connection_that_lives_outlives_a_tickle(serving: Net, vip: str) -> No
         assert echo(client) == b"ping"
         known = connected(vip)
 
-        TcpClients(SystemClock()).tickle(known)
+        TcpClients(SystemClock()).send_tickle_acks(known)
 
         assert len(known) == 1
         assert echo(client) == b"ping"

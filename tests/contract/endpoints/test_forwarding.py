@@ -170,9 +170,9 @@ def test_a_tickle_right_after_one_that_came_too_early_resets_the_client(vpc: Vpc
     known = vpc.opened_at("db2", known_to="db1")
     with entered(space("db1")):
         DummyAddresses().unbind(VIP)
-        vpc.clients["db1"].tickle(known)
+        vpc.clients["db1"].send_tickle_acks(known)
         vpc.move("db3", alive=("db3",))
-        vpc.clients["db1"].tickle(known)
+        vpc.clients["db1"].send_tickle_acks(known)
 
     session.settimeout(SOON_S)
     with pytest.raises(ConnectionResetError):

@@ -55,8 +55,8 @@ def test_a_client_that_waits_for_an_answer_is_reset_when_it_is_dismissed(net: Ne
     assert echo(client) == b"ping"
     net.gate.shut()
 
-    assert net.gate.dismiss() == 1
-    assert net.gate.dismiss() == 0
+    assert net.gate.disconnect_clients() == 1
+    assert net.gate.disconnect_clients() == 0
 
     with pytest.raises(ConnectionResetError):
         client.recv(100)
@@ -69,7 +69,7 @@ def test_members_go_on_replicating_when_clients_are_dismissed(net: Net) -> None:
     assert [echo(client), echo(member)] == [b"ping"] * 2
     net.gate.shut()
 
-    assert net.gate.dismiss() == 1
+    assert net.gate.disconnect_clients() == 1
 
     assert echo(member) == b"ping"
     with pytest.raises(ConnectionResetError):

@@ -120,7 +120,7 @@ def test_an_opening_that_is_over_before_it_begins_leaves_the_gate_shut(guarded: 
     assert not guarded.call()
 
 
-@pytest.mark.parametrize("end", ["end_sessions", "dismiss"])
+@pytest.mark.parametrize("end", ["end_sessions", "disconnect_clients"])
 def test_sessions_are_ended_once_and_counted(guarded: Guarded, end: str) -> None:
     guarded.gate.open_until(guarded.now() + LONG_S)
     assert guarded.call()

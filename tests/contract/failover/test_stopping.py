@@ -20,7 +20,7 @@ from failover_agent.adapters.postgres import LocalPostgres
 from failover_agent.adapters.postgres.server import shutdown
 from failover_agent.adapters.postgres.server.shutdown import DRAIN_S, IMMEDIATE_S
 from failover_agent.core.model import ServerState
-from failover_agent.core.replication.quorum import NOBODY, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, waits
 from primacy.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
@@ -245,7 +245,7 @@ def test_a_commit_that_waits_for_a_standby_is_not_acknowledged_by_the_stop(pair:
         thread.join(SOON_S)
     finally:
         db1.postgres.start_primary()
-        taken(lambda: db1.postgres.set_sync(NOBODY))
+        taken(lambda: db1.postgres.set_sync(NO_QUORUM))
 
     assert len(told) == 1, told
     assert told != ["acknowledged"]

@@ -105,7 +105,7 @@ def test_the_notification_carries_how_long_to_hold_clients(
 
 def test_a_long_hold_waits_for_a_watch_that_is_slow(pair: tuple[Node, Node], secret: Path) -> None:
     db1, db2 = pair
-    watch = Watch(db2, secret, late_s=3 * poolers.HEARD_S)
+    watch = Watch(db2, secret, late_s=3 * poolers.NOTIFY_S)
 
     assert db1.postgres.pause_poolers(60, hold_s=100) == 0
 

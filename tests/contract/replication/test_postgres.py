@@ -133,7 +133,7 @@ def promote(db2: Node) -> TimelineStart:
         db2.postgres.promote(10, SystemClock().now() - 0.01, above=1)
     assert look(db2).state is ServerState.STANDBY, "a promotion after its deadline changes nothing"
     assert db2.postgres.promote(60, SystemClock().now() + 60, above=1) == 2
-    began = db2.postgres.beginning()
+    began = db2.postgres.timeline_start()
     assert isinstance(began, TimelineStart)
     assert (began.timeline, began.fork) == (2, look(db2).history[-1].lsn)
     assert len(began.digest) == 64
@@ -184,7 +184,7 @@ def rewind(db1: Node, db2: Node, began: TimelineStart) -> None:
     until(lambda: caught_up(db1, db2))
     assert db1.sql("SELECT count(*), max(i) FROM t") == [(1001, 1000)]
     until(lambda: look(db1).timeline == 2)
-    assert db2.postgres.beginning() == began, "the same for ever"
+    assert db2.postgres.timeline_start() == began, "the same for ever"
 
 
 def switch_over(db1: Node, db2: Node) -> None:

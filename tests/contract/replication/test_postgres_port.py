@@ -111,7 +111,7 @@ def test_a_pair_is_made_loses_its_primary_and_follows_the_next_one(pair: Pair) -
     second = look(db2)
     assert (second.state, second.timeline, second.upstream) == (ServerState.PRIMARY, 2, "")
     assert [fork.timeline for fork in second.history] == [1]
-    began = db2.beginning()
+    began = db2.timeline_start()
     assert isinstance(began, TimelineStart)
     assert (began.timeline, began.fork) == (2, second.history[-1].lsn)
     db2.checkpoint()

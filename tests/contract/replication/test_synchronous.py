@@ -19,7 +19,7 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.server.observe import ServerObserver
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
-from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, SyncSeen, waits
+from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, SyncSeen, waits
 from failover_agent.errors import PostgresFailed
 from primacy.common.wait import poll
 from primacy.node.ctl.doctor.unprotected_commits import outside
@@ -107,7 +107,7 @@ def refusal(order: Callable[[], object]) -> str:
 
 def test_commits_wait_from_the_moment_set_sync_returns(pair: tuple[Node, Node]) -> None:
     db1, _db2 = pair
-    assert seen(db1).shown == NOBODY
+    assert seen(db1).shown == NO_QUORUM
 
     barrier = set_sync(db1, DB2)
     until(lambda: seen(db1).flushed.get("db2", 0) >= barrier)
@@ -125,7 +125,7 @@ def test_commits_wait_from_the_moment_set_sync_returns(pair: tuple[Node, Node]) 
 
 def test_the_barrier_lies_behind_everything_committed_before(pair: tuple[Node, Node]) -> None:
     db1, _db2 = pair
-    for wait in (NOBODY, DB2, DB2):
+    for wait in (NO_QUORUM, DB2, DB2):
         ((before,),) = db1.sql("SELECT (pg_current_wal_flush_lsn() - '0/0'::pg_lsn)::bigint")
         assert set_sync(db1, wait) > before
 
@@ -199,7 +199,7 @@ def test_a_life_that_begins_in_the_middle_ends_who_may_acknowledge_by_a_list_bef
         assert sender not in senders(db1)
     finally:
         os.kill(receiver, signal.SIGCONT)
-    set_sync(db1, NOBODY)
+    set_sync(db1, NO_QUORUM)
     until(lambda: "db2" in seen(db1).flushed)
 
 
@@ -288,7 +288,7 @@ def test_a_standby_whose_replay_is_blocked_is_sealed(pair: tuple[Node, Node]) ->
     # Its agent starts anew, PostgreSQL too: only what lies on the disk counts, and all of it.
     db2.postgres.stop(10)
     with entered(db2.namespace):
-        db2.postgres.keep_cut("db1")
+        db2.postgres.keep_blocked("db1")
     db2.postgres.start_standby("")
     with entered(db2.namespace):
         assert sealed(db2).lsn >= position.lsn, "and until local WAL is replayed it gives none"
@@ -369,7 +369,7 @@ def test_the_block_survives_a_manually_restored_setting(pair: tuple[Node, Node])
     with entered(db2.namespace):
         subprocess.run(("nft", "flush", "ruleset"), check=True)
         assert not is_cut_from("10.9.0.1")
-        db2.postgres.keep_cut("db1")
+        db2.postgres.keep_blocked("db1")
         assert is_cut_from("10.9.0.1")
         db2.postgres.unblock_peer()
         db2.postgres.follow("db1")

@@ -168,13 +168,13 @@ def test_a_folder_that_is_missing_is_named_and_nothing_is_changed(pair: Pair) ->
 
     until(lambda: not pair.db2.unit.processes())  # PostgreSQL ends where it replays this
     with pytest.raises(TablespaceFolderMissing) as missing:
-        pair.on_db2(lambda: pair.db2.postgres.prove_upstream("db1"))
+        pair.on_db2(lambda: pair.db2.postgres.verify_upstream("db1"))
     assert str(pair.spaces / "late") in missing.value.object
     with pytest.raises(TablespaceFolderMissing):
         pair.copy()
 
     folder(pair.of_db2 / "late")
-    pair.on_db2(lambda: pair.db2.postgres.prove_upstream("db1"))
+    pair.on_db2(lambda: pair.db2.postgres.verify_upstream("db1"))
     pair.start()
     assert pair.rows() == [(1000,)]
 

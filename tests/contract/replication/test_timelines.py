@@ -15,7 +15,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.adapters.postgres.data_dir.seen_timeline import SeenTimeline
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, ServerState
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method
 from failover_agent.errors import PostgresFailed
 from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.contract.namespaces import entered
@@ -186,7 +186,7 @@ def promote_again(node: Node) -> None:
 
 def way_to(primary: Node, standby: Node) -> RejoinMethod:
     seen = look(standby)
-    return choose_way(seen, seen.received_lsn, look(primary))
+    return choose_rejoin_method(seen, seen.received_lsn, look(primary))
 
 
 def restore_from(primary: Node, standby: Node) -> int:

@@ -58,19 +58,19 @@ class FakeAgent(CarriesNothing):
 
     def report_to(self, name: str, epoch: int) -> NodeReport:
         self.heard.append((name, epoch))
-        return dataclasses.replace(self.now, noted=epoch)
+        return dataclasses.replace(self.now, acknowledged_epoch=epoch)
 
     def cluster(self) -> dict[str, object]:
         assert not self.mistaken, "what cannot be"
         return {"cluster": "primacy"}
 
-    def woken_by_peer(self) -> None:
+    def wake_for_peer(self) -> None:
         self.woken.set()
 
     def grant_rejoin(self, name: str) -> bool:
         return name == "db2"
 
-    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
+    def handle_request(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         """Refuses what the agent would refuse before it acts, and one order more."""
         if command_for(order, ["db1", "db2", "db3"]).only_here and from_member:
             raise LocalOnly
@@ -155,7 +155,7 @@ def test_a_lease_holders_contact_is_recorded_under_its_certificates_name(
     peers.ask("db1")
     assert doorway.agent.heard == [], "who holds nothing says nothing"
 
-    peers.carry(lambda: 7, lambda report, _sent_at: heard.append(report.name))
+    peers.announce_epoch(lambda: 7, lambda report, _sent_at: heard.append(report.name))
     peers.ask("db1")
 
     assert doorway.agent.heard == [("db2", 7)]
