@@ -14,7 +14,7 @@ from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.rebuild import after_restore
 from failover_agent.journal import Journal
-from failover_agent.runtime.carry_over import CarryOver
+from failover_agent.runtime.saved_roles import SavedRoles
 from primacy.node.backup.restore import in_place
 from primacy.node.ctl.doctor import published_logins
 from primacy.node.upgrade import carry_over as going_back
@@ -84,7 +84,7 @@ def subscribe(node, publisher):
 
 def agent(node):
     """What a newly started agent knows."""
-    return CarryOver(JsonStateFiles(node.plan.state_dir), node.postgres, Journal(SystemClock().wall))
+    return SavedRoles(JsonStateFiles(node.plan.state_dir), node.postgres, Journal(SystemClock().wall))
 
 
 def named(findings, words):
@@ -121,7 +121,7 @@ def test_in_place_the_current_logins_work_the_ended_ones_do_not_and_no_subscript
 
         agent(db1).apply(order.but(restores_roles=True), "")
         assert admitted(db1, ENDED) == set(ENDED)
-        assert "billing (password, NOSUPERUSER)" in named(agent(db1).note["findings"], "differed")
+        assert "billing (password, NOSUPERUSER)" in named(agent(db1).saved["findings"], "differed")
         assert doctor(db1, digests) == {
             "role app_a": "it does not exist",
             "role billing": "its password was changed",
@@ -132,7 +132,7 @@ def test_in_place_the_current_logins_work_the_ended_ones_do_not_and_no_subscript
             agent(db1).apply(order, "")
 
         assert (admitted(db1, CURRENT), admitted(db1, ENDED)) == (set(CURRENT), set())
-        after, findings = db1.postgres.current_roles(), agent(db1).note["findings"]
+        after, findings = db1.postgres.current_roles(), agent(db1).saved["findings"]
         assert after["memberships"] == before["memberships"]
         assert {name: after["roles"][name] for name in before["roles"]} == before["roles"]
         assert doctor(db1, digests) == {}
@@ -171,7 +171,7 @@ def test_going_back_with_restore_roles_keeps_the_old_roles_and_names_the_differe
         agent(db2).apply(None, identifier)
 
         assert admitted(db2, ENDED) == set(ENDED)
-        assert "billing (password, NOSUPERUSER)" in named(agent(db2).note["findings"], "differed")
+        assert "billing (password, NOSUPERUSER)" in named(agent(db2).saved["findings"], "differed")
 
 
 @pytest.mark.slow
@@ -200,15 +200,15 @@ def test_a_standby_with_older_data_gets_the_roles_and_what_cannot_be_done_is_nam
         agent(db2).apply(None, identifier)
 
         assert (admitted(db2, CURRENT), admitted(db2, ENDED)) == (set(CURRENT), set())
-        assert named(agent(db2).note["findings"], "failed").startswith("same (CREATEDB): ")
+        assert named(agent(db2).saved["findings"], "failed").startswith("same (CREATEDB): ")
         going_back.store(db2.plan, ITEM.but(system_identifier=identifier), b"")
-        assert "before" not in agent(db2).note
+        assert "before" not in agent(db2).saved
 
         db2.sql("ROLLBACK PREPARED 'holds the role'")
         db2.sql("SELECT pg_create_logical_replication_slot('copied', 'pgoutput')")
         going_back.store(db2.plan, upgraded, b"")
         agent(db2).apply(None, identifier)
-        unread, slots = agent(db2).note["findings"]
+        unread, slots = agent(db2).saved["findings"]
         assert "(no upgraded server answered)" in unread
         assert named([slots], "slots") == "copied"
         assert db2.sql("SELECT 1 FROM pg_replication_slots") == []

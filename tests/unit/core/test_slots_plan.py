@@ -64,13 +64,13 @@ def test_a_standby_changes_nothing_while_the_primary_tells_nothing(told: Retaine
     assert plan_of_standby(DB1, told=told) == ()
 
 
-def test_a_slot_of_somebody_who_streams_without_it_does_not_hoard() -> None:
+def test_the_slot_of_a_standby_that_streams_without_it_does_not_hoard_wal() -> None:
     seen = on_primary(DB2, replace(DB3, active=True), flushed={"db2": 900, "db3": 900})
 
     assert plan(seen, OTHERS, "", None) == (AdvanceSlot("primacy_db2", 900),)
 
 
-def test_a_slot_that_was_invalidated_is_made_anew() -> None:
+def test_an_invalidated_slot_is_created_again() -> None:
     lost = replace(DB2, lost=True)
 
     assert plan(on_primary(lost, DB3), OTHERS, "", None) == (
@@ -79,7 +79,7 @@ def test_a_slot_that_was_invalidated_is_made_anew() -> None:
     )
 
 
-def test_slots_of_nodes_that_are_members_no_more_go_unless_somebody_uses_them() -> None:
+def test_slots_of_former_members_are_dropped_unless_they_are_in_use() -> None:
     gone = Slot("primacy_db9", 5)
 
     assert plan(on_primary(DB2, DB3, gone), OTHERS, "", None) == (DropSlot("primacy_db9"),)
