@@ -40,11 +40,11 @@ def released_actions(without_rows: Collection[str] = ()) -> list[str]:
     return sorted({action for title in actions.keys() - set(without_rows) for action in actions[title]})
 
 
-def access_key_for(iam: Any, sts: Any, actions: Collection[str]) -> str:
-    """Return the key of a session that is allowed these actions on everything, and no others."""
+def credentials_for(iam: Any, sts: Any, actions: Collection[str]) -> dict[str, str]:
+    """Return the credentials of a session that is allowed these actions on everything, and no others."""
     name = f"released-{uuid.uuid4().hex[:6]}"
     statement = {"Effect": "Allow", "Action": list(actions), "Resource": "*"}
     policy = {"Version": "2012-10-17", "Statement": [statement]}
     role = iam.create_role(RoleName=name, AssumeRolePolicyDocument=DOCUMENT)["Role"]
     iam.put_role_policy(RoleName=name, PolicyName="controller", PolicyDocument=json.dumps(policy))
-    return str(sts.assume_role(RoleArn=role["Arn"], RoleSessionName="person")["Credentials"]["AccessKeyId"])
+    return dict(sts.assume_role(RoleArn=role["Arn"], RoleSessionName="person")["Credentials"])

@@ -33,7 +33,7 @@ from primacy.controller.reader_balancer import name_of
 from primacy.controller.secret_store import Refused, applications
 from primacy.controller.secret_store.account import Account
 from primacy.node.monitor.cloudwatch.names import LOGS
-from tests.contract.provisioning.released_policy import access_key_for, released_actions
+from tests.contract.provisioning.released_policy import credentials_for, released_actions
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 
 HERE, THERE, COPIES, ACCOUNT = "eu-central-1", "eu-west-1", "eu-north-1", "123456789012"
@@ -396,7 +396,7 @@ def test_released_log_groups_and_alarms_get_their_tags(shop):
 def released(lab, shop, monkeypatch):
     """The cluster `shop`, without primacy_tags, as a controller with the policy of 345bc99b sees it."""
     monkeypatch.delenv("PRIMACY_TAGS")
-    key = access_key_for(shop("iam"), shop("sts"), released_actions())
+    key = credentials_for(shop("iam"), shop("sts"), released_actions())["AccessKeyId"]
     session = boto3.session.Session(aws_access_key_id=key, aws_secret_access_key="x")
     url = f"http://127.0.0.1:{lab.port}"
     clients = functools.cache(lambda service, region: session.client(service, region, endpoint_url=url))

@@ -17,7 +17,7 @@ from tests.contract.provisioning.account import Account, Snapshot, differences
 from tests.contract.provisioning.released_policy import (
     RARELY_NEEDED,
     RELEASE,
-    access_key_for,
+    credentials_for,
     released_actions,
 )
 from tests.contract.provisioning.test_released_resources import Upgrader
@@ -34,9 +34,9 @@ class Cluster:
     empty: Snapshot
 
     def allows(self, actions: list[str]) -> None:
-        self.operator.access_key = access_key_for(
+        self.operator.access_key = credentials_for(
             self.account.client("iam"), self.account.client("sts"), actions
-        )
+        )["AccessKeyId"]
 
     def is_brought_in_line(self) -> int:
         """Run the parts of site.yml that call AWS, and return how many tasks changed something."""

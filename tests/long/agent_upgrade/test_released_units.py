@@ -36,9 +36,8 @@ OF_FEATURES = {"failover-rotation.service", "failover-storage.service"}
 NOT_UP = ("--state=failed,auto-restart", "failover-*", "primacy-*")
 
 
-def built_by(release: Release) -> str:
+def built_by(release: Release, spec: ClusterSpec) -> str:
     """Return the name of the frozen region with this release's cluster."""
-    spec = SPECS[release.commit]
     release.install()
     with frozen.reserved(spec, release.place) as name:
         if not frozen.is_usable(name):
@@ -52,7 +51,7 @@ def built_by(release: Release) -> str:
 
 @pytest.fixture
 def cluster(commit: str) -> Iterator[Cluster]:
-    name = built_by(Release(commit))
+    name = built_by(Release(commit), SPECS[commit])
     with removed_afterwards(LAB) as lab:
         frozen.thaw(Cluster(lab), SPECS[commit], name)
         yield Cluster(lab)
