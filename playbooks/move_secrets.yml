@@ -6,6 +6,7 @@
   vars:
     check_fetches_secrets: false
     check_takes_lock: true
+    check_is_destructive: true
 
 - name: Check who owns the resources
   ansible.builtin.import_playbook: internal/ownership.yml

@@ -49,6 +49,30 @@
         key: prove_{{ 'primary' if inventory_hostname == prove_cluster.holder else 'standby' }}
       changed_when: false
 
+    # Its own plays are left out, and those of the other hosts read its facts.
+    - name: Describe a primary that --limit excludes
+      when: prove_cluster.holder not in ansible_play_hosts_all
+      run_once: true
+      block:
+        - name: Look for a migration, as this standby knows of it
+          community.postgresql.postgresql_query:
+            login_db: postgres
+            login_user: postgres
+            login_unix_socket: /run/postgresql
+            login_port: "{{ postgresql_port }}"
+            query: &migration SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state'
+          environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+          register: prove_replayed
+          changed_when: false
+
+        - name: Record the primary
+          ansible.builtin.add_host:
+            name: "{{ prove_cluster.holder }}"
+            groups: prove_primary
+            prove_cluster: "{{ prove_cluster }}"
+            prove_migration: {rowcount: "{{ prove_replayed.rowcount }}"}
+          changed_when: false
+
 # The timer would rotate the original login away as soon as it is published. The role rotation starts it again for other roles.
 - name: Stop a rotation that the inventory has ended
   hosts: db:&up
@@ -60,7 +84,7 @@
       ansible.builtin.command: # noqa: command-instead-of-module
         cmd: systemctl stop failover-rotation.timer failover-rotation.service
         removes: /etc/systemd/system/failover-rotation.timer
-      when: hostvars['localhost'].cluster_secrets__checked.result.ends_a_rotation | default(false)
+      when: hostvars[primacy_controller].cluster_secrets__checked.result.ends_a_rotation | default(false)
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
@@ -82,7 +106,7 @@
       community.postgresql.postgresql_query:
         login_db: postgres
         login_port: "{{ postgresql_port }}"
-        query: SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state'
+        query: *migration
       register: prove_migration
       changed_when: false
 
@@ -179,7 +203,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Verify that a client can write through the virtual IP
-  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) if 'prove_primary' in groups else '!all' }}" # --limit may exclude all nodes
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -283,6 +307,7 @@
         content: "{{ hostvars[groups['prove_primary'][0]].prove_cluster.system_identifier }}\n"
         dest: "{{ primacy_identifier_file }}"
         mode: "0600"
+      when: "'prove_primary' in groups" # --limit may exclude all nodes
 
     # The instances' tags say the same, for as long as there is an instance.
     - name: Record the generation

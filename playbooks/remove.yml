@@ -8,6 +8,7 @@
   vars:
     check_only: remove_
     check_takes_lock: true
+    check_is_destructive: true
     check_operation: "{{ 'remove-standby' if remove_hosts | default([]) else 'remove' }}"
 
 - name: Check that there is a cluster to remove Primacy from

@@ -8,12 +8,14 @@
   vars:
     check_only: teardown_|primacy_backup$
     check_takes_lock: true
+    check_is_destructive: true
     check_deletes_lock: true
 
 - name: Ask for confirmation and check the request
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [internal/vars/controller.yml]
   module_defaults: &region
     group/aws:
       region: "{{ primacy_region }}"

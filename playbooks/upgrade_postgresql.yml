@@ -15,6 +15,7 @@
   ansible.builtin.import_playbook: internal/discover.yml
   vars:
     check_operation: major-upgrade
+    check_is_destructive: true
     check_pair_needs: "{{ '' if upgrade_pair_part | default('') else 'upgrade' }}"
 
 - name: Choose the step

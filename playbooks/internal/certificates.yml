@@ -1,8 +1,9 @@
 ---
 - name: Issue the node certificates
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     - name: Issue the node certificates
       ansible.builtin.include_role:

@@ -5,9 +5,10 @@
 # Our ansible.cfg excludes an inventory's `secrets` directory, but an installed collection may run without that file. New inventories use
 # `.secrets`, which Ansible never reads.
 - name: Validate the inventory
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     - name: Check that no host was read from the secrets directory
       ansible.builtin.assert:
@@ -24,9 +25,10 @@
   ansible.builtin.import_playbook: check_values.yml
 
 - name: Compare the inventory with the cluster's AWS resources
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   roles:
     - role: primacy # for its settings
   tasks:
@@ -101,7 +103,7 @@
       ansible.builtin.include_role:
         name: primacy
         tasks_from: compare_node
-      when: not hostvars['localhost'].check_is_repeated | default(false) and 'db' in group_names
+      when: not hostvars[primacy_controller].check_is_repeated | default(false) and 'db' in group_names
       vars:
         primacy__may_fail: true
 
@@ -109,12 +111,13 @@
       ansible.builtin.include_role:
         name: primacy
         tasks_from: compare_software
-      when: not hostvars['localhost'].check_is_repeated | default(false) and (primacy_has_pacemaker or primacy_rotated_roles is truthy)
+      when: not hostvars[primacy_controller].check_is_repeated | default(false) and (primacy_has_pacemaker or primacy_rotated_roles is truthy)
 
 - name: Compare the cluster with its partner
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     - name: Refuse a partner that does not fit
       ansible.builtin.include_role:

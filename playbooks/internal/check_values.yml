@@ -1,12 +1,12 @@
 ---
 # Every playbook begins with this one, which contacts no host. It validates the variables against the roles' argument specs, and compares
 # name and region with the instances. The importing playbook may set check_only, a regular expression for the start of the names to
-# validate, and sets check_takes_lock if it changes the cluster.
-- name: >-
-    {{ 'Validate the variables' | primacy.primacy.unless_skipped(ansible_play_hosts_all, check_may_be_skipped | default(false) | bool) }}
-  hosts: localhost
+# validate. It sets check_takes_lock if it changes the cluster, and check_is_destructive if it must not continue without that lock.
+- name: Validate the variables
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     # Each host once per run, so hosts that were just created are checked too. Later roles validate again what they write.
     - name: Check the declared settings and database objects
@@ -45,21 +45,35 @@
       vars:
         check_live: "{{ groups['db'] | default([]) + groups['db_next'] | default([]) }}"
 
-    # Before the secrets are fetched, because another run may be changing them.
+# Before the secrets are fetched, because another run may be changing them. The name stands in for the tasks that an option would skip.
+- name: >-
+    {{ 'Lock the cluster' | primacy.primacy.guarded(hostvars, check_lock_options if check_locks else {},
+    check_may_be_skipped | default(false) | bool) }}
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  any_errors_fatal: true
+  gather_facts: false
+  vars_files: [vars/controller.yml]
+  vars:
+    check_locks: "{{ check_takes_lock | default(false) and not ansible_check_mode }}"
+    check_lock_options:
+      is_optional: "{{ check_lock_is_optional | default(not check_is_destructive | default(false)) | bool }}"
+      deletes_lock: "{{ check_deletes_lock | default(false) }}"
+  tasks:
     - name: Keep other playbooks out of the cluster
       ansible.builtin.include_role:
         name: primacy
         tasks_from: lock
-      when: check_takes_lock | default(false) and not ansible_check_mode
+      when: check_locks
 
 - name: Fetch the secrets
   ansible.builtin.import_playbook: fetch_secrets.yml
 
 # The importing playbook names itself in check_operation (src/primacy/inventory/cells.py). The secrets record a partner and the stack.
 - name: Check the operation
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     - name: Refuse an operation that the cluster's features rule out
       ansible.builtin.assert:

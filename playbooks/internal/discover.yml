@@ -11,9 +11,10 @@
   ansible.builtin.import_playbook: start_replicas.yml
 
 - name: Discover the cluster
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     - name: Check that Primacy has not been removed from the cluster
       ansible.builtin.assert:
@@ -28,7 +29,7 @@
       ansible.builtin.include_role:
         name: partner
         tasks_from: record
-      when: primacy_is_paired
+      when: primacy_is_paired and inventory_hostname == 'localhost' # ending a pair changes AWS
 
     # A node's host_vars are only known once the node exists.
     - name: Check the delayed standbys

@@ -1,9 +1,10 @@
 ---
 # Runs before anything reads the secrets directory, or connects to a host with the SSH key in it.
 - name: Fetch the secrets
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     - name: Fetch the secrets from Secrets Manager
       ansible.builtin.include_role:

@@ -1,9 +1,10 @@
 ---
 # The last play of every playbook. A playbook that imports another one and then continues passes playbook_is_imported.
 - name: Finish the run
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [vars/controller.yml]
   tasks:
     # After a failure, the process that renews the lock releases it.
     - name: Release the playbook lock

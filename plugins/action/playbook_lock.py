@@ -12,6 +12,7 @@ import os
 import signal
 import subprocess
 import sys
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -34,40 +35,53 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         super().run(tmp, task_vars)
-        # This directory belongs to one run, whereas a fact could come from the cache of another.
-        record = Path(constants.DEFAULT_LOCAL_TMP, "primacy-lock.json")
-        previous = json.loads(record.read_text()) if record.is_file() else {"state": "", "keeper": ""}
         if self._task.args["state"] == "released":
-            record.unlink(missing_ok=True)
-            _release(previous["keeper"])
+            keeper = _previous()["keeper"]
+            _record().unlink(missing_ok=True)
+            _release(keeper)
             return {"changed": False}
-        if processes.is_running(previous["keeper"]) or previous["state"] in ("denied", "unavailable"):
-            return {"changed": False, "state": previous["state"], "playbook": _playbook()}
-        found = _take(self._task.args)
-        state, message = found["state"], found["message"]
-        if state == "unavailable" and self._task.args.get("is_optional"):
-            message += " This run continues without it."
-        elif state == "unavailable":
-            hint = "if you are sure that no other playbook is running, add -e check_lock_is_optional=true."
-            return {"failed": True, "msg": f"{message} Nothing was changed. HINT: {hint}"}
-        elif state == "taken":
-            return {"failed": True, "msg": message}
-        if message:
-            Display().warning(message)
-        record.write_text(json.dumps(found))
-        emit("lock", keeper=found["keeper"])
-        return {"changed": False, "state": state, "playbook": _playbook()}
+        return hold(self._task.args, os.getppid())
+
+
+def hold(args: Mapping[str, Any], run_pid: int) -> dict[str, Any]:
+    """Take the lock for an ansible-playbook process, once. Returns a task's result."""
+    previous = _previous()
+    if processes.is_running(previous["keeper"]) or previous["state"] in ("denied", "unavailable"):
+        return {"changed": False, "state": previous["state"], "playbook": _playbook()}
+    found = _take(args, run_pid)
+    state, message = found["state"], found["message"]
+    if state == "unavailable" and args.get("is_optional"):
+        message += " This run continues without it. HINT: make sure that no other playbook is running."
+    elif state == "unavailable":
+        hint = "if you are sure that no other playbook is running, add -e check_lock_is_optional=true."
+        return {"failed": True, "msg": f"{message} Nothing was changed. HINT: {hint}"}
+    elif state == "taken":
+        return {"failed": True, "msg": message}
+    if message:
+        Display().warning(message)
+    _record().write_text(json.dumps(found))
+    emit("lock", keeper=found["keeper"])
+    return {"changed": False, "state": state, "playbook": _playbook()}
+
+
+def _record() -> Path:
+    """This directory belongs to one run, whereas a fact could come from the cache of another."""
+    return Path(constants.DEFAULT_LOCAL_TMP, "primacy-lock.json")
+
+
+def _previous() -> dict[str, str]:
+    return json.loads(_record().read_text()) if _record().is_file() else {"state": "", "keeper": ""}
 
 
 def _playbook() -> str:
     return " ".join(Path(playbook).name for playbook in context.CLIARGS["args"])
 
 
-def _take(args: dict[str, Any]) -> dict[str, str]:
+def _take(args: Mapping[str, Any], run_pid: int) -> dict[str, str]:
     request = {
         **{name: str(args[name]) for name in ("region", "table", "cluster")},
         "playbook": _playbook(),
-        "process": processes.name(os.getppid()),
+        "process": processes.name(run_pid),
         "deletes_lock": bool(args.get("deletes_lock")),
     }
     keeper = subprocess.Popen(

@@ -55,6 +55,11 @@ def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = ""
     return list(found) or _of_another_cluster({"localhost": hostvars["localhost"], **by_host})
 
 
+def identity_problems(hostvars: Variables) -> list[str]:
+    """Return one message if the instances are another cluster's, and one if the secrets are."""
+    return _of_another_cluster({host: hostvars[host] for host in ("localhost", *hostvars)})
+
+
 def operation_problems(hostvars: Variables, operation: str, secrets_dir: str) -> list[str]:
     """Return one message for each feature of the cluster that rules the operation out."""
     nodes = hostvars["localhost"]["groups"].get("db", [])

@@ -21,7 +21,7 @@
     partner_is_cut_off: "{{ partner__pair.state | default('') == 'standby' and not partner__pair.reachable }}"
     partner_is_awaited: >-
       {{ partner__states | intersect(['running', 'streaming', 'not streaming']) | length == 0
-      and hostvars['localhost'].partner_found.is_behind | default(false)
+      and hostvars[primacy_controller].partner_found.is_behind | default(false)
       or 'running' not in partner__states and partner__pair.state | default('') == 'unattached' }}
   delegate_to: localhost
   delegate_facts: true

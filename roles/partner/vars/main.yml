@@ -41,7 +41,7 @@ partner__request:
   state: "{{ partner__state }}"
   upgrade: "{{ upgrade_pair_part | default('') }}"
   # Why the partner's region did not answer earlier in this run, which then does not ask again.
-  silence: "{{ hostvars['localhost'].partner_found.silence | default('') }}"
+  silence: "{{ hostvars[primacy_controller].partner_found.silence | default('') }}"
 partner__status: "{{ partner__read.stdout | from_json }}"
 # A cluster that its partner has left need not be detached: that would make it a second writer (X6), and is impossible without data.
 partner__has_ended: >-

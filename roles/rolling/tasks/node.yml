@@ -14,7 +14,7 @@
 
     - name: Switch over to a standby
       ansible.builtin.command: failoverctl switchover --yes
-      environment: {PRIMACY_REASON: "{{ (hostvars['localhost'].primacy__lock.playbook | default('a playbook'))[:200] }}"}
+      environment: {PRIMACY_REASON: "{{ (hostvars[primacy_controller].primacy__lock.playbook | default('a playbook'))[:200] }}"}
       changed_when: true
 
     - name: Wait until this node has rejoined as a standby

@@ -8,7 +8,7 @@
 # Retried, because a standby that has not reported since the agents restarted is refused at first.
 - name: Switch over to a standby
   ansible.builtin.command: failoverctl switchover --yes
-  environment: {PRIMACY_REASON: "{{ (hostvars['localhost'].primacy__lock.playbook | default('a playbook'))[:200] }}"}
+  environment: {PRIMACY_REASON: "{{ (hostvars[primacy_controller].primacy__lock.playbook | default('a playbook'))[:200] }}"}
   register: scaling__handed
   changed_when: true
   until: scaling__handed.rc == 0

@@ -38,11 +38,22 @@ NESTED = f"""
     - shell: cd {{{{ playbook_dir }}}}; touch begun; while [ -e wait ]; do sleep 0.1; done
 - import_playbook: {PLAYBOOKS}/internal/finish.yml
 """
+ON_HOSTS = f"""
+- import_playbook: {PLAYBOOKS}/internal/check_values.yml
+  vars: {{check_takes_lock: true}}
+- hosts: db
+  gather_facts: false
+  tasks:
+    - name: Work on the host
+      debug:
+- import_playbook: {PLAYBOOKS}/internal/finish.yml
+"""
 
 
 @pytest.fixture
 def region(tmp_path: Path) -> Iterator[Region]:
     (tmp_path / "nested.yml").write_text(NESTED)
+    (tmp_path / "hosts-play.yml").write_text(ON_HOSTS)
     (tmp_path / "ssh-client").write_text(f"#!/bin/sh\ntouch {tmp_path}/contacted\nexit 255\n")
     (tmp_path / "ssh-client").chmod(0o755)
     with region_with_table(tmp_path) as region:
@@ -163,16 +174,67 @@ def test_an_inventory_that_lacks_its_clusters_nodes_is_refused(region: Region, p
     assert "NodesNotListed" in said
 
 
-@pytest.mark.parametrize(
-    "option",
-    ["--limit=db1", "--limit=!localhost", "--start-at-task=Look up the primary", "--skip-tags=always"],
-)
-def test_an_option_that_would_skip_the_guard_is_refused(region: Region, option: str) -> None:
-    done, said = ended(start(region, PLAYBOOKS / "teardown.yml", option, db={"db1": instance("production")}))
+PARTIAL = ["--limit=db1", "--start-at-task=Work on the host", "--skip-tags=always", "--skip-tags=tagged"]
+
+
+@pytest.mark.parametrize("option", [*PARTIAL, "--limit=!localhost", "--tags=work"])
+def test_a_partial_run_with_another_clusters_inventory_is_refused(region: Region, option: str) -> None:
+    before = calls(region)
+
+    done, said = ended(start(region, region.place / "hosts-play.yml", option, db={"db1": instance("other")}))
 
     assert not done
-    assert f"PartialRunRefused: {option.partition('=')[0]}" in said
+    assert "ChangeRefused: primacy_cluster is 'shop'" in said
+    assert calls(region) == before
+    assert "TASK [Work on the host]" not in said
+
+
+@pytest.mark.parametrize("option", PARTIAL)
+def test_a_partial_run_takes_the_lock_and_releases_it(region: Region, option: str) -> None:
+    done, said = ended(start(region, region.place / "hosts-play.yml", option, db={"db1": instance()}))
+
+    assert done, said
+    assert "TASK [Work on the host]" in said
+    assert "UpdateItem" in calls(region)
+    assert items(region) == []
     assert not (region.place / "contacted").exists()
+
+
+@pytest.mark.parametrize("option", PARTIAL[:2])
+def test_a_partial_run_is_kept_out_by_the_lock_unless_the_user_skips_it(region: Region, option: str) -> None:
+    lock_of(region, ELSEWHERE).take()
+    playbook = region.place / "hosts-play.yml"
+
+    done, said = ended(start(region, playbook, option, db={"db1": instance()}))
+    assert not done
+    assert "ClusterLocked" in said
+
+    done, said = ended(
+        start(region, playbook, option, "-e", "check_may_be_skipped=true", db={"db1": instance()})
+    )
+    assert done, said
+
+
+def test_a_limit_does_not_skip_the_confirmation_of_a_teardown(region: Region) -> None:
+    given = ("--limit=db", "-e", "teardown_confirm=no primacy_backup=true")
+
+    done, said = ended(start(region, PLAYBOOKS / "teardown.yml", *given, db={"db1": instance()}))
+
+    assert not done
+    assert "NotConfirmed" in said
+    assert not (region.place / "contacted").exists()
+
+
+def test_poolers_for_rds_can_be_set_up_one_at_a_time(region: Region) -> None:
+    inventory = region.place / "poolers.yml"
+    pool = {"hosts": {"pool1": {}, "pool2": {}}}
+    inventory.write_text(json.dumps({"all": {"children": {"pool": pool}}}))
+    argv = [Path(sys.executable).parent / "ansible-playbook", "-i", inventory, "--limit=pool1"]
+    environment = region.environment() | {"ANSIBLE_SSH_EXECUTABLE": str(region.place / "ssh-client")}
+
+    subprocess.run([*argv, PLAYBOOKS / "pgpool_rds.yml"], cwd=ROOT, env=environment, stdin=subprocess.DEVNULL)
+
+    assert (region.place / "contacted").exists()
 
 
 def test_a_second_run_is_refused_and_the_one_after_a_kill_is_not(region: Region) -> None:
@@ -216,7 +278,7 @@ def test_check_mode_ignores_the_lock(region: Region) -> None:
     assert lock_of(region, ELSEWHERE).read().holder == ELSEWHERE
 
 
-def test_an_outage_stops_a_run_until_the_user_accepts_it(region: Region) -> None:
+def test_an_outage_stops_only_a_destructive_run_until_the_user_accepts_it(region: Region) -> None:
     def unavailable(_environ: Any, start_response: Any) -> list[bytes]:
         start_response("503 Service Unavailable", [("Content-Length", "2")])
         return [b"{}"]
@@ -225,12 +287,16 @@ def test_an_outage_stops_a_run_until_the_user_accepts_it(region: Region) -> None
     nested = region.place / "nested.yml"
 
     done, said = ended(start(region, nested, **outage))
-    assert not done
-    assert not (region.place / "begun").exists()
+    assert done, said
+    assert said.count("LockUnavailable: ") == 1
+
+    teardown = (PLAYBOOKS / "teardown.yml", "-e", "teardown_confirm=no")
+    _, said = ended(start(region, *teardown, **outage))
+    assert "Ask for confirmation" not in said
     (remedy,) = set(re.findall(r"LockUnavailable: .*? add -e (\w+=true)", said))
 
-    done, said = ended(start(region, nested, "-e", remedy, **outage))
-    assert done, said
+    _, said = ended(start(region, *teardown, "-e", remedy, **outage))
+    assert "Ask for confirmation" in said
 
 
 def test_the_policy_of_an_earlier_release_runs_without_the_lock_and_warns(region: Region) -> None:

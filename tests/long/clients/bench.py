@@ -60,7 +60,7 @@ class Bench:
     def play(self, variables: Variables) -> None:
         """Apply the variables to the pooler at the writer's address."""
         log = self.work / "play.log"
-        given = json.dumps({**variables, "check_may_be_skipped": True})
+        given = json.dumps(variables)
         words = ("--limit", self.primary, "--start-at-task", POOLERS_PLAY, "-e", given)
         recap = self.cluster.play("hosts.yml", SPEC, lambda _: None, log, *words)
         assert recap.get("ok"), f"hosts.yml has no task {POOLERS_PLAY!r}; see {log}"

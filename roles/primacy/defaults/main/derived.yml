@@ -155,8 +155,12 @@ primacy_backup_bucket_name: >-
   {{ primacy_backup_bucket if primacy_backup_bucket != 'create'
   else ['primacy', primacy_cluster, ec2_owner_id, primacy_region] | join('-') }}
 # The route tables for the virtual IPs, looked up by playbooks/internal/discover.yml.
-primacy_route_table_ids: "{{ hostvars['localhost'].provision_route_table_ids }}"
-primacy_fence_acl_id: "{{ hostvars['localhost'].provision_fence_acl_id | default('') }}"
+# The host that has the facts of the plays that check and prepare a run: localhost, unless --limit excludes it.
+primacy_controller: "{{ groups | primacy.primacy.controller_host }}"
+primacy_route_table_ids: >-
+  {{ hostvars[primacy_controller].provision_route_table_ids
+  | default(undef('the route tables are looked up at the start of a playbook. HINT: run it without --start-at-task; it repeats nothing.')) }}
+primacy_fence_acl_id: "{{ hostvars[primacy_controller].provision_fence_acl_id | default('') }}"
 # Issued only until the controller has recorded the cluster. After that, a missing lease raises an alarm and never leads to a new database
 # (L6).
 primacy_bootstrap_token: >-
@@ -172,7 +176,7 @@ primacy_window_has_closed: "{{ 0 < update_until | default(0) | int <= now().time
 primacy_is_sized: "{{ primacy_sizing | default(primacy_defaults.primacy_sizing) == 'auto' }}"
 # {memory_mib, vcpus} of this host's type, looked up by playbooks/internal/check_inventory.yml. 0: unknown.
 primacy_instance_size: >-
-  {{ hostvars['localhost'].check_types.result[ec2_instance_type | default(primacy_instance_types.db)].size
+  {{ hostvars[primacy_controller].check_types.result[ec2_instance_type | default(primacy_instance_types.db)].size
   | default({'memory_mib': 0, 'vcpus': 0}) }}
 primacy_extension_packages: >-
   {{ postgresql_extensions | default([], true) | primacy.primacy.extension_packages(postgresql_version | default(primacy_defaults.postgresql_version) | int,
