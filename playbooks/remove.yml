@@ -12,9 +12,10 @@
     check_operation: "{{ 'remove-standby' if remove_hosts | default([]) else 'remove' }}"
 
 - name: Check that there is a cluster to remove Primacy from
-  hosts: localhost
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true
   gather_facts: false
+  vars_files: [internal/vars/controller.yml]
   tasks:
     - name: Check that a database node is running
       ansible.builtin.assert:
@@ -24,6 +25,15 @@
           NoMachines: the inventory has no running database node, so nothing was removed. HINT: check `ansible-inventory --graph`, the
           region, AWS_ENDPOINT_URL and your IAM permissions.
 
+    - name: Record what else ends with the agents, for the confirmation
+      ansible.builtin.set_fact:
+        remove__losses: >-
+          {{ ['end all IAM logins'] * (remove_nodes | map(attribute='postgresql_iam_logins', default=[]) | select is any)
+          + ["let the readers' load balancer send sessions to every node"] * ((primacy_secrets_dir ~ '/reader-balancer') is file) }}
+      when: remove_hosts | default([]) | length == 0
+      vars:
+        remove_nodes: "{{ groups['db'] | map('extract', hostvars) }}"
+
 - name: Ask for confirmation, and refuse a removal that would leave two writers
   hosts: db:&up
   any_errors_fatal: true
@@ -31,7 +41,9 @@
   gather_facts: false
   vars_prompt:
     - name: remove_confirm
-      prompt: Type the cluster's name to remove Primacy from it
+      prompt: >-
+        Type the cluster's name to {{ (['remove Primacy from it']
+        + hostvars[groups | primacy.primacy.controller_host].remove__losses | default([])) | join(', and ') }}
       private: false
   tasks:
     - name: Inspect the cluster and check the request

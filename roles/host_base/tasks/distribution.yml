@@ -4,9 +4,23 @@
     gather_subset: [min]
   when: ansible_facts.distribution is not defined
 
-- name: Check that the host runs Debian
+# Every release has written this file first.
+- name: Look for an earlier configuration of a host that does not run Debian
+  ansible.builtin.stat:
+    path: "{{ host_base__sysctl_file }}"
+  register: host_base__earlier
+  when: ansible_facts.distribution | default('Debian') != 'Debian'
+
+- name: Warn that a configured host does not run Debian
+  ansible.builtin.debug:
+    msg: >-
+      DistributionUnsupported: {{ inventory_hostname }} runs {{ ansible_facts.distribution }}, on which Primacy is not tested. The run
+      continues, because the host is configured already. HINT: replace it with an instance of a Debian image.
+  when: host_base__earlier.stat.exists | default(false)
+
+- name: Check that a new host runs Debian
   ansible.builtin.assert:
-    that: ansible_facts.distribution == 'Debian'
+    that: ansible_facts.distribution == 'Debian' or host_base__earlier.stat.exists
     quiet: true
     fail_msg: >-
       DistributionUnsupported: {{ inventory_hostname }} runs {{ ansible_facts.distribution }}

@@ -1,4 +1,5 @@
 ---
+host_base__sysctl_file: /etc/sysctl.d/60-primacy.conf
 host_base__files:
   - {path: /etc/hostname, content: "{{ host_base_hostname }}\n"}
   - {path: /etc/hosts, content: "{{ lookup('ansible.builtin.template', 'hosts.j2') }}"}
@@ -6,7 +7,7 @@ host_base__files:
   # Otherwise cloud-init overwrites both files at every boot.
   - path: /etc/cloud/cloud.cfg.d/99-primacy.cfg
     content: "preserve_hostname: true\nmanage_etc_hosts: false\n"
-  - path: /etc/sysctl.d/60-primacy.conf
+  - path: "{{ host_base__sysctl_file }}"
     content: "{{ lookup('ansible.builtin.template', 'sysctl.conf.j2') }}"
   - {path: /etc/systemd/journald.conf.d, state: directory}
   - path: /etc/systemd/journald.conf.d/60-primacy.conf

@@ -51,25 +51,31 @@
       {{ remove__managed | reject('in', remove__joined) | map(attribute='key') | intersect(remove__hosts or ansible_play_hosts_all) }}
 
 # By what is installed, because the inventory may have changed since site.yml. Once the removal is recorded, site.yml can change nothing.
-- name: Check that nothing depends on the agents
+- name: Look for what depends on the agents
   when: remove_hosts | length == 0 and remove__with_agent | length > 0 and (remove_secrets_dir ~ '/removed') is not file
   block:
-    - name: Check that no role logs in with IAM
+    - name: Check that the writer has no load balancer
       ansible.builtin.assert:
-        that: remove__seen.values() | selectattr('iam') | list | length == 0
+        that: (remove_secrets_dir ~ '/writer-balancer') is not file
         quiet: true
         fail_msg: >-
-          IamLoginsRemain: without their verifier, the roles of postgresql_iam_logins could log in with neither a token nor a password.
-          Nothing was changed. HINT: take them out of postgresql_iam_logins, give each a password_file, and run site.yml first.
+          BalancerRemains: without agents the writer's load balancer would send sessions to the standbys too, and site.yml could no longer
+          delete it. Nothing was changed. HINT: move its clients to another endpoint, set primacy_writer_balancer: false, and run site.yml
+          first.
 
-    - name: Check that the cluster has no load balancer
-      ansible.builtin.assert:
-        that: (remove_secrets_dir ~ '/reader-balancer') is not file and (remove_secrets_dir ~ '/writer-balancer') is not file
-        quiet: true
-        fail_msg: >-
-          BalancerRemains: without agents a load balancer would send sessions to every node, and site.yml could no longer delete it.
-          Nothing was changed. HINT: move its clients to another endpoint, set primacy_reader_balancer: false and
-          primacy_writer_balancer: false, and run site.yml first.
+    - name: Warn that the roles with IAM logins lose them
+      ansible.builtin.debug:
+        msg: >-
+          IamLoginsRemain: without their verifier, the roles of postgresql_iam_logins can log in with neither a token nor a password. HINT:
+          give each a password, and replace its line in pg_hba.conf on every node.
+      when: remove__seen.values() | selectattr('iam') | list | length > 0
+
+    - name: Warn that the readers' load balancer loses its health checks
+      ansible.builtin.debug:
+        msg: >-
+          BalancerRemains: without agents the readers' load balancer sends sessions to every node, and is still billed. HINT: move its
+          clients to another endpoint, and delete it in EC2's console.
+      when: (remove_secrets_dir ~ '/reader-balancer') is file
 
 - name: Record the removal on the controller
   ansible.builtin.copy:

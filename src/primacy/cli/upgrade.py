@@ -24,7 +24,7 @@ from primacy.cli.text import printable
 from primacy.common import session_options
 
 PLAYBOOK = "upgrade_postgresql"
-CHECK_ONLY = ("-e", "upgrade_check_only=true")
+CHECK_ONLY = ("-e", "upgrade_check_only=true check_is_strict=true")
 SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
 PLAYBOOKS_S = 600.0
 BYTES_PER_S = 50 << 20  # assumed for the backup and the copy; the default of upgrade_verify_max_rate

@@ -131,16 +131,9 @@ _OPERATIONS = (
         for operation in ("remove-standby", "remove")
     ),
     Cell(
-        "remove", "iam-logins", "IamLoginsRemain", Basis.POSTGRESQL,
-        "it cannot verify an IAM token itself, so these roles could not log in",
-        ("remove `postgresql_iam_logins`, and give each of its roles a password_file", _SITE),
-        ("roles/remove/tasks/refuse.yml", "IamLoginsRemain"),
-    ),
-    Cell(
-        "remove", "balancer", "BalancerRemains", Basis.AWS,
+        "remove", "writer-balancer", "BalancerRemains", Basis.AWS,
         "when no agent answers its health checks, a load balancer sends sessions to every node",
-        ("move its clients to another endpoint", "set `primacy_reader_balancer: false`",
-         "set `primacy_writer_balancer: false`", _SITE),
+        ("move its clients to another endpoint", "set `primacy_writer_balancer: false`", _SITE),
         ("roles/remove/tasks/refuse.yml", "BalancerRemains"),
     ),
     Cell(

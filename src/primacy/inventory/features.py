@@ -86,6 +86,7 @@ FEATURES = {
     "pacemaker": Feature("Pacemaker", _when("ha_stack", lambda stack: stack == "pacemaker")),
     "replicas": Feature("read replicas", _when("primacy_replicas.max", lambda most: not _is_zero(most))),
     "balancer": Feature("a load balancer", _balancers),
+    "writer-balancer": Feature("the writer's load balancer", _when("primacy_writer_balancer", is_true)),
     "rotation": Feature("password rotation", _entries("postgresql_roles", "name", "rotate_days")),
     "iam-logins": Feature("IAM logins", _entries("postgresql_iam_logins", "role", "role")),
     "isolate": Feature("fencing by isolation", _when("primacy_fencing.method", lambda is_: is_ == "isolate")),

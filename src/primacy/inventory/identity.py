@@ -5,6 +5,7 @@ Every playbook and every `primacy` command does this before it contacts a host. 
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 from collections.abc import Collection, Iterator, Mapping
@@ -15,7 +16,14 @@ from ..common.ownership import CLUSTER, REGION, Owner, Standing
 from . import Refused
 
 RECORD = "cluster.json"  # written by roles/cluster_secrets
-VARIABLES = ("primacy_cluster", "primacy_region", "primacy_secrets_dir", "ec2_tags", "primacy_az")
+VARIABLES = (
+    "primacy_cluster",
+    "primacy_region",
+    "primacy_secrets_dir",
+    "ec2_tags",
+    "primacy_az",
+    "primacy_instance",
+)
 _KEYS = ("ca.key", "ca.crt", "ssh/id_ed25519")
 Values = Mapping[str, Any]
 
@@ -35,7 +43,7 @@ def refusals(hosts: Mapping[str, Values], may_differ: Collection[str] = ()) -> l
     of_secrets = (
         found
         for owner, directory in sorted(directories)
-        if directory
+        if directory and not _has_certified(Path(directory).expanduser(), hosts)
         for found in _secrets(owner, Path(directory).expanduser(), may_differ)
     )
     return [first for kind in (of_instances, of_secrets) if (first := next(kind, None))]
@@ -57,6 +65,20 @@ def recorded(directory: Path) -> tuple[str, str]:
     if (directory / "cluster-name").is_file():  # the CA was the partner's
         return (directory / "cluster-name").read_text().strip(), ""
     return _name_in(directory / "ca.crt"), ""
+
+
+def _has_certified(directory: Path, hosts: Mapping[str, Values]) -> bool:
+    """True if the directory's CA has issued a node's certificate for the very instance that the node is.
+
+    Then the cluster was built from these secrets, even if they are a copy of another cluster's.
+    """
+    for host, values in hosts.items():
+        instance = (values.get("primacy_instance") or {}).get("id")
+        record = directory / "nodes" / f"{host}.instance"  # written by certify_nodes
+        with contextlib.suppress(OSError):
+            if CLUSTER in (values.get("ec2_tags") or {}) and record.read_text().strip() == instance:
+                return True
+    return False
 
 
 def _identity(values: Values) -> tuple[str, str]:

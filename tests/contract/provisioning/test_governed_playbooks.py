@@ -143,12 +143,19 @@ def test_a_check_run_plans_no_application_host(region: Region) -> None:
 
 def test_a_type_without_nvme_and_another_distribution_are_refused(region: Region) -> None:
     node = {"primacy_role": "db", "ec2_instance_type": "m7i.large", "ec2_architecture": "x86_64"}
+    ubuntu: dict[str, Any] = {
+        "ansible_facts": {"distribution": "Ubuntu"},
+        "host_base__sysctl_file": str(region.place / "60-primacy.conf"),
+    }
 
     steps = ("host_base/distribution", "scaling/check_architecture")  # this machine runs Debian
     with pytest.raises(PlayFailed, match="InstanceTypeWithoutNvme"):
         run(region, *steps, **node, primacy_instance_types={"db": "r4.large"})
     with pytest.raises(PlayFailed, match=r"DistributionUnsupported.*Ubuntu"):
-        run(region, "host_base/distribution", ansible_facts={"distribution": "Ubuntu"})
+        run(region, "host_base/distribution", **ubuntu)
+
+    Path(ubuntu["host_base__sysctl_file"]).touch()  # an earlier release has configured it
+    run(region, "host_base/distribution", **ubuntu)
 
 
 def test_the_restore_tests_instance_is_tagged_but_not_as_a_cluster_member(region: Region) -> None:

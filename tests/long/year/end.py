@@ -9,8 +9,6 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-import pytest
-
 from rehearsal import replicas
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
@@ -54,13 +52,7 @@ def the_end(team: Team) -> None:
 
 
 def _remove_primacy(team: Team, copy: Cluster) -> None:
-    """Follow the steps of remove.yml's refusals. The former IAM role must then read on the replica."""
-
-    def refused() -> None:
-        with pytest.raises(AssertionError, match="IamLoginsRemain"):
-            team.play(copy, "remove.yml", remove_confirm=COPY)
-
-    team.once("be refused", refused)
+    """Turn off what needs the agents first. The former IAM role must then read on the replica."""
     roles = team.settings(copy)["postgresql_roles"]
     roles = [role | {"password_file": "orders"} if role["name"] == "orders" else role for role in roles]
     team.edit(copy, postgresql_roles=roles, postgresql_iam_logins=[], primacy_reader_balancer=False)

@@ -101,6 +101,20 @@ def test_the_controllers_name_and_region_are_compared_with_every_instance(
     assert refused({"localhost": node(cluster, region), "db1": launched}) == expected
 
 
+@pytest.mark.parametrize(
+    ("certified", "tagged", "expected"),
+    [("i-1", "staging", []), ("i-2", "staging", ["primacy_cluster"]), ("i-1", "shop", ["primacy_cluster"])],
+)
+def test_copied_secrets_serve_the_cluster_whose_nodes_they_have_certified(
+    tmp_path: Path, certified: str, tagged: str, expected: list[str]
+) -> None:
+    (authority(tmp_path, "shop") / "nodes").mkdir()
+    (tmp_path / "nodes/db1.instance").write_text(certified)
+    launched = {"ec2_tags": {"primacy:cluster": tagged}, "primacy_instance": {"id": "i-1"}}
+
+    assert refused({"db1": node("staging", HERE, tmp_path, **launched)}) == expected
+
+
 def test_a_command_refuses_another_clusters_instances_and_secrets(tmp_path: Path) -> None:
     for values in (
         node("staging", HERE, ec2_tags={"primacy:cluster": "shop"}),
