@@ -47,7 +47,7 @@
 
 # Before the secrets are fetched, because another run may be changing them. The name stands in for the tasks that an option would skip.
 - name: >-
-    {{ 'Lock the cluster' | primacy.primacy.guarded(hostvars, check_lock_options if check_locks else {},
+    {{ 'Lock the cluster' | primacy.primacy.guarded(hostvars | default({}), check_lock_options if check_locks else {},
     check_may_be_skipped | default(false) | bool) }}
   hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true

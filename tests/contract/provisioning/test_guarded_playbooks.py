@@ -44,6 +44,7 @@ ON_HOSTS = f"""
 - hosts: db
   gather_facts: false
   tasks:
+    - debug: # Ansible gathers facts if a run starts at a play's first task
     - name: Work on the host
       debug:
 - import_playbook: {PLAYBOOKS}/internal/finish.yml
