@@ -53,6 +53,7 @@ def history(
     from failover_agent.core.lease.turns import partition_key
     from failover_agent.errors import AgentError
     from primacy.controller import aws
+    from primacy.inventory import defaults
     from primacy.node.monitor.history.changes import read_changes
     from primacy.node.monitor.history.text import as_text
 
@@ -62,7 +63,7 @@ def history(
             name, region, table = name or cluster.name, region or cluster.region, table or cluster.store_table
         except Failure as error:
             raise error.with_hint(f"Give --cluster and --region. Or: {error.hint}") from error
-    table = table or "primacy"
+    table = table or defaults.literals()["primacy_store_table"]
     where = f"cannot read the history of {name} from table {table} in {region}"
     try:
         session = aws.session(region)

@@ -91,7 +91,7 @@ class Inventory:
     region: str
     secrets_dir: Path
     hosts: tuple[Host, ...]
-    store_table: str = "primacy"
+    store_table: str = field(default_factory=lambda: defaults.literals()["primacy_store_table"])
     sources: tuple[str, ...] = ()  # as Ansible found them
     settings: Mapping[str, Any] = field(default_factory=dict)
 

@@ -100,7 +100,13 @@ def test_no_role_or_playbook_spells_out_a_default_path() -> None:
 
 def test_no_python_on_the_controller_repeats_a_default() -> None:
     """Use `primacy.inventory.defaults`."""
-    tops = ("plugins/filter", "plugins/action", "src/primacy/cli", "src/primacy/inventory")
+    tops = (
+        "plugins/filter",
+        "plugins/action",
+        "src/primacy/cli",
+        "src/primacy/controller",
+        "src/primacy/inventory",
+    )
     found = [
         (str(path), name)
         for top in tops

@@ -18,6 +18,7 @@ from primacy.controller.partner.witness import table_name
 from primacy.controller.preflight import permissions
 from primacy.controller.reader_balancer import POLICIES, name_of
 from primacy.controller.verify_account import names as verify
+from primacy.inventory import defaults
 
 Json = dict[str, Any]
 MANAGED_CHARS_MAX = 6144
@@ -30,7 +31,6 @@ VARIABLES = (
     *("primacy_fencing", "primacy_partner", "primacy_witness_region", "primacy_writer_dns"),
     *("primacy_sns_topic", "primacy_writer_balancer", "ansible_ssh_common_args"),
 )
-_DEFAULTS = {"primacy_store_table": "primacy", "primacy_iam_path": "/", "primacy_backup_bucket": "create"}
 _OF_INSTANCES = "ec2:StartInstances ec2:StopInstances ec2:TerminateInstances ec2:*Volume ec2:GetConsoleOutput"
 
 
@@ -58,7 +58,8 @@ class Settings:
         self.partition = {"cn": "aws-cn", "us-gov": "aws-us-gov"}.get(self.region.rsplit("-", 2)[0], "aws")
 
     def text(self, name: str) -> str:
-        return str(self._variables.get(f"primacy_{name}") or _DEFAULTS.get(f"primacy_{name}", ""))
+        variable = f"primacy_{name}"
+        return str(self._variables.get(variable) or defaults.literals().get(variable) or "")
 
     def part(self, name: str, key: str) -> str:
         found = self._variables.get(f"primacy_{name}")
