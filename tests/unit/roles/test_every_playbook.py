@@ -42,8 +42,14 @@ class Play:
         listed = [*self.body.get("pre_tasks", ()), *roles, *self.body.get("tasks", ())]
         return [task for task in listed if task.get("when") is not False]
 
+    def borrows_a_host(self) -> bool:
+        return "controller_host" in self.body["hosts"]
+
+    def is_on_the_controller(self) -> bool:
+        return self.body["hosts"] == "localhost" or self.borrows_a_host()
+
     def is_harmless(self) -> bool:
-        return self.body["hosts"] == "localhost" and all(HARMLESS & set(task) for task in self.tasks())
+        return self.is_on_the_controller() and all(HARMLESS & set(task) for task in self.tasks())
 
 
 @cache
@@ -94,6 +100,13 @@ def test_only_the_last_play_releases_the_lock_and_repeats_the_warnings(playbook:
     assert [(end is found[-1], end.conditions) for end in ends] == [(True, ())]
 
 
+@every
+def test_a_play_that_borrows_a_hosts_name_still_runs_on_the_controller(playbook: Path) -> None:
+    borrowing = [play for play in plays(playbook, {}) if play.borrows_a_host()]
+
+    assert {Path(play.body["vars_files"][0]).name for play in borrowing} == {"controller.yml"}
+
+
 def test_every_exemption_from_the_lock_names_an_existing_playbook() -> None:
     assert set(WITHOUT_LOCK) <= {path.name for path in PUBLIC + OF_MIGRATE}
 
@@ -139,7 +152,7 @@ def test_no_play_follows_the_loss_of_a_host(playbook: Path) -> None:
     unguarded = [
         f"{play.file}: {play.body['name']}"
         for play, following in pairwise([*plays(playbook, {}), None])
-        if play and play.file != GUARD and play.body["hosts"] != "localhost"
+        if play and play.file != GUARD and not play.is_on_the_controller()
         if not play.body.get("ignore_unreachable") and not is_guarded(play, following)
     ]
 
