@@ -32,6 +32,10 @@ class CallbackModule(default.CallbackModule):
     CALLBACK_TYPE = "stdout"
     CALLBACK_NAME = "primacy.primacy.progress"
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._of_failed_item: dict[str, str] = {}  # by host: why the first item of its running loop failed
+
     def v2_playbook_on_play_start(self, play: Any) -> None:
         emit("play", name=play.get_name().strip())
         super().v2_playbook_on_play_start(play)
@@ -45,32 +49,33 @@ class CallbackModule(default.CallbackModule):
         super().v2_playbook_on_handler_task_start(task)
 
     def v2_runner_on_ok(self, result: Any) -> None:
+        self._of_failed_item.pop(result.host.name, None)
         is_message = result.task.action.rpartition(".")[2] == "debug"
         messages = [_field(one, "msg") for one in _items(result.result)] if is_message else []
         emit("ok", is_change=result.is_changed(), messages=list(_lines(messages)))
         super().v2_runner_on_ok(result)
 
+    def v2_runner_item_on_failed(self, result: Any) -> None:
+        self._of_failed_item.setdefault(result.host.name, _reason(result.result))
+        super().v2_runner_item_on_failed(result)
+
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
-        if not ignore_errors:
-            _emit_failure(result, is_unreachable=False)
+        self._end_in_failure(result, is_ignored=ignore_errors, is_unreachable=False)
         super().v2_runner_on_failed(result, ignore_errors)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
-        if not result.task.ignore_unreachable:
-            _emit_failure(result, is_unreachable=True)
+        self._end_in_failure(result, is_ignored=result.task.ignore_unreachable, is_unreachable=True)
         super().v2_runner_on_unreachable(result)
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
         emit("end", rescued={host: stats.summarize(host)["rescued"] for host in stats.processed})
         super().v2_playbook_on_stats(stats)
 
-
-def _emit_failure(result: Any, *, is_unreachable: bool) -> None:
-    failed = [one for one in _items(result.result) if _field(one, "failed") or _field(one, "unreachable")]
-    text = _reason(failed[0] if failed else result.result)
-    emit(
-        "failure", host=result.host.name, task=_name_of(result.task), text=text, is_unreachable=is_unreachable
-    )
+    def _end_in_failure(self, result: Any, *, is_ignored: bool, is_unreachable: bool) -> None:
+        host = result.host.name
+        text = self._of_failed_item.pop(host, "") or _reason(result.result)
+        if not is_ignored:
+            emit("failure", host=host, task=_name_of(result.task), text=text, is_unreachable=is_unreachable)
 
 
 def _field(result: Result, name: str) -> Any:
