@@ -128,7 +128,7 @@ def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
 
 @pytest.fixture(scope="module")
 def clients(account: Account) -> dict[str, Any]:
-    return {service: account.lab.client(service) for service in ("ec2", "dynamodb", "cloudwatch")}
+    return {service: account.lab.client(service) for service in ("ec2", "dynamodb", "cloudwatch", "logs")}
 
 
 @pytest.fixture
