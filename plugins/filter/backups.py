@@ -1,4 +1,4 @@
-"""Filter that validates the backup and drill windows with the nodes' own parser."""
+"""Filters that read the backup, drill and maintenance windows with the nodes' own parser."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Callable
 from ansible_collections.primacy.primacy.src.primacy.node.backup.window import (
     parse_weekly_window,
     parse_window,
+    window_text,
 )
 
 
@@ -24,4 +25,4 @@ class FilterModule:
     """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {"window_complaint": window_complaint}
+        return {"window_complaint": window_complaint, "window_text": window_text}

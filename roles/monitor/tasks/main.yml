@@ -36,8 +36,8 @@
         content: "{{ monitor__settings }}"
         validate: "{{ omit if ansible_check_mode else monitor__program ~ ' --check --config %s' }}"
       - path: "{{ monitor__folder }}/maintenance-window"
-        state: "{{ 'file' if primacy_maintenance_window else 'absent' }}"
-        content: "{{ primacy_maintenance_window | default('', true) }}\n"
+        state: "{{ 'file' if primacy_maintenance_window | primacy.primacy.window_text else 'absent' }}"
+        content: "{{ primacy_maintenance_window | primacy.primacy.window_text }}\n"
       - path: /etc/systemd/system/failover-monitor.service
         content: "{{ lookup('ansible.builtin.template', 'failover-monitor.service.j2') }}"
 

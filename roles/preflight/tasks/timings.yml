@@ -34,7 +34,7 @@
 
 - name: Check the maintenance window
   ansible.builtin.assert:
-    that: preflight_maintenance_window | primacy.primacy.window_complaint(weekly=true) == ''
+    that: preflight_maintenance_window | primacy.primacy.window_text | primacy.primacy.window_complaint(weekly=true) == ''
     quiet: true
     fail_msg: >-
       MaintenanceWindowImpossible: primacy_maintenance_window:

@@ -19,7 +19,7 @@
       backup: "{{ primacy_backup | default(false, true) | bool }}"
       max_gib: "{{ primacy_data_volume_max_gib | int }}"
       deletion_protection: "{{ primacy_deletion_protection | bool }}"
-      maintenance_window: "{{ primacy_maintenance_window }}"
+      maintenance_window: "{{ primacy_maintenance_window | primacy.primacy.window_text }}"
       has_topic: "{{ primacy_topic_arn != '' }}"
       subscribers: "{{ provision__topic.result | default({}) }}"
       has_webhook: "{{ (primacy_webhook_url or primacy_slack_url) is truthy }}"

@@ -12,7 +12,7 @@ from tests.support.pair_status import partner
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.errors import DrillRefused
 from primacy.cli.drill import command
-from primacy.node.backup.window import parse_weekly_window
+from primacy.node.backup.window import parse_weekly_window, window_text
 from primacy.node.drill.node import settled
 from primacy.node.drill.plan import FAILURES, KINDS, Plan, plan
 from primacy.node.drill.report import Report, broken_promises, longest_gap_s, text
@@ -198,3 +198,10 @@ def test_a_status_read_during_a_lease_renewal_is_read_again() -> None:
 
 def test_a_replica_is_never_the_observer() -> None:
     assert planned("switchover", members=[*MEMBERS, READ1]).observer == "db2"
+
+
+@pytest.mark.parametrize(
+    ("value", "text"), [(None, ""), ("None", ""), ("OFF", ""), ("3:00-5:00", "3:00-5:00")]
+)
+def test_none_in_any_case_is_no_window(value: str | None, text: str) -> None:
+    assert window_text(value) == text

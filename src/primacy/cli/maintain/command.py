@@ -14,7 +14,7 @@ from primacy.cli import pair
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.text import utc
-from primacy.node.backup.window import Window, parse_weekly_window
+from primacy.node.backup.window import Window, parse_weekly_window, window_text
 
 SET_IT = 'Set primacy_maintenance_window to a UTC range such as "Sun 03:00-05:00", and run site.yml.'
 
@@ -53,7 +53,7 @@ def maintain(cluster: Cluster, dry_run: bool, at_once: bool, extra: Sequence[str
 
 
 def _window(cluster: Cluster, is_needed: bool) -> Window | None:
-    if not (text := str(cluster.setting("primacy_maintenance_window") or "")):
+    if not (text := window_text(cluster.setting("primacy_maintenance_window"))):
         if is_needed:
             raise Failure("NotConfigured", f"the cluster {cluster.name} has no maintenance window", SET_IT)
         return None

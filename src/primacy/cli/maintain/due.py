@@ -16,7 +16,7 @@ from primacy.common.units import duration
 from primacy.hosts import healthy
 from primacy.hosts.update import pending
 from primacy.hosts.update.host import UNFINISHED
-from primacy.node.backup.window import DAY_S
+from primacy.node.backup.window import DAY_S, window_text
 from primacy.node.maintenance import Record
 from primacy.node.monitor.alerts.migration import ENABLED as MIGRATION
 
@@ -66,7 +66,7 @@ def _note_other_window(cluster: Cluster, node: Host) -> None:
         installed = cluster.monitor(node, "/maintenance").get("window", "")
     except Failure:  # such as a monitor of an earlier release
         installed = ""
-    if installed != str(cluster.setting("primacy_maintenance_window") or "").strip():
+    if installed != window_text(cluster.setting("primacy_maintenance_window")).strip():
         note("the nodes, which send the events and the alert, lack this window; run site.yml")
 
 

@@ -39,6 +39,12 @@ class Window:
         return max(int(last - first), 0)
 
 
+def window_text(value: object) -> str:
+    """Return an inventory's window as text, which is empty for null and for `none` or `off` in any case."""
+    text = str(value or "")
+    return "" if text.strip().lower() in ("none", "off") else text
+
+
 def parse_window(text: str) -> Window:
     """Parse a window such as 02:00-04:00; empty means all day. Raises ValueError."""
     if not text:
