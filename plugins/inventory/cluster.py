@@ -9,7 +9,7 @@ import re
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 from ansible.errors import AnsibleError, AnsibleParserError
@@ -17,6 +17,11 @@ from ansible.module_utils.common.dict_transformations import camel_dict_to_snake
 from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructable
 from ansible.template import trust_as_template
 from ansible_collections.primacy.primacy.src.primacy.inventory.installation import ALREADY_COMPARED, mismatch
+
+if TYPE_CHECKING:
+    from boto3.session import Session
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import FilterTypeDef
 
 try:
     import boto3
@@ -150,7 +155,7 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
         self._add_host_to_keyed_groups(self.get_option("keyed_groups"), variables, name, strict=True)
 
 
-def _check_endpoints(session: Any, networks: Sequence[str], path: str) -> None:
+def _check_endpoints(session: Session, networks: Sequence[str], path: str) -> None:
     allowed = [ipaddress.ip_network(network) for network in networks]
     for url in _endpoints(session):
         host = urlsplit(url).hostname or ""
@@ -166,19 +171,19 @@ def _check_endpoints(session: Any, networks: Sequence[str], path: str) -> None:
             )
 
 
-def _endpoints(session: Any) -> Iterator[str]:
+def _endpoints(session: Session) -> Iterator[str]:
     """Yield the endpoints that the environment and the AWS configuration file select. Sends no request."""
     # A client that signs would fetch credentials, for example from the instance metadata service.
     offline = Config(signature_version=UNSIGNED, defaults_mode="legacy")
-    for service in ("sts", "ec2"):
-        yield session.client(service, config=offline).meta.endpoint_url
+    yield session.client("sts", config=offline).meta.endpoint_url
+    yield session.client("ec2", config=offline).meta.endpoint_url
     for name, url in os.environ.items():
         if url and re.fullmatch(r"AWS_ENDPOINT_URL_\w+|AWS_URL|EC2_URL", name):
             yield url
 
 
-def _describe(ec2: Any, cluster: str) -> list[dict[str, Any]]:
-    filters = [
+def _describe(ec2: EC2Client, cluster: str) -> list[dict[str, Any]]:
+    filters: list[FilterTypeDef] = [
         {"Name": "tag:primacy:cluster", "Values": [cluster]},
         {"Name": "instance-state-name", "Values": list(STATES)},
     ]

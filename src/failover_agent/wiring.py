@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.egress import Ec2Egress, host_answers
@@ -54,6 +54,10 @@ from failover_agent.runtime.generations import OtherGeneration
 from failover_agent.runtime.primary_changes import PrimaryChanges
 from failover_agent.runtime.regions import Partner
 from primacy.common.certificates import expiries
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_ec2 import EC2Client
 
 WAL_SOCKET = ".failover-agent"  # next to PostgreSQL's socket: its user cannot access run_dir
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
@@ -155,8 +159,7 @@ def make_ports(
         credentials=credentials,
     )
     ec2 = functools.cache(  # one client for all: EC2's model is the largest part of it
-        functools.partial(
-            aws.client,
+        lambda: aws.client(
             "ec2",
             region=config.ec2.region,
             endpoint_url=config.ec2.endpoint_url,
@@ -204,7 +207,7 @@ def make_ports(
     )
 
 
-def store_of(config: Config, dynamodb: Any, generation: int) -> DynamoLeaseStore:
+def store_of(config: Config, dynamodb: DynamoDBClient, generation: int) -> DynamoLeaseStore:
     key, timeout_s = partition_key(config.cluster, generation), config.timing().request_timeout_s
     return DynamoLeaseStore(dynamodb, table=config.store.table, cluster=key, request_timeout_s=timeout_s)
 
@@ -233,7 +236,7 @@ def make_pooler(config: Config, clock: SystemClock) -> Pooler:
     return UnitPooler(port, clock) if port else NoPooler()
 
 
-def make_egress(config: Config, ec2: Callable[[], Any]) -> Ec2Egress:
+def make_egress(config: Config, ec2: Callable[[], EC2Client]) -> Ec2Egress:
     return Ec2Egress(
         ec2,
         cluster=config.cluster,
@@ -244,7 +247,7 @@ def make_egress(config: Config, ec2: Callable[[], Any]) -> Ec2Egress:
     )
 
 
-def make_fence(config: Config, ec2: Callable[[], Any]) -> Fence:
+def make_fence(config: Config, ec2: Callable[[], EC2Client]) -> Fence:
     timeout_s = config.timing().request_timeout_s
     if config.fencing.method == "stop-instance":
         return StopInstance(ec2, request_timeout_s=timeout_s)

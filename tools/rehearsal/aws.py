@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal, cast, overload
 
 import boto3
 
@@ -12,11 +12,30 @@ from ec2_lab.daemon import Endpoint
 from ec2_lab.model import LabPaths
 from rehearsal.lab import Lab
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import FilterTypeDef, IpPermissionTypeDef, NetworkInterfaceTypeDef
+    from mypy_boto3_iam import IAMClient
+    from mypy_boto3_s3 import S3Client
+    from mypy_boto3_s3.literals import BucketLocationConstraintType
+    from mypy_boto3_sns import SNSClient
 
-def client(lab: Lab, service: str = "ec2") -> Any:
+
+@overload
+def client(lab: Lab, service: Literal["ec2"] = "ec2") -> EC2Client: ...
+@overload
+def client(lab: Lab, service: Literal["iam"]) -> IAMClient: ...
+@overload
+def client(lab: Lab, service: Literal["s3"]) -> S3Client: ...
+@overload
+def client(lab: Lab, service: Literal["sns"]) -> SNSClient: ...
+@overload
+def client(
+    lab: Lab, service: Literal["sqs"]
+) -> Any: ...  # only the tests use SQS, so its stubs are not installed
+def client(lab: Lab, service: str = "ec2") -> object:
     endpoint = Endpoint.read(LabPaths(lab.name))
-    made: Any = boto3.client  # boto3's stubs accept only literal service names
-    return made(
+    return boto3.client(  # type: ignore[call-overload]  # boto3's stubs accept only literal service names
         service,
         endpoint_url=endpoint.url,
         region_name=lab.region,
@@ -25,13 +44,18 @@ def client(lab: Lab, service: str = "ec2") -> Any:
     )
 
 
+def create_bucket(lab: Lab, name: str) -> None:
+    region = cast("BucketLocationConstraintType", lab.region)
+    client(lab, "s3").create_bucket(Bucket=name, CreateBucketConfiguration={"LocationConstraint": region})
+
+
 @contextmanager
 def port_open(lab: Lab, host: str, port: int) -> Iterator[None]:
     """Open a TCP port in the security group of `host` to the whole VPC while the block runs."""
     ec2 = client(lab)
     (interface,) = _interfaces(ec2, "attachment.instance-id", lab.instance_id(host))
     group = interface["Groups"][0]["GroupId"]
-    rule = {
+    rule: IpPermissionTypeDef = {
         "IpProtocol": "tcp",
         "FromPort": port,
         "ToPort": port,
@@ -48,7 +72,7 @@ def nat_of(lab: Lab, host: str) -> str:
     """Return the NAT instance that is the default route of `host`'s subnet."""
     ec2 = client(lab)
     (interface,) = _interfaces(ec2, "attachment.instance-id", lab.instance_id(host))
-    subnet = {"Name": "association.subnet-id", "Values": [interface["SubnetId"]]}
+    subnet: FilterTypeDef = {"Name": "association.subnet-id", "Values": [interface["SubnetId"]]}
     (table,) = ec2.describe_route_tables(Filters=[subnet])["RouteTables"]
     default = next(r for r in table["Routes"] if r.get("DestinationCidrBlock") == "0.0.0.0/0")
     (nat,) = ec2.describe_network_interfaces(NetworkInterfaceIds=[default["NetworkInterfaceId"]])[
@@ -58,8 +82,5 @@ def nat_of(lab: Lab, host: str) -> str:
     return next(h["name"] for h in lab.hosts() if h["id"] == instance_id)
 
 
-def _interfaces(ec2: Any, by: str, value: str) -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = ec2.describe_network_interfaces(Filters=[{"Name": by, "Values": [value]}])[
-        "NetworkInterfaces"
-    ]
-    return found
+def _interfaces(ec2: EC2Client, by: str, value: str) -> list[NetworkInterfaceTypeDef]:
+    return ec2.describe_network_interfaces(Filters=[{"Name": by, "Values": [value]}])["NetworkInterfaces"]

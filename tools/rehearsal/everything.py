@@ -75,8 +75,7 @@ def prepare_account(lab: Lab) -> None:
     sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=arn, Attributes={"RawMessageDelivery": "true"})
     if lab.region == REGIONS[0]:  # these two belong to the account
         aws.client(lab, "iam").enable_outbound_web_identity_federation()
-        location = {"LocationConstraint": lab.region}
-        aws.client(lab, "s3").create_bucket(Bucket=BUCKET, CreateBucketConfiguration=location)
+        aws.create_bucket(lab, BUCKET)
 
 
 def write_inventory(lab: Lab, spec: ClusterSpec) -> Path:

@@ -46,7 +46,7 @@ def prepare(cluster: Cluster, rows: int = ROWS) -> None:
     """Create the bucket and the tables."""
     s3 = aws.client(cluster.lab, "s3")
     if BUCKET not in {bucket["Name"] for bucket in s3.list_buckets()["Buckets"]}:
-        s3.create_bucket(Bucket=BUCKET, CreateBucketConfiguration={"LocationConstraint": s3.meta.region_name})
+        aws.create_bucket(cluster.lab, BUCKET)
     sql(cluster, f"SET ROLE app; {FILL.format(rows=rows)}")
     sql(cluster, "VACUUM exported")
 

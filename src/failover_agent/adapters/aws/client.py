@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from typing import Any
+from typing import TYPE_CHECKING
 
 import botocore.credentials
 import botocore.session
@@ -24,6 +24,11 @@ from failover_agent.errors import (
     StoreTableMissing,
     StoreUnreachable,
 )
+from primacy.common.aws_clients import by_service
+
+if TYPE_CHECKING:
+    from botocore.client import BaseClient
+    from botocore.model import OperationModel
 
 # The metadata service issues new credentials at least five minutes before the old ones expire, and botocore
 # asks from fifteen minutes before, so refreshing every two minutes is always in time.
@@ -109,9 +114,10 @@ class _Ahead(botocore.credentials.CredentialResolver):
         return self._credentials
 
 
+@by_service
 def client(
     service: str, *, region: str, endpoint_url: str, timeout_s: float, credentials: CredentialsAhead
-) -> Any:  # botocore creates its client classes at run time
+) -> BaseClient:
     """Return a thread-safe client with one attempt per call and TCP keepalives."""
     session = botocore.session.get_session()
     session.register_component("credential_provider", _Ahead(credentials))
@@ -135,7 +141,7 @@ def client(
     return created
 
 
-def _refuse_what_no_role_may(model: Any, **_more: object) -> None:
+def _refuse_what_no_role_may(model: OperationModel, **_more: object) -> None:
     """Deny calls outside the nodes' IAM policy, as AWS would, so that tests catch a missing permission."""
     action = f"{model.service_model.service_name}:{model.name}"
     if action not in service_models.ACTIONS:

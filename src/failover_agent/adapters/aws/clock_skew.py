@@ -10,9 +10,12 @@ import time
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, timedelta
 from email.utils import parsedate_to_datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import botocore.auth
+
+if TYPE_CHECKING:
+    from botocore.client import BaseClient
 
 # Tolerance for the Date header's rounding and the response's latency. Far below the skew that AWS rejects.
 IGNORED_S = 30.0
@@ -37,7 +40,7 @@ class ServerClock:
         self.measured_offset_s = offset_s = theirs.timestamp() - self._wall()
         self.offset_s = offset_s if abs(offset_s) > IGNORED_S else 0.0
 
-    def serve(self, client: Any) -> None:  # botocore creates its client classes at run time
+    def serve(self, client: BaseClient) -> None:
         """Sign the requests of `client` with this clock, and update the offset from every response."""
 
         def on_response(response_dict: Mapping[str, Any], **_: object) -> None:

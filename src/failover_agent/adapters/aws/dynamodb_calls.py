@@ -11,9 +11,8 @@ import hmac
 import json
 import time
 from collections.abc import Mapping
-from functools import partialmethod
 from http import HTTPStatus
-from typing import Any
+from typing import TYPE_CHECKING, Any, Unpack, cast
 from urllib.parse import quote, urlsplit
 
 from botocore.awsrequest import AWSPreparedRequest
@@ -22,6 +21,17 @@ from botocore.exceptions import ClientError, HTTPClientError
 
 from failover_agent.adapters.aws.clock_skew import SERVER_CLOCK
 
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_dynamodb.type_defs import (
+        GetItemInputTypeDef,
+        GetItemOutputTypeDef,
+        PutItemInputTypeDef,
+        PutItemOutputTypeDef,
+        QueryInputTypeDef,
+        QueryOutputTypeDef,
+    )
+
 _CONTENT = "application/x-amz-json-1.0"
 _API = "DynamoDB_20120810"
 
@@ -29,12 +39,12 @@ _API = "DynamoDB_20120810"
 class DynamoCalls:
     """A minimal DynamoDB client whose methods have the names and arguments of botocore's."""
 
-    def __init__(self, client: Any) -> None:  # botocore creates its client classes at run time
+    def __init__(self, client: DynamoDBClient) -> None:
         self._url = client.meta.endpoint_url.rstrip("/") + "/"
-        self._signer = client._request_signer
-        self._http = client._endpoint.http_session
+        self._signer = client._request_signer  # type: ignore[attr-defined]
+        self._http = client._endpoint.http_session  # type: ignore[attr-defined]
 
-    def _call(self, action: str, **request: object) -> dict[str, Any]:
+    def _call(self, action: str, request: Mapping[str, object]) -> object:
         """Send one request. Raises ClientError if DynamoDB rejects it, BotoCoreError without a response."""
         body = json.dumps(request).encode()
         headers = signed(
@@ -58,9 +68,14 @@ class DynamoCalls:
             raise _refusal(action, answer.status_code, content)
         return dict(content)
 
-    get_item = partialmethod(_call, "GetItem")
-    put_item = partialmethod(_call, "PutItem")
-    query = partialmethod(_call, "Query")
+    def get_item(self, **request: Unpack[GetItemInputTypeDef]) -> GetItemOutputTypeDef:
+        return cast("GetItemOutputTypeDef", self._call("GetItem", request))
+
+    def put_item(self, **request: Unpack[PutItemInputTypeDef]) -> PutItemOutputTypeDef:
+        return cast("PutItemOutputTypeDef", self._call("PutItem", request))
+
+    def query(self, **request: Unpack[QueryInputTypeDef]) -> QueryOutputTypeDef:
+        return cast("QueryOutputTypeDef", self._call("Query", request))
 
 
 def _refusal(action: str, status: int, content: Mapping[str, Any]) -> ClientError:

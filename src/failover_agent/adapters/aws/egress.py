@@ -7,7 +7,7 @@ import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 from urllib.parse import urlsplit
 
 from botocore.exceptions import BotoCoreError, ClientError
@@ -18,6 +18,15 @@ from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import Unknown
 from failover_agent.core.network.nat import Nat, NatsSeen, Table
 from failover_agent.errors import RouteDidNotMove
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import (
+        FilterTypeDef,
+        InstanceTypeDef,
+        ReplaceRouteRequestTypeDef,
+        RouteTableTypeDef,
+    )
 
 T = TypeVar("T")
 
@@ -32,7 +41,7 @@ class Ec2Egress:
 
     def __init__(
         self,
-        client: Callable[[], Any],
+        client: Callable[[], EC2Client],
         *,
         cluster: str,
         table_ids: Sequence[str],
@@ -50,7 +59,7 @@ class Ec2Egress:
         self._bounded = TimeoutPool("way-out", most=4)
         self._answered_at = -PROVEN_S
 
-    def _watch_responses(self, client: Any) -> Any:
+    def _watch_responses(self, client: EC2Client) -> EC2Client:
         """Record the time of every response to `client`: even an error proves that egress works."""
 
         def answered(**_: object) -> None:
@@ -91,7 +100,7 @@ class Ec2Egress:
             tuple(self._probed(host, failing, used) for host in nats if host["NetworkInterfaces"]),
         )
 
-    def _probed(self, host: Mapping[str, Any], failing: set[str], used: set[str]) -> Nat:
+    def _probed(self, host: InstanceTypeDef, failing: set[str], used: set[str]) -> Nat:
         nat = _nat(host, host["InstanceId"] in failing)
         if not nat.running or nat.interface_id in used:
             return nat
@@ -103,7 +112,7 @@ class Ec2Egress:
 
     def replace_default_route(self, table_id: str, interface_id: str) -> Unknown | None:
         about = f"routing {EVERYWHERE} to {interface_id} in {table_id}"
-        parameters = {
+        parameters: ReplaceRouteRequestTypeDef = {
             "RouteTableId": table_id,
             "DestinationCidrBlock": EVERYWHERE,
             "NetworkInterfaceId": interface_id,
@@ -121,12 +130,12 @@ class Ec2Egress:
             return aws.unknown(error, about=about, action="ec2:ReplaceRoute")
         return None
 
-    def _tables(self, ids: list[str]) -> list[dict[str, Any]] | Unknown:
+    def _tables(self, ids: list[str]) -> list[RouteTableTypeDef] | Unknown:
         found = self._ask("DescribeRouteTables", lambda client: existing_tables(client, ids))
         return found or Unknown(f"route table {', '.join(ids)} is missing from EC2's response")
 
-    def _hosts(self) -> list[dict[str, Any]] | Unknown:
-        filters = [
+    def _hosts(self) -> list[InstanceTypeDef] | Unknown:
+        filters: list[FilterTypeDef] = [
             {"Name": "tag:primacy:cluster", "Values": [self._cluster]},
             {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]},
         ]
@@ -143,14 +152,14 @@ class Ec2Egress:
         )
         if isinstance(answer, Unknown):
             return answer
-        checks = ("SystemStatus", "InstanceStatus")
+        checks: Final = ("SystemStatus", "InstanceStatus")
         return {
             entry["InstanceId"]
             for entry in answer["InstanceStatuses"]
             if "impaired" in {entry.get(check, {}).get("Status") for check in checks}
         }
 
-    def _table(self, table: dict[str, Any], hosts: list[dict[str, Any]]) -> Table:
+    def _table(self, table: RouteTableTypeDef, hosts: list[InstanceTypeDef]) -> Table:
         subnets = {link.get("SubnetId") for link in table.get("Associations", ())} - {None}
         inside = [host for host in hosts if host.get("SubnetId") in subnets]
         names = {self._members.get(host["InstanceId"], "") for host in inside} - {""}
@@ -158,7 +167,7 @@ class Ec2Egress:
         az = zones.pop() if len(zones) == 1 else ""
         return Table(table["RouteTableId"], _leads_to(table), tuple(sorted(names)), az)
 
-    def _ask(self, action: str, call: Callable[[Any], T]) -> T | Unknown:
+    def _ask(self, action: str, call: Callable[[EC2Client], T]) -> T | Unknown:
         try:
             return self._bounded.call(lambda: call(self._client()), self._timeout_s * _SLOWER)
         except (ClientError, BotoCoreError, CallTimedOut, OSError) as error:
@@ -174,13 +183,13 @@ def host_answers(address: str, timeout_s: float, port: int = 443) -> bool:
     return True
 
 
-def _leads_to(table: Mapping[str, Any]) -> str:
+def _leads_to(table: RouteTableTypeDef) -> str:
     """Return the default route's interface, even for a blackhole: it shows which instance is gone."""
     default = (r for r in table.get("Routes", ()) if r.get("DestinationCidrBlock") == EVERYWHERE)
     return next((str(route.get("NetworkInterfaceId", "")) for route in default), "")
 
 
-def _nat(host: Mapping[str, Any], checks_fail: bool) -> Nat:
+def _nat(host: InstanceTypeDef, checks_fail: bool) -> Nat:
     return Nat(
         _tags(host).get("Name", host["InstanceId"]),
         host["NetworkInterfaces"][0]["NetworkInterfaceId"],
@@ -190,5 +199,5 @@ def _nat(host: Mapping[str, Any], checks_fail: bool) -> Nat:
     )
 
 
-def _tags(host: Mapping[str, Any]) -> dict[str, str]:
+def _tags(host: InstanceTypeDef) -> dict[str, str]:
     return {tag["Key"]: tag["Value"] for tag in host.get("Tags", ())}

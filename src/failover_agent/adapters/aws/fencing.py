@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import time
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
 
@@ -25,6 +25,14 @@ from failover_agent.errors import (
     FenceRefused,
     RightMissing,
 )
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import (
+        InstanceTypeDef,
+        ReplaceNetworkAclAssociationRequestTypeDef,
+        StopInstancesRequestTypeDef,
+    )
 
 T = TypeVar("T")
 
@@ -42,13 +50,13 @@ _NOT_KNOWN = frozenset({"UnknownParameter", "InvalidParameter", "InvalidParamete
 class _Ec2:
     """EC2 calls with a time limit and one attempt each."""
 
-    def __init__(self, client: Callable[[], Any], request_timeout_s: float) -> None:
+    def __init__(self, client: Callable[[], EC2Client], request_timeout_s: float) -> None:
         self._client = functools.cache(client)  # created on first use: EC2's model is slow to load
         self._timeout_s = request_timeout_s * 4  # as for route tables
         self._bounded = TimeoutPool("fence")
         self._throttled: dict[str, tuple[int, float, Unknown]] = {}  # by action: how often, until, the answer
 
-    def read(self, about: str, action: str, call: Callable[[Any], T]) -> T | Unknown:
+    def read(self, about: str, action: str, call: Callable[[EC2Client], T]) -> T | Unknown:
         """Make a Describe call. After a throttled one, repeat that answer for a while instead."""
         failures, until, answer = self._throttled.get(action, (0, 0.0, Unknown("")))
         if time.monotonic() < until:
@@ -63,7 +71,7 @@ class _Ec2:
             self._throttled[action] = (failures + 1, until, answer)
         return answer
 
-    def change(self, about: str, action: str, call: Callable[[Any], object]) -> Unknown | None:
+    def change(self, about: str, action: str, call: Callable[[EC2Client], object]) -> Unknown | None:
         """Request a change. Raises FenceRefused if EC2 rejects it permanently."""
         try:
             self._bounded.call(lambda: call(self._client()), self._timeout_s)
@@ -82,7 +90,7 @@ class _Ec2:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
         return None
 
-    def prove(self, about: str, action: str, call: Callable[[Any], object]) -> None:
+    def prove(self, about: str, action: str, call: Callable[[EC2Client], object]) -> None:
         """Verify that `call`, a DryRun, would be accepted. Raises AgentError."""
         try:
             call(self._client())
@@ -99,7 +107,7 @@ class _Ec2:
                 hint="This is not EC2's API: correct `ec2.endpoint_url` in agent.yml.",
             )
 
-    def instance(self, instance_id: str) -> Mapping[str, Any] | Unknown:
+    def instance(self, instance_id: str) -> InstanceTypeDef | Unknown:
         answer = self.read(
             f"instance {instance_id}",
             "DescribeInstances",
@@ -132,7 +140,7 @@ def _refusal(about: str, found: AgentError) -> FenceRefused:
 class StopInstance:
     """Implements `ports.Fence` with StopInstances, forced and without an operating system shutdown."""
 
-    def __init__(self, client: Callable[[], Any], *, request_timeout_s: float) -> None:
+    def __init__(self, client: Callable[[], EC2Client], *, request_timeout_s: float) -> None:
         self._ec2 = _Ec2(client, request_timeout_s)
 
     def is_fenced(self, instance_id: str) -> bool | Unknown:
@@ -145,9 +153,9 @@ class StopInstance:
     def fence(self, instance_id: str) -> Unknown | None:
         about = f"stopping {instance_id}"
         try:
-            return self._stop(about, instance_id, SkipOsShutdown=True)
+            return self._stop(about, {"InstanceIds": [instance_id], "Force": True, "SkipOsShutdown": True})
         except _ParameterNotKnown:  # an API from before July 2025
-            return self._stop(about, instance_id)
+            return self._stop(about, {"InstanceIds": [instance_id], "Force": True})
 
     def prove(self, instance_id: str) -> None:
         """Verify with dry runs that the instance can be stopped and started. Raises AgentError."""
@@ -178,12 +186,8 @@ class StopInstance:
                 f" again: aws ec2 start-instances --instance-ids {instance_id}",
             )
 
-    def _stop(self, about: str, instance_id: str, **more: bool) -> Unknown | None:
-        return self._ec2.change(
-            about,
-            "StopInstances",
-            lambda ec2: ec2.stop_instances(InstanceIds=[instance_id], Force=True, **more),
-        )
+    def _stop(self, about: str, request: StopInstancesRequestTypeDef) -> Unknown | None:
+        return self._ec2.change(about, "StopInstances", lambda ec2: ec2.stop_instances(**request))
 
     def undo(self, instance_id: str, before: Mapping[str, str]) -> Unknown | None:  # noqa: ARG002
         return self._ec2.change(
@@ -200,7 +204,7 @@ class IsolateSubnet:
     entire subnet, so the subnet is checked just before and refused if it contains any other interface.
     """
 
-    def __init__(self, client: Callable[[], Any], *, acl_id: str, request_timeout_s: float) -> None:
+    def __init__(self, client: Callable[[], EC2Client], *, acl_id: str, request_timeout_s: float) -> None:
         self._acl_id = acl_id
         self._ec2 = _Ec2(client, request_timeout_s)
 
@@ -229,7 +233,9 @@ class IsolateSubnet:
             raise acls.cause or ApiRefused(acls.why, hint="Check that this is a cluster node.")
         for subnet, (association, present) in sorted(acls.items()):
             for acl in (self._acl_id, present):  # to isolate it, and to restore its current ACL
-                ask = functools.partial(_replace_acl, association, acl, DryRun=True)
+                ask = functools.partial(
+                    _replace_acl, {"AssociationId": association, "NetworkAclId": acl, "DryRun": True}
+                )
                 self._ec2.prove(f"{acl} for {subnet}", "ReplaceNetworkAclAssociation", ask)
 
     def _exclusive_acls(self, instance_id: str) -> dict[str, tuple[str, str]] | Unknown:
@@ -274,7 +280,7 @@ class IsolateSubnet:
             association, acl = acls[subnet]
             if acl == wanted:
                 continue
-            ask = functools.partial(_replace_acl, association, wanted)
+            ask = functools.partial(_replace_acl, {"AssociationId": association, "NetworkAclId": wanted})
             unsure = self._ec2.change(
                 f"network ACL of {subnet} for {instance_id}", "ReplaceNetworkAclAssociation", ask
             )
@@ -331,5 +337,5 @@ class IsolateSubnet:
         )
 
 
-def _replace_acl(association: str, acl: str, ec2: Any, **more: bool) -> object:
-    return ec2.replace_network_acl_association(AssociationId=association, NetworkAclId=acl, **more)
+def _replace_acl(request: ReplaceNetworkAclAssociationRequestTypeDef, ec2: EC2Client) -> object:
+    return ec2.replace_network_acl_association(**request)

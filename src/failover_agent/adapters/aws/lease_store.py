@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -38,6 +38,10 @@ from failover_agent.core.model import (
 )
 from failover_agent.errors import LeaseMoved, LeaseTooNew, LeaseUnreadable
 
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef, PutItemInputTypeDef, QueryInputTypeDef
+
 T = TypeVar("T")
 
 
@@ -61,7 +65,7 @@ def open_store(
 class DynamoLeaseStore:
     """Implements `ports.LeaseStore`. Every call returns within `request_timeout_s`."""
 
-    def __init__(self, client: Any, *, table: str, cluster: str, request_timeout_s: float) -> None:
+    def __init__(self, client: DynamoDBClient, *, table: str, cluster: str, request_timeout_s: float) -> None:
         self._client = DynamoCalls(client)
         self._table = table
         self._cluster = cluster
@@ -82,7 +86,7 @@ class DynamoLeaseStore:
     def write(self, item: LeaseItem, *, only_if: Absent | Version) -> WriteOutcome:
         if item.cluster != self._cluster:
             raise ValueError(f"an item of cluster {item.cluster!r} for the store of {self._cluster!r}")
-        request = {"TableName": self._table, "Item": to_attributes(item), **_condition(only_if)}
+        request = _conditional_put(self._table, to_attributes(item), only_if)
         try:
             answer = self._ask("PutItem", lambda: self._client.put_item(**request))
         except _ConditionFailed as refused:
@@ -99,7 +103,7 @@ class DynamoLeaseStore:
     def replace_record(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
-        request: dict[str, Any] = {"TableName": self._table, "Item": self._record_item(key, value)}
+        request: PutItemInputTypeDef = {"TableName": self._table, "Item": self._record_item(key, value)}
         if before is None:
             request["ConditionExpression"] = "attribute_not_exists(#key)"
             request["ExpressionAttributeNames"] = {"#key": PARTITION_KEY}
@@ -113,7 +117,7 @@ class DynamoLeaseStore:
             return False
         return answer if isinstance(answer, Unknown) else True
 
-    def _record_item(self, key: str, value: Mapping[str, str]) -> Attributes:
+    def _record_item(self, key: str, value: Mapping[str, str]) -> dict[str, AttributeValueTypeDef]:
         if key == LEASE_KEY:
             raise ValueError("the lease cannot be written as an auxiliary item")
         return {**self._key(key), "value": _texts(value)}
@@ -133,9 +137,9 @@ class DynamoLeaseStore:
                 return found
             request = {**request, "ExclusiveStartKey": page["LastEvaluatedKey"]}
 
-    def _records_request(self, prefix: str) -> dict[str, Any]:
+    def _records_request(self, prefix: str) -> QueryInputTypeDef:
         condition, names = "#cluster = :cluster", {"#cluster": PARTITION_KEY}
-        values = {":cluster": {"S": self._cluster}}
+        values: dict[str, AttributeValueTypeDef] = {":cluster": {"S": self._cluster}}
         if prefix:  # DynamoDB refuses an empty string here
             condition += " AND begins_with(#item, :prefix)"
             names["#item"] = SORT_KEY
@@ -148,7 +152,7 @@ class DynamoLeaseStore:
             "ExpressionAttributeValues": values,
         }
 
-    def _key(self, sort: str) -> dict[str, dict[str, str]]:
+    def _key(self, sort: str) -> dict[str, AttributeValueTypeDef]:
         return {PARTITION_KEY: {"S": self._cluster}, SORT_KEY: {"S": sort}}
 
     def _item(self, found: Attributes | None) -> LeaseItem | Unknown | None:
@@ -189,7 +193,7 @@ _UPGRADE = "Upgrade this node's agent: run playbooks/site.yml with the version t
 _REPAIR = "The item was edited manually. `failoverctl explain LeaseUnreadable` says how to repair it."
 
 
-def _texts(value: Mapping[str, str]) -> dict[str, Any]:
+def _texts(value: Mapping[str, str]) -> AttributeValueTypeDef:
     return {"M": {name: {"S": text} for name, text in value.items()}}
 
 
@@ -199,18 +203,20 @@ class _ConditionFailed(Exception):
         self.current = current
 
 
-def _condition(only_if: Absent | Version) -> dict[str, Any]:
-    show = {"ReturnValuesOnConditionCheckFailure": "ALL_OLD"}
-    if isinstance(only_if, Absent):
-        names = {"#cluster": PARTITION_KEY}
-        return {
-            **show,
-            "ConditionExpression": "attribute_not_exists(#cluster)",
-            "ExpressionAttributeNames": names,
-        }
-    return {
-        **show,
-        "ConditionExpression": "#epoch = :epoch AND #token = :token",
-        "ExpressionAttributeNames": {"#epoch": "epoch", "#token": "token"},
-        "ExpressionAttributeValues": {":epoch": {"N": repr(only_if.epoch)}, ":token": {"S": only_if.token}},
+def _conditional_put(table: str, item: Mapping[str, Any], only_if: Absent | Version) -> PutItemInputTypeDef:
+    request: PutItemInputTypeDef = {
+        "TableName": table,
+        "Item": item,
+        "ReturnValuesOnConditionCheckFailure": "ALL_OLD",
     }
+    if isinstance(only_if, Absent):
+        request["ConditionExpression"] = "attribute_not_exists(#cluster)"
+        request["ExpressionAttributeNames"] = {"#cluster": PARTITION_KEY}
+    else:
+        request["ConditionExpression"] = "#epoch = :epoch AND #token = :token"
+        request["ExpressionAttributeNames"] = {"#epoch": "epoch", "#token": "token"}
+        request["ExpressionAttributeValues"] = {
+            ":epoch": {"N": repr(only_if.epoch)},
+            ":token": {"S": only_if.token},
+        }
+    return request

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import ipaddress
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, NotRequired, TypedDict, TypeVar
 
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -13,6 +13,10 @@ from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError, ApiRefused, RouteDidNotMove, RouteTableMissing, VipInsideVpc
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import FilterTypeDef, RouteTableTypeDef
 
 T = TypeVar("T")
 
@@ -32,6 +36,15 @@ _PASSING = frozenset(
 _SLOWER = 4
 
 
+class Route(TypedDict):
+    """The fields that CreateRoute and ReplaceRoute both take."""
+
+    RouteTableId: str
+    NetworkInterfaceId: str
+    DestinationCidrBlock: NotRequired[str]
+    DestinationIpv6CidrBlock: NotRequired[str]
+
+
 class Ec2RouteTables:
     """Implements `ports.RouteTables` for the tables of one VPC.
 
@@ -39,7 +52,7 @@ class Ec2RouteTables:
     """
 
     def __init__(
-        self, client: Callable[[], Any], *, table_ids: Sequence[str], request_timeout_s: float
+        self, client: Callable[[], EC2Client], *, table_ids: Sequence[str], request_timeout_s: float
     ) -> None:
         # Created on first use: EC2's model is slow to load, and a restarted agent cannot wait for it.
         self._client = functools.cache(client)
@@ -61,14 +74,14 @@ class Ec2RouteTables:
             return Unknown(f"route table {', '.join(self._table_ids)} is missing from EC2's response")
         return {vip: {name: _target(table, _cidr(vip)) for name, table in tables.items()} for vip in vips}
 
-    def _describe(self, about: str) -> list[dict[str, Any]] | Unknown:
+    def _describe(self, about: str) -> list[RouteTableTypeDef] | Unknown:
         return self._ask(
             about, "DescribeRouteTables", lambda: existing_tables(self._client(), self._table_ids)
         )
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
         about = f"pointing {vip} at {interface_id} in {table_id}"
-        parameters = {"RouteTableId": table_id, "NetworkInterfaceId": interface_id, **_destination(vip)}
+        parameters = route_to(table_id, vip, interface_id)
         try:
             answer = self._change(about, "ReplaceRoute", lambda: self._client().replace_route(**parameters))
             return answer if isinstance(answer, Unknown) else None
@@ -135,9 +148,9 @@ class Ec2RouteTables:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
 
 
-def existing_tables(ec2: Any, ids: Sequence[str]) -> list[dict[str, Any]]:
+def existing_tables(ec2: EC2Client, ids: Sequence[str]) -> list[RouteTableTypeDef]:
     """Describe the tables by a filter: with RouteTableIds, one that was deleted fails the whole call."""
-    filters = [{"Name": "route-table-id", "Values": list(ids)}]
+    filters: list[FilterTypeDef] = [{"Name": "route-table-id", "Values": list(ids)}]
     return list(ec2.describe_route_tables(Filters=filters)["RouteTables"]) if ids else []
 
 
@@ -170,7 +183,7 @@ class _NoSuchRoute(Exception):
     pass
 
 
-def _subnets(table: Mapping[str, Any]) -> set[str]:
+def _subnets(table: RouteTableTypeDef) -> set[str]:
     return {str(link["SubnetId"]) for link in table.get("Associations", ()) if link.get("SubnetId")}
 
 
@@ -182,12 +195,16 @@ def _cidr(vip: str) -> str:
     return str(ipaddress.ip_network(vip))
 
 
-def _destination(vip: str) -> dict[str, str]:
-    version = ipaddress.ip_address(vip).version
-    return {"DestinationCidrBlock" if version == 4 else "DestinationIpv6CidrBlock": _cidr(vip)}
+def route_to(table_id: str, vip: str, interface_id: str) -> Route:
+    route: Route = {"RouteTableId": table_id, "NetworkInterfaceId": interface_id}
+    if ipaddress.ip_address(vip).version == 4:
+        route["DestinationCidrBlock"] = _cidr(vip)
+    else:
+        route["DestinationIpv6CidrBlock"] = _cidr(vip)
+    return route
 
 
-def _target(table: Mapping[str, Any], cidr: str) -> str:
+def _target(table: RouteTableTypeDef, cidr: str) -> str:
     for route in table.get("Routes", ()):
         if cidr in (route.get("DestinationCidrBlock"), route.get("DestinationIpv6CidrBlock")):
             return "" if route.get("State") == "blackhole" else str(route.get("NetworkInterfaceId", ""))

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any, TypedDict, cast
 
 import botocore.session
 from botocore.config import Config
@@ -26,6 +26,10 @@ from botocore.exceptions import (
 )
 
 from . import Failed
+
+if TYPE_CHECKING:
+    from mypy_boto3_s3 import S3Client
+    from mypy_boto3_s3.type_defs import CompletedPartTypeDef, CreateMultipartUploadRequestTypeDef
 
 BLOCK_BYTES = 1 << 20
 PART_BYTES = 8 << 20
@@ -71,7 +75,7 @@ def begin(settings: dict[str, Any], request: dict[str, Any]) -> Download | Uploa
     """Return the requested transfer, without calling S3 yet."""
     session = botocore.session.get_session()
     session.set_config_variable("metadata_service_num_attempts", 3)
-    s3 = session.create_client(
+    client = session.create_client(
         "s3",
         request["region"] or settings["region"],
         endpoint_url=settings["endpoint_url"] or None,
@@ -81,6 +85,7 @@ def begin(settings: dict[str, Any], request: dict[str, Any]) -> Download | Uploa
         aws_session_token=request.get("session_token") or None,
         config=Config(connect_timeout=10, read_timeout=60, retries={"mode": "standard", "max_attempts": 4}),
     )
+    s3 = cast("S3Client", client)
     if request["direction"] == "import":
         return Download(s3, request)
     return Upload(s3, request, settings.get("file_bytes", FILE_BYTES))
@@ -89,17 +94,23 @@ def begin(settings: dict[str, Any], request: dict[str, Any]) -> Download | Uploa
 class Download(io.RawIOBase):
     """An object as a file. It resumes where a connection breaks, as an idle one may while COPY waits."""
 
-    def __init__(self, s3: Any, request: dict[str, Any]) -> None:
-        self._s3, self._object = s3, {"Bucket": request["bucket"], "Key": request["key"]}
-        self._first: dict[str, Any] = {}
+    def __init__(self, s3: S3Client, request: dict[str, Any]) -> None:
+        self._s3 = s3
+        self._bucket: str = request["bucket"]
+        self._key: str = request["key"]
+        self._etag = ""
+        self._bytes = 0
         self._body: Any = None
         self._offset = 0
 
     def stream(self, peer: socket.socket) -> None:
-        self._first = self._s3.get_object(**self._object)
-        self._body, self._offset = self._first["Body"], 0
+        first = self._s3.get_object(Bucket=self._bucket, Key=self._key)
+        self._body = first["Body"]
+        self._etag = first.get("ETag", "")
+        self._bytes = first.get("ContentLength", 0)
+        self._offset = 0
         plain = io.BufferedReader(self, BLOCK_BYTES)
-        is_gzip = "gzip" in self._first.get("ContentEncoding", "") or plain.peek().startswith(GZIP_MAGIC)
+        is_gzip = "gzip" in first.get("ContentEncoding", "") or plain.peek().startswith(GZIP_MAGIC)
         source = gzip.GzipFile(fileobj=plain) if is_gzip else plain
         while block := source.read(BLOCK_BYTES):
             try:
@@ -115,8 +126,10 @@ class Download(io.RawIOBase):
             try:
                 return self._read(buffer)
             except (IncompleteReadError, ReadTimeoutError, ResponseStreamingError):
-                rest = {"Range": f"bytes={self._offset}-", "IfMatch": self._first["ETag"]}
-                self._body = self._s3.get_object(**self._object, **rest)["Body"]
+                rest = self._s3.get_object(
+                    Bucket=self._bucket, Key=self._key, Range=f"bytes={self._offset}-", IfMatch=self._etag
+                )
+                self._body = rest["Body"]
         return self._read(buffer)
 
     def _read(self, buffer: Any) -> int:
@@ -126,18 +139,24 @@ class Download(io.RawIOBase):
         return len(block)
 
     def finish(self) -> dict[str, int]:
-        return {"bytes": self._first.get("ContentLength", 0)}
+        return {"bytes": self._bytes}
 
     def discard(self) -> None:
         """Do nothing: PostgreSQL rolls back the rows."""
+
+
+class _UploadId(TypedDict):
+    Bucket: str
+    Key: str
+    UploadId: str
 
 
 @dataclass
 class _File:
     """One multipart upload."""
 
-    upload: dict[str, str]  # Bucket, Key and UploadId
-    parts: list[Future[dict[str, Any]]] = field(default_factory=list)
+    upload: _UploadId
+    parts: list[Future[CompletedPartTypeDef]] = field(default_factory=list)
     size: int = 0
     is_full: bool = False
     is_published: bool = False
@@ -146,12 +165,12 @@ class _File:
 class Upload:
     """The output of COPY as multipart uploads, which stay invisible until `finish`."""
 
-    def __init__(self, s3: Any, request: dict[str, Any], file_bytes: int) -> None:
+    def __init__(self, s3: S3Client, request: dict[str, Any], file_bytes: int) -> None:
         self._s3, self._request, self._file_bytes = s3, request, file_bytes
         self._files: list[_File] = []
         self._buffer = bytearray()
         self._pool = ThreadPoolExecutor(PARTS_IN_FLIGHT)
-        self._in_flight: deque[Future[dict[str, Any]]] = deque()
+        self._in_flight: deque[Future[CompletedPartTypeDef]] = deque()
         options = request["options"]
         self._quote = options.get("quote", '"').encode() if options.get("format") == "csv" else b""
         self._quotes = 0  # seen so far: a newline after an even number ends a row
@@ -221,12 +240,20 @@ class Upload:
 
     def _create(self, number: int) -> _File:
         key = self._request["key"] + (f"_part{number}" if number > 1 else "")
-        target, kms_key = {"Bucket": self._request["bucket"], "Key": key}, self._request["kms_key"]
-        encrypted = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": kms_key} if kms_key else {}
-        created = self._s3.create_multipart_upload(**target, **encrypted, ChecksumAlgorithm="CRC32")
-        return _File(target | {"UploadId": created["UploadId"]})
+        bucket = self._request["bucket"]
+        request: CreateMultipartUploadRequestTypeDef = {
+            "Bucket": bucket,
+            "Key": key,
+            "ChecksumAlgorithm": "CRC32",
+        }
+        if self._request["kms_key"]:
+            request["ServerSideEncryption"] = "aws:kms"
+            request["SSEKMSKeyId"] = self._request["kms_key"]
+        created = self._s3.create_multipart_upload(**request)
+        return _File({"Bucket": bucket, "Key": key, "UploadId": created["UploadId"]})
 
-    def _upload(self, file: _File, number: int, part: bytearray) -> dict[str, Any]:
+    def _upload(self, file: _File, number: int, part: bytearray) -> CompletedPartTypeDef:
         checksum = base64.b64encode(zlib.crc32(part).to_bytes(4, "big")).decode()
-        described = {"PartNumber": number, "ChecksumCRC32": checksum}
-        return described | {"ETag": self._s3.upload_part(**file.upload, **described, Body=part)["ETag"]}
+        body = cast("bytes", part)  # botocore takes a bytearray too, which saves a copy
+        uploaded = self._s3.upload_part(**file.upload, PartNumber=number, ChecksumCRC32=checksum, Body=body)
+        return {"PartNumber": number, "ChecksumCRC32": checksum, "ETag": uploaded["ETag"]}

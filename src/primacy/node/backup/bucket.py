@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast
 
 from botocore.config import Config
 from botocore.exceptions import (
@@ -18,9 +18,23 @@ from botocore.exceptions import (
 
 from failover_agent.adapters.aws.client import new_session
 from failover_agent.errors import BackupFailed
+from primacy.common.aws_clients import by_service
+
+if TYPE_CHECKING:
+    from mypy_boto3_s3 import S3Client
+    from mypy_boto3_s3.type_defs import (
+        CopySourceTypeDef,
+        ListObjectsV2OutputTypeDef,
+        ListObjectsV2RequestPaginateTypeDef,
+    )
 
 CONNECTIONS, READ_TRIES = 16, 3
 _KEY, _SIZE = re.compile(r"<Key>([^<]*)"), re.compile(r"<Size>(\d+)")
+
+
+class _Encryption(TypedDict, total=False):
+    ServerSideEncryption: Literal["aws:kms"]
+    SSEKMSKeyId: str
 
 
 class Bucket:
@@ -36,19 +50,25 @@ class Bucket:
         style: str = "",
     ) -> None:
         self._name = name
-        self._encrypted = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": kms_key} if kms_key else {}
+        self._encrypted: _Encryption = (
+            {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": kms_key} if kms_key else {}
+        )
         self._s3 = _client(name, region, endpoint, ca_file, style)
         # With this wildcard it runs before botocore's check for errors, which parses the whole listing, too.
         self._s3.meta.events.register("before-parse.*.ListObjectsV2", _parse_keys)
 
     def files(self, prefix: str) -> dict[str, int]:
         """The size of every file whose path begins with `prefix`, at any depth."""
-        return {f"/{key}": size for page in self._pages(Prefix=prefix[1:]) for key, size in _keys(page)}
+        return {
+            f"/{key}": size
+            for page in self._pages({"Bucket": self._name, "Prefix": prefix[1:]})
+            for key, size in _keys(page)
+        }
 
     def names(self, directory: str) -> list[str]:
         """The files and directories directly in this one."""
         prefix, found = f"{directory[1:]}/", list[str]()
-        for page in self._pages(Prefix=prefix, Delimiter="/"):
+        for page in self._pages({"Bucket": self._name, "Prefix": prefix, "Delimiter": "/"}):
             found += [key for key, _ in _keys(page)] + [
                 one["Prefix"] for one in page.get("CommonPrefixes", ())
             ]
@@ -71,7 +91,7 @@ class Bucket:
             self._s3.put_object(Bucket=self._name, Key=path[1:], Body=content, **self._encrypted)
 
     def copy(self, source: str, path: str) -> None:
-        original = {"Bucket": self._name, "Key": source[1:]}
+        original: CopySourceTypeDef = {"Bucket": self._name, "Key": source[1:]}
         with _reported(self._name):
             self._s3.copy_object(Bucket=self._name, Key=path[1:], CopySource=original, **self._encrypted)
 
@@ -79,12 +99,12 @@ class Bucket:
         with _reported(self._name):
             self._s3.delete_object(Bucket=self._name, Key=path[1:])
 
-    def _pages(self, **parameters: str) -> Iterator[dict[str, Any]]:
+    def _pages(self, request: ListObjectsV2RequestPaginateTypeDef) -> Iterator[ListObjectsV2OutputTypeDef]:
         with _reported(self._name):
-            yield from self._s3.get_paginator("list_objects_v2").paginate(Bucket=self._name, **parameters)
+            yield from self._s3.get_paginator("list_objects_v2").paginate(**request)
 
 
-def _client(bucket: str, region: str, endpoint: str = "", ca_file: str = "", style: str = "") -> Any:
+def _client(bucket: str, region: str, endpoint: str = "", ca_file: str = "", style: str = "") -> S3Client:
     """Create an S3 client. Unlike the agent's, it retries, and also runs on the controller."""
     config = Config(
         s3={"addressing_style": "path"} if style == "path" else None,
@@ -94,7 +114,7 @@ def _client(bucket: str, region: str, endpoint: str = "", ca_file: str = "", sty
         retries={"mode": "standard", "max_attempts": 5},
     )
     with _reported(bucket):
-        return new_session().create_client(
+        return by_service(new_session().create_client)(
             "s3", region, endpoint_url=endpoint or None, verify=ca_file or None, config=config
         )
 
@@ -123,8 +143,9 @@ def _parse_keys(response_dict: dict[str, Any], customized_response_dict: dict[st
         response_dict["body"] = body[:start] + body[end:]
 
 
-def _keys(page: dict[str, Any]) -> list[tuple[str, int]]:
-    return [*page.get("Keys", ()), *((one["Key"], one["Size"]) for one in page.get("Contents", ()))]
+def _keys(page: ListObjectsV2OutputTypeDef) -> list[tuple[str, int]]:
+    extracted = cast("list[tuple[str, int]]", page.get("Keys", []))  # by `_parse_keys`
+    return [*extracted, *((one["Key"], one["Size"]) for one in page.get("Contents", ()))]
 
 
 @contextmanager

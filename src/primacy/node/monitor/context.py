@@ -22,6 +22,7 @@ from failover_agent.adapters.http.peers import client_context
 from failover_agent.adapters.postgres.access import session
 from failover_agent.core.lease.turns import partition_key
 from failover_agent.journal import Journal
+from primacy.common.aws_clients import ClientFactory, by_service
 from primacy.common.errors import Failure
 from primacy.common.journal import Entry, Follower
 from primacy.node.control_client import read_socket
@@ -162,10 +163,14 @@ class Monitor:
             options=session.unprivileged(postgres.version, {"statement_timeout": f"{TIMEOUT_S:g}s"}),
         )
 
-    def aws_client(self, service: str, endpoint_url: str, timeout_s: float, region: str = "") -> Any:
-        """Create a client, by default in the cluster's region."""
+    @property
+    def aws_client(self) -> ClientFactory[...]:
+        """Creates a client from service, endpoint URL, timeout and region, by default the cluster's."""
+        return by_service(self._aws_client)
+
+    def _aws_client(self, service: str, endpoint_url: str, timeout_s: float, region: str = "") -> object:
         place = {"region": region or self.config.store.region, "endpoint_url": endpoint_url}
-        return aws.client(service, **place, timeout_s=timeout_s, credentials=self.credentials())
+        return aws.client(service, **place, timeout_s=timeout_s, credentials=self.credentials())  # type: ignore[call-overload]
 
     def _open_store(self) -> DynamoLeaseStore:
         store = self.config.store.model_dump()

@@ -12,7 +12,7 @@ import math
 import random
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING
 
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -20,6 +20,10 @@ from failover_agent.adapters.aws import client as aws
 from primacy.node.monitor.config import WriterDns
 from primacy.node.monitor.context import Monitor
 from primacy.node.monitor.pair import Json
+
+if TYPE_CHECKING:
+    from mypy_boto3_route53 import Route53Client
+    from mypy_boto3_route53.type_defs import ChangeTypeDef, ResourceRecordSetOutputTypeDef
 
 CONTROL_PLANE_REGION = "us-east-1"  # Route 53 has no other
 TTL_S = 5
@@ -36,7 +40,7 @@ class WriterRecord:
 
     def __init__(
         self,
-        route53: Callable[[], Any],
+        route53: Callable[[], Route53Client],
         settings: WriterDns,
         address: str,
         serves: Callable[[], bool],
@@ -45,7 +49,7 @@ class WriterRecord:
     ) -> None:
         self._route53, self._zone, self._serves, self._log = route53, settings.zone_id, serves, log
         self._name, self._address = f"{settings.name.lower().rstrip('.')}.", address
-        self._wanted = {
+        self._wanted: ResourceRecordSetOutputTypeDef = {
             "Name": self._name,
             "Type": "A",
             "TTL": TTL_S,
@@ -91,13 +95,13 @@ class WriterRecord:
         """Check the record, change it if it differs, and verify it. Returns the problem, if any."""
         try:
             found = self._read()
-            addresses = {value["Value"] for value in found.get("ResourceRecords", ())}
+            addresses = {value["Value"] for value in found.get("ResourceRecords", ())} if found else set()
             had_it, self._had_it = self._had_it, self._address in addresses
             if had_it and not self._had_it:
                 self._losses, self._taken_by = [*self._losses, now], ", ".join(sorted(addresses)) or "nothing"
             if found == self._wanted or not (self._may_replace(addresses) and self._serves()):
                 return ""
-            change = {"Action": "UPSERT", "ResourceRecordSet": self._wanted}
+            change: ChangeTypeDef = {"Action": "UPSERT", "ResourceRecordSet": self._wanted}
             self._route53().change_resource_record_sets(
                 HostedZoneId=self._zone, ChangeBatch={"Changes": [change]}
             )
@@ -107,13 +111,13 @@ class WriterRecord:
         except (BotoCoreError, ClientError) as error:
             return aws.why(error, about=f"{self._name} in zone {self._zone}")
 
-    def _read(self) -> dict[str, Any]:
-        """Return the record; empty if there is none, and Route 53 lists whichever would follow it."""
+    def _read(self) -> ResourceRecordSetOutputTypeDef | None:
+        """Return the record; None if there is none, and Route 53 lists whichever would follow it."""
         found = self._route53().list_resource_record_sets(
             HostedZoneId=self._zone, StartRecordName=self._name, StartRecordType="A", MaxItems="1"
         )
         return next(
-            (r for r in found["ResourceRecordSets"] if (r["Name"], r["Type"]) == (self._name, "A")), {}
+            (r for r in found["ResourceRecordSets"] if (r["Name"], r["Type"]) == (self._name, "A")), None
         )
 
 
@@ -128,13 +132,11 @@ def start(monitor: Monitor) -> None:
     config = monitor.config
     if config.writer_dns is None or config.node in config.replicas:
         return
-    route53 = functools.partial(
-        monitor.aws_client, "route53", config.writer_dns.endpoint_url, TIMEOUT_S, CONTROL_PLANE_REGION
-    )
+    url = config.writer_dns.endpoint_url
     address = config.address_of(config.node)
     members = {member.address for member in config.members}
     record = WriterRecord(
-        functools.cache(route53),
+        functools.cache(lambda: monitor.aws_client("route53", url, TIMEOUT_S, CONTROL_PLANE_REGION)),
         config.writer_dns,
         address,
         monitor.serves_writers,

@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws.client import new_session
+from primacy.common.aws_clients import by_service
 from primacy.node.rotation.settings import RotationFailed, Settings
+
+if TYPE_CHECKING:
+    from mypy_boto3_secretsmanager import SecretsManagerClient
 
 CURRENT, PENDING, PREVIOUS = "AWSCURRENT", "AWSPENDING", "AWSPREVIOUS"
 MOVE_BACK = "Move AWSCURRENT back to the version before."
@@ -28,9 +33,9 @@ class Version:
     rest: Mapping[str, Any]  # host, port, dbname and so on
 
 
-def client(settings: Settings) -> Any:  # botocore creates its client classes at run time
+def client(settings: Settings) -> SecretsManagerClient:
     config = Config(connect_timeout=5, read_timeout=10, retries={"mode": "standard", "total_max_attempts": 3})
-    return new_session().create_client(
+    return by_service(new_session().create_client)(
         "secretsmanager", settings.region, endpoint_url=settings.endpoint_url or None, config=config
     )
 
@@ -38,12 +43,13 @@ def client(settings: Settings) -> Any:  # botocore creates its client classes at
 class Secret:
     """One secret. Every method raises RotationFailed."""
 
-    def __init__(self, secrets_manager: Any, name: str) -> None:
+    def __init__(self, secrets_manager: SecretsManagerClient, name: str) -> None:
         self._client, self._name = secrets_manager, name
 
     def labels(self) -> dict[str, str]:
         """Return the version IDs by label. One call reads them all, so they belong together."""
-        stages = self._call("describe_secret").get("VersionIdsToStages", {})
+        with self._reported():
+            stages = self._client.describe_secret(SecretId=self._name).get("VersionIdsToStages", {})
         return {label: version for version, labels in stages.items() for label in labels}
 
     def read(self) -> dict[str, Version]:
@@ -63,19 +69,31 @@ class Secret:
         rotated_at = datetime.fromtimestamp(now, UTC)
         login = {"username": username, "password": password, "rotated_at": rotated_at.isoformat()}
         text = json.dumps({**current.rest, **login})
-        stored = self._call("put_secret_value", SecretString=text, VersionStages=[PENDING])
+        with self._reported():
+            stored = self._client.put_secret_value(
+                SecretId=self._name, SecretString=text, VersionStages=[PENDING]
+            )
         return Version(stored["VersionId"], username, password, rotated_at.timestamp(), current.rest)
 
     def publish(self, pending: Version, current: Version) -> None:
         """Move AWSCURRENT. AWS refuses if another writer has moved it since `current` was read."""
-        move = {"MoveToVersionId": pending.id, "RemoveFromVersionId": current.id}
-        self._call("update_secret_version_stage", VersionStage=CURRENT, **move)
+        with self._reported():
+            self._client.update_secret_version_stage(
+                SecretId=self._name,
+                VersionStage=CURRENT,
+                MoveToVersionId=pending.id,
+                RemoveFromVersionId=current.id,
+            )
 
     def unstage(self, version: Version) -> None:
-        self._call("update_secret_version_stage", VersionStage=PENDING, RemoveFromVersionId=version.id)
+        with self._reported():
+            self._client.update_secret_version_stage(
+                SecretId=self._name, VersionStage=PENDING, RemoveFromVersionId=version.id
+            )
 
     def _get(self, version: str) -> Version | None:
-        answer = self._call("get_secret_value", VersionId=version)
+        with self._reported():
+            answer = self._client.get_secret_value(SecretId=self._name, VersionId=version)
         try:
             value = json.loads(answer["SecretString"])
             username, password, date = value["username"], value["password"], value.get("rotated_at")
@@ -87,8 +105,9 @@ class Secret:
         rest = {key: each for key, each in value.items() if key not in _ROTATED}
         return Version(version, str(username), password, rotated_at.timestamp(), rest)
 
-    def _call(self, operation: str, **parameters: object) -> Any:
+    @contextmanager
+    def _reported(self) -> Iterator[None]:
         try:
-            return getattr(self._client, operation)(SecretId=self._name, **parameters)
+            yield
         except (BotoCoreError, ClientError) as error:
             raise RotationFailed(f"Secrets Manager, secret {self._name}: {error}") from None

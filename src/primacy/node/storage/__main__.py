@@ -11,7 +11,7 @@ import os
 import sys
 import time
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.errors import AgentError
@@ -24,11 +24,14 @@ from primacy.node.storage import volumes
 from primacy.node.storage.decision import GIB, HOUR_S, Sample, clone_needs_bytes, decide, primary_of
 from primacy.node.storage.settings import Settings, State
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+
 TIMEOUT_S = 10.0
 DEVICE_TIMEOUT_S = 20.0  # after which the next run grows the file system
 
 
-def run(settings: Settings, ec2: Any, primary: str, needs_bytes: int = 0) -> State:
+def run(settings: Settings, ec2: EC2Client, primary: str, needs_bytes: int = 0) -> State:
     """Grow the volume if it is due, then the file system. `primary` is empty if it is unknown."""
     own, problems = settings.volumes[settings.node], {}
     size_gib, sizes = filesystem.device_bytes(settings.device) // GIB, {}

@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import Any
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
-from botocore import xform_name
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.errors import ApiRefused
 
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import FilterTypeDef
+
 TOO_EARLY = ("IncorrectModificationState", "VolumeModificationRateExceeded")
 
 
-def sizes_gib(ec2: Any, volume_ids: Collection[str]) -> dict[str, int]:
+def sizes_gib(ec2: EC2Client, volume_ids: Collection[str]) -> dict[str, int]:
     """Return the size that each volume has or is about to have."""
     # A filter, because by ID EC2 refuses a volume that is deleted or was never modified.
-    about, wanted = "the data volumes", [{"Name": "volume-id", "Values": sorted(volume_ids)}]
-    volumes = _call(ec2, "DescribeVolumes", about, Filters=wanted)["Volumes"]
-    modifications = _call(ec2, "DescribeVolumesModifications", about, Filters=wanted)["VolumesModifications"]
+    wanted: list[FilterTypeDef] = [{"Name": "volume-id", "Values": sorted(volume_ids)}]
+    with _calling("DescribeVolumes", "the data volumes"):
+        volumes = ec2.describe_volumes(Filters=wanted)["Volumes"]
+    with _calling("DescribeVolumesModifications", "the data volumes"):
+        modifications = ec2.describe_volumes_modifications(Filters=wanted)["VolumesModifications"]
     return {each["VolumeId"]: each["Size"] for each in volumes} | {
         each["VolumeId"]: each["TargetSize"]
         for each in modifications
@@ -27,23 +33,25 @@ def sizes_gib(ec2: Any, volume_ids: Collection[str]) -> dict[str, int]:
     }
 
 
-def grow(ec2: Any, volume_id: str, size_gib: int, *, dry_run: bool = False) -> None:
+def grow(ec2: EC2Client, volume_id: str, size_gib: int, *, dry_run: bool = False) -> None:
     about = f"growing {volume_id} to {size_gib} GiB"
-    _call(ec2, "ModifyVolume", about, VolumeId=volume_id, Size=size_gib, DryRun=dry_run)
+    with _calling("ModifyVolume", about, dry_run=dry_run):
+        ec2.modify_volume(VolumeId=volume_id, Size=size_gib, DryRun=dry_run)
 
 
-def prove_may_grow(ec2: Any, volume_id: str) -> None:
+def prove_may_grow(ec2: EC2Client, volume_id: str) -> None:
     """Verify the permissions, with a dry run that requests the current size."""
     grow(ec2, volume_id, sizes_gib(ec2, [volume_id]).get(volume_id, 1), dry_run=True)
 
 
-def _call(ec2: Any, action: str, about: str, **parameters: object) -> Any:
+@contextmanager
+def _calling(action: str, about: str, *, dry_run: bool = False) -> Iterator[None]:
     try:
-        return getattr(ec2, xform_name(action))(**parameters)
+        yield
     except (ClientError, BotoCoreError) as error:
         code = aws.code_of(error) if isinstance(error, ClientError) else ""
-        if code == "DryRunOperation" or (code in TOO_EARLY and parameters.get("DryRun")):
-            return None
+        if code == "DryRunOperation" or (code in TOO_EARLY and dry_run):
+            return
         if code in TOO_EARLY:
             raise ApiRefused.about(
                 f"ec2:{action}",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-from typing import Any
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.egress import Ec2Egress
@@ -12,6 +11,7 @@ from failover_agent.config import Config
 from failover_agent.core.model import LeaseItem, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.errors import Ec2Unreachable
+from primacy.common.aws_clients import by_service
 from primacy.node.ctl.doctor.checks import Finding, attempt, errors_among, once
 from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector
 from primacy.node.ctl.doctor.peers import PeerChecks
@@ -26,8 +26,9 @@ def _credentials() -> aws.CredentialsAhead:
     return aws.CredentialsAhead()
 
 
-def client(service: str, region: str, endpoint_url: str) -> Any:  # botocore's classes are dynamic
-    return aws.client(
+@by_service
+def client(service: str, region: str, endpoint_url: str) -> object:
+    return aws.client(  # type: ignore[call-overload]  # the decorator checks the service
         service,
         region=region,
         endpoint_url=endpoint_url,
@@ -40,7 +41,7 @@ class Cloud:
     def __init__(self, config: Config, neighbours: PeerChecks) -> None:
         self._config = config
         self._neighbours = neighbours
-        self._client = functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url)
+        self._client = lambda: client("ec2", config.ec2.region, config.ec2.endpoint_url)
         self._ec2 = Ec2Inspector(self._client)
         self._tables = once(lambda: self._ec2.tables(config.ec2.route_table_ids))
 

@@ -8,17 +8,23 @@ from __future__ import annotations
 
 import functools
 import ipaddress
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any
+from typing import TYPE_CHECKING
 
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.lease_item import PARTITION_KEY, SORT_KEY
-from failover_agent.adapters.aws.route_tables import existing_tables
+from failover_agent.adapters.aws.route_tables import existing_tables, route_to
 from failover_agent.core.monitoring.diagnostics import TableSeen
 from failover_agent.errors import ApiRefused
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+    from mypy_boto3_dynamodb.type_defs import PutItemInputTypeDef
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import RouteTableTypeDef
 
 _WOULD_SUCCEED = "DryRunOperation"
 
@@ -26,7 +32,7 @@ _WOULD_SUCCEED = "DryRunOperation"
 class Ec2Inspector:
     """Read-only EC2 checks. `client` is created on first use, because EC2's model is slow to load."""
 
-    def __init__(self, client: Callable[[], Any]) -> None:
+    def __init__(self, client: Callable[[], EC2Client]) -> None:
         self._client = functools.cache(client)
 
     def source_dest_check(self, interface_id: str) -> bool:
@@ -46,16 +52,14 @@ class Ec2Inspector:
     def prove_may_route(self, table: TableSeen, vip: str, interface_id: str) -> None:
         """Verify that routes of `table` may be changed. Raises RightMissing, or another AgentError."""
         destination = str(ipaddress.ip_network(vip))
-        family = "DestinationCidrBlock" if ":" not in destination else "DestinationIpv6CidrBlock"
-        request = {
-            "RouteTableId": table.id,
-            family: destination,
-            "NetworkInterfaceId": table.targets.get(destination) or interface_id,
-            "DryRun": True,
+        route = route_to(table.id, vip, table.targets.get(destination) or interface_id)
+        calls: dict[str, Callable[[], object]] = {
+            "ReplaceRoute": lambda: self._client().replace_route(**route, DryRun=True),
+            "CreateRoute": lambda: self._client().create_route(**route, DryRun=True),
         }
-        for action, method in (("ReplaceRoute", "replace_route"), ("CreateRoute", "create_route")):
+        for action, call in calls.items():
             with _calling(f"ec2:{action}", table.id, expected=_WOULD_SUCCEED):
-                getattr(self._client(), method)(**request)
+                call()
                 raise ApiRefused.about(
                     f"DryRun of ec2:{action}",
                     value="the response says that it was carried out",
@@ -64,9 +68,9 @@ class Ec2Inspector:
                 )
 
 
-def prove_may_write(client: Any, table: str, cluster: str) -> None:
+def prove_may_write(client: DynamoDBClient, table: str, cluster: str) -> None:
     """Verify the permission to write the lease, with a write that cannot succeed. Raises AgentError."""
-    request = {
+    request: PutItemInputTypeDef = {
         "TableName": table,
         "Item": {PARTITION_KEY: {"S": cluster}, SORT_KEY: {"S": "doctor"}},
         "ConditionExpression": "attribute_exists(#cluster) AND attribute_not_exists(#cluster)",
@@ -87,7 +91,7 @@ def _calling(action: str, about: str, expected: str | None = None) -> Iterator[N
             raise aws.fault(error, about=about, action=action) from error
 
 
-def _table(found: Mapping[str, Any]) -> TableSeen:
+def _table(found: RouteTableTypeDef) -> TableSeen:
     routes = {
         str(route.get("DestinationCidrBlock") or route.get("DestinationIpv6CidrBlock")): route
         for route in found.get("Routes", ())

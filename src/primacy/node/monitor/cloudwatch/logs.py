@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Generator, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 
@@ -21,6 +21,10 @@ from primacy.common import programs
 from primacy.common.errors import Failure
 from primacy.common.files import write_durably
 from primacy.common.journal import field_text
+
+if TYPE_CHECKING:
+    from mypy_boto3_logs import CloudWatchLogsClient
+    from mypy_boto3_logs.type_defs import CreateLogStreamRequestTypeDef, InputLogEventTypeDef
 
 # PutLogEvents takes 10,000 events and 1 MiB. Smaller batches need less memory.
 MOST_EVENTS = 2000
@@ -45,7 +49,7 @@ class Line:
 
 @dataclass(slots=True)
 class Batch:
-    events: list[dict[str, Any]] = field(default_factory=list)
+    events: list[InputLogEventTypeDef] = field(default_factory=list)
     last: Line | None = None
     full: bool = False
 
@@ -108,7 +112,7 @@ class Forwarder:
 
     def __init__(
         self,
-        logs: Any,
+        logs: CloudWatchLogsClient,
         group: str,
         stream: str,
         journalctl: Sequence[str],
@@ -116,7 +120,7 @@ class Forwarder:
         report: Callable[..., None],
     ) -> None:
         self._logs, self._journalctl, self._cursor_file, self._report = logs, journalctl, cursor_file, report
-        self._place = {"logGroupName": group, "logStreamName": stream}
+        self._place: CreateLogStreamRequestTypeDef = {"logGroupName": group, "logStreamName": stream}
         self._last = Line("", int(time.time() - FIRST_START_S) * 1000)
         with contextlib.suppress(OSError, ValueError):
             cursor, at_ms = cursor_file.read_text().split()
@@ -163,7 +167,7 @@ class Forwarder:
                 write_durably(self._cursor_file, f"{taken.last.cursor} {taken.last.at_ms}")
         return not taken.full
 
-    def _put(self, events: list[dict[str, Any]]) -> None:
+    def _put(self, events: list[InputLogEventTypeDef]) -> None:
         try:
             answer = self._logs.put_log_events(**self._place, logEvents=events)
         except ClientError as error:

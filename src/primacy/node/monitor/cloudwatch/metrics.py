@@ -6,7 +6,8 @@ import math
 import time
 from collections import deque
 from collections.abc import Iterable, Mapping
-from typing import Any
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 from prometheus_client.core import Metric
@@ -15,6 +16,10 @@ from failover_agent.adapters.aws.client import code_of
 from primacy.node.monitor import pair
 from primacy.node.monitor.cloudwatch import names
 from primacy.node.monitor.pair import Json
+
+if TYPE_CHECKING:
+    from mypy_boto3_cloudwatch import CloudWatchClient
+    from mypy_boto3_cloudwatch.type_defs import MetricDatumTypeDef
 
 MOST_VALUES = 1000  # of one PutMetricData, and so of the backlog: about an hour
 FRESH_S = 5.0  # younger values get CloudWatch's time, so that a wrong clock neither hides nor raises an alarm
@@ -58,7 +63,7 @@ def derived(families: Iterable[Metric], alerts: Iterable[Json], now: float) -> V
 class Sender:
     """Keeps the newest values in memory until CloudWatch has accepted them. For one thread."""
 
-    def __init__(self, cloudwatch: Any, cluster: str, node: str) -> None:
+    def __init__(self, cloudwatch: CloudWatchClient, cluster: str, node: str) -> None:
         self._cloudwatch, self._cluster, self._node = cloudwatch, cluster, node
         self._waiting: deque[tuple[str, float, float]] = deque(maxlen=MOST_VALUES)
 
@@ -80,12 +85,14 @@ class Sender:
             raise
         self._waiting.clear()
 
-    def _datum(self, name: str, value: float, at: float) -> Json:
-        return {
+    def _datum(self, name: str, value: float, at: float) -> MetricDatumTypeDef:
+        datum: MetricDatumTypeDef = {
             "MetricName": name,
             "Dimensions": names.dimensions(name, self._cluster, self._node),
-            **({"Timestamp": int(at)} if time.time() - at > FRESH_S else {}),
             "Value": value,
             "Unit": names.UNITS[name],
             "StorageResolution": 1 if name == "Serving" else 60,
         }
+        if time.time() - at > FRESH_S:
+            datum["Timestamp"] = datetime.fromtimestamp(int(at), UTC)
+        return datum

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from mypy_boto3_cloudwatch.literals import StandardUnitType
     from mypy_boto3_cloudwatch.type_defs import DimensionTypeDef
 
 NAMESPACE = "Primacy"
@@ -31,7 +32,7 @@ OF_NODE = {
     "DataVolumeUsed": "Percent",
     "LogDelay": "Seconds",
 }
-UNITS = OF_CLUSTER | OF_PAIR | OF_NODE
+UNITS: dict[str, StandardUnitType] = OF_CLUSTER | OF_PAIR | OF_NODE
 LOGS = {
     "postgresql": ("primacy-postgresql.service",),
     "agent": ("failover-agent.service",),

@@ -8,7 +8,7 @@ import html
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import urllib3
 from botocore.exceptions import BotoCoreError, ClientError
@@ -17,6 +17,9 @@ from failover_agent.adapters.aws import client as aws
 from failover_agent.config import Part
 from primacy.common.errors import Failure
 from primacy.node.monitor.pair import Json
+
+if TYPE_CHECKING:
+    from mypy_boto3_sns import SNSClient
 
 TIMEOUT_S = 10.0
 MOST_SUBJECT = 99  # SNS takes fewer than 100 characters, without line breaks or control characters
@@ -114,7 +117,7 @@ def _post(url: str, body: Json) -> None:
         raise Failure("NotDelivered", f"HTTP status {response.status}", "Check the URL.")
 
 
-def _sns(events: Events, credentials: aws.CredentialsAhead) -> Any:
+def _sns(events: Events, credentials: aws.CredentialsAhead) -> SNSClient:
     return aws.client(
         "sns",
         region=events.sns_topic.split(":")[3],
@@ -124,7 +127,7 @@ def _sns(events: Events, credentials: aws.CredentialsAhead) -> Any:
     )
 
 
-def _publish(sns: Any, topic: str, event: Json) -> None:
+def _publish(sns: SNSClient, topic: str, event: Json) -> None:
     """Publish text to subscribers by email and SMS, and JSON to all others."""
     summary = text(event)[:MOST_TEXT]
     subject = "".join(c if " " <= c <= "~" else "?" for c in summary.splitlines()[0])[:MOST_SUBJECT]

@@ -11,6 +11,7 @@ import functools
 import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
+from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 
@@ -25,6 +26,9 @@ from primacy.node.monitor.replicas import item
 from primacy.node.monitor.replicas.decision import decide
 from primacy.node.monitor.replicas.meter import Meter
 from primacy.node.monitor.replicas.model import Load, Node, Plan, Seen
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2.type_defs import FilterTypeDef
 
 EVERY_S = 5.0
 MEAN_OVER_S = 60.0
@@ -107,14 +111,14 @@ class Autoscaler:
             self._log(before, plan)
         self._refusals = {}
         for name in starts:
-            self._request(self._ec2().start_instances, name)
+            self._request(lambda ids: self._ec2().start_instances(InstanceIds=ids), name)
         for name in stops:
-            self._request(self._ec2().stop_instances, name)
+            self._request(lambda ids: self._ec2().stop_instances(InstanceIds=ids), name)
 
-    def _request(self, call: Callable[..., object], name: str) -> None:
+    def _request(self, call: Callable[[list[str]], object], name: str) -> None:
         """Ask for one instance, because EC2 acts on all of a request's instances or on none."""
         try:
-            call(InstanceIds=[self._instances[name]])
+            call([self._instances[name]])
         except ClientError as error:
             if aws.code_of(error) not in ("IncorrectInstanceState", "RequestLimitExceeded"):
                 self._refusals[name] = aws.why(error, about=self._instances[name])
@@ -141,7 +145,7 @@ class Autoscaler:
 
     def _instance_states(self) -> dict[str, str]:
         # A filter, because one instance that no longer exists would fail a request by IDs.
-        by_id = [{"Name": "instance-id", "Values": list(self._instances.values())}]
+        by_id: list[FilterTypeDef] = [{"Name": "instance-id", "Values": list(self._instances.values())}]
         reservations = self._ec2().describe_instances(Filters=by_id)["Reservations"]
         return {one["InstanceId"]: one["State"]["Name"] for r in reservations for one in r["Instances"]}
 
