@@ -13,7 +13,7 @@
   vars_prompt:
     - name: verify_account_confirm
       prompt: >-
-        This creates a VPC, three nano instances and an IAM role for about five minutes (less than 0.01 USD), then deletes them. Type yes
+        This creates a VPC, two nano instances and an IAM role for about five minutes (less than 0.01 USD), then deletes them. Type yes
         to continue
       private: false
   roles:
@@ -40,28 +40,31 @@
             id: "{{ primacy_image_id | default('', true) }}"
           node_type: "{{ primacy_instance_types.db | default('t3.nano') }}"
           iam_path: "{{ primacy_iam_path }}"
+          fencing: "{{ primacy_fencing }}"
+          has_iam_logins: "{{ postgresql_iam_logins | default([], true) | length > 0 }}"
           iam_boundary: "{{ primacy_iam_boundary | default('', true) }}"
       environment: "{{ primacy_tag_environment }}"
       register: verify_account_tests
 
     - name: Report the results
       ansible.builtin.debug:
-        msg: "{{ 'not tried' if item.as_assumed is none else 'as assumed' if item.as_assumed else 'different' }}: {{ item.behaviour }} ({{
-          item.found }}){{ '. This means: ' ~ item.means if item.as_assumed is false else '' }}."
+        msg: "{{ 'not tried' if item.as_assumed is none else 'as assumed' if item.as_assumed else 'different' if item.is_required else
+          'noted' }}: {{ item.behaviour }} ({{ item.found }}){{ '. This means: ' ~ item.means
+          if item.as_assumed is false else '' }}."
       loop: "{{ verify_account_tests.result }}"
       loop_control: {label: "{{ item.behaviour }}"}
 
-    - name: Check that every assumption holds
+    - name: Check the behaviours on which this cluster depends
       ansible.builtin.assert:
         that: verify_account_different | length == 0
         quiet: true
         fail_msg: >-
-          AccountDiffers: {{ verify_account_different | length }} of {{ verify_account_tried | length }} behaviours
-          differ from what Primacy assumes: {{ verify_account_different | join('; ') }}. The test resources were deleted. HINT: the output
+          AccountDiffers: this cluster depends on what does not hold in this account:
+          {{ verify_account_different | join('; ') }}. The test resources were deleted. HINT: the output
           above explains each difference.
       vars:
-        verify_account_different: "{{ verify_account_tried | rejectattr('as_assumed') | map(attribute='behaviour') }}"
-        verify_account_tried: "{{ verify_account_tests.result | rejectattr('as_assumed', 'none') }}"
+        verify_account_different: >-
+          {{ verify_account_tests.result | selectattr('is_required') | selectattr('as_assumed', 'false') | map(attribute='behaviour') }}
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

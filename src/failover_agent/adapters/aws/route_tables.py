@@ -129,10 +129,9 @@ class Ec2RouteTables:
         try:
             return self._ask(about, action, call)
         except ClientError as error:
-            code, text = aws.code_of(error), str(error)
-            if code == "InvalidRoute.NotFound" or "no route defined" in text:
-                raise _NoSuchRoute(text) from error
-            if code == "RouteAlreadyExists":  # another node was faster; the next comparison shows which
+            if is_missing_route(error):
+                raise _NoSuchRoute(str(error)) from error
+            if aws.code_of(error) == "RouteAlreadyExists":  # another node was faster; we compare again
                 return Unknown(f"{about}: a route appeared meanwhile")
             raise _refusal(error, about, action) from error
 
@@ -146,6 +145,13 @@ class Ec2RouteTables:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
         except (BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
+
+
+def is_missing_route(error: Exception) -> bool:
+    """True for ReplaceRoute's answer when there is no route to replace."""
+    if not isinstance(error, ClientError):
+        return False
+    return aws.code_of(error) == "InvalidRoute.NotFound" or "no route defined" in str(error)
 
 
 def existing_tables(ec2: EC2Client, ids: Sequence[str]) -> list[RouteTableTypeDef]:

@@ -1,64 +1,115 @@
-"""Tests of EC2 behaviour that the agents and playbooks rely on but AWS does not document."""
+"""Tests of EC2 behaviour that the agents and playbooks assume but AWS does not document."""
 
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Callable
-from typing import Any
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, ParamSpec
 
 from botocore.exceptions import ClientError
 
+from failover_agent.adapters.aws.route_tables import Route, is_missing_route, route_to
+from primacy.common.wait import call_with_retry
+from primacy.controller import aws
+from primacy.controller.aws import code_of, once_visible, where
 from primacy.controller.verify_account import connection_reset, volume_growth
+from primacy.controller.verify_account.results import Result
 from primacy.controller.verify_account.stage import Stage, wait
 from primacy.node.storage.volumes import TOO_EARLY
 
-VIP = "172.16.52.1/32"
+if TYPE_CHECKING:
+    from mypy_boto3_ec2.type_defs import NetworkAclAssociationTypeDef, RouteTypeDef
+
+P = ParamSpec("P")
+
+VIP = "172.16.52.1"
+DESTINATION = f"{VIP}/32"
 SHOWN_WITHIN_S = 5.0
-STOPPED_WITHIN_S = 60.0  # the default timeout_s of primacy_fencing
 REPORTED_WITHIN_S = 420.0  # the client boots, connects and waits; then EC2 shows its console
+NO_REPORT = "the instance reported nothing on its console"
 
 
-def run_tests(stage: Stage) -> list[dict[str, object]]:
+@dataclass(frozen=True, slots=True)
+class Fencing:
+    """The inventory's `primacy_fencing`."""
+
+    method: str = "none"
+    timeout_s: float = 60.0
+
+
+def run_tests(stage: Stage, fencing: Fencing) -> list[Result]:
     """Run the tests in order: each one sets up the next."""
-    ec2 = stage.ec2
-    route = {"RouteTableId": stage.table, "DestinationCidrBlock": VIP}
-    to_machine = {**route, "NetworkInterfaceId": stage.interface}
-    missing = _answer(ec2.replace_route, **to_machine)
-    ec2.create_route(**to_machine)
+    route = route_to(stage.table, VIP, stage.interface)
     return [
-        result(
-            "ReplaceRoute refuses to replace a route that does not exist",
-            "InvalidRoute.NotFound" in missing or "no route defined" in missing,
-            missing,
-            "agents cannot create a virtual IP's missing route: create it once with aws ec2 create-route",
-        ),
-        result(
-            "CreateRoute refuses a route that is there already",
-            "RouteAlreadyExists" in (again := _answer(ec2.create_route, **to_machine)),
-            again,
-            "two agents that create the same route at once both believe for a few seconds that it is theirs",
-        ),
-        result(
-            "ReplaceRoute answers a dry run",
-            "DryRunOperation" in (dry := _answer(ec2.replace_route, **to_machine, DryRun=True)),
-            dry,
-            "`failoverctl doctor` cannot tell whether a node may move the virtual IP: try a switchover",
-        ),
-        _shown_soon(stage, route),
+        _missing_route_is_recognized(stage, route),
+        _second_route_is_refused(stage),
+        _dry_run_is_answered(stage, route),
+        _route_shown_soon(stage, route),
         _connection_is_reset(stage),
         *_volume_grows(stage),
-        _acl_shown_soon(stage),
-        *_stopped(stage),
+        _acl_shown_soon(stage, fencing),
+        *_stopped(stage, fencing),
     ]
 
 
-def _shown_soon(stage: Stage, route: dict[str, str]) -> dict[str, object]:
-    stage.ec2.replace_route(**route, GatewayId=stage.gateway)
-    took_s = wait("the changed route", lambda: _route(stage).get("GatewayId") == stage.gateway, 0.2)
-    stage.ec2.replace_route(**route, NetworkInterfaceId=stage.interface)
-    wait("the route to the instance", lambda: _route(stage).get("NetworkInterfaceId") == stage.interface, 0.2)
-    return result(
+def _missing_route_is_recognized(stage: Stage, route: Route) -> Result:
+    """It leaves the route in place. An agent would also be content if ReplaceRoute created it."""
+    error = _refusal(stage.ec2.replace_route, **route)
+    if error:
+        once_visible(stage.ec2.create_route, **route)
+    wait("the new route", lambda: _route(stage))
+    return Result(
+        "the agents recognize ReplaceRoute's answer for a route that does not exist",
+        error is None or is_missing_route(error),
+        _text(error),
+        "agents cannot create a virtual IP's missing route: create it once with aws ec2 create-route",
+        is_required=True,
+    )
+
+
+def _second_route_is_refused(stage: Stage) -> Result:
+    """EC2 accepts a repeat with the same target, on which nothing depends."""
+    error = _refusal(
+        stage.ec2.create_route,
+        RouteTableId=stage.table,
+        DestinationCidrBlock=DESTINATION,
+        GatewayId=stage.gateway,
+    )
+    return Result(
+        "CreateRoute refuses another target for a route that exists",
+        error is not None and code_of(error) == "RouteAlreadyExists",
+        _text(error),
+        "if two agents create a route at once, it may be wrong until the primary's next comparison",
+    )
+
+
+def _dry_run_is_answered(stage: Stage, route: Route) -> Result:
+    error = _refusal(stage.ec2.replace_route, **route, DryRun=True)
+    return Result(
+        "ReplaceRoute answers a dry run",
+        error is not None and code_of(error) == "DryRunOperation",
+        _text(error),
+        "`failoverctl doctor` cannot tell whether a node may move the virtual IP: try a switchover",
+    )
+
+
+def _route_shown_soon(stage: Stage, route: Route) -> Result:
+    def replace(call: Callable[[], object]) -> None:
+        call_with_retry(lambda: once_visible(call), is_missing_route, aws.VISIBLE_WITHIN_S, aws.STEP_S)
+
+    replace(
+        lambda: stage.ec2.replace_route(
+            RouteTableId=stage.table, DestinationCidrBlock=DESTINATION, GatewayId=stage.gateway
+        )
+    )
+    wait("the route to the gateway", lambda: _route(stage).get("GatewayId") == stage.gateway, 0.2)
+
+    replace(lambda: stage.ec2.replace_route(**route))
+    took_s = wait(
+        "the route to the instance", lambda: _route(stage).get("NetworkInterfaceId") == stage.interface, 0.2
+    )
+    return Result(
         f"a changed route is visible within {SHOWN_WITHIN_S:g} s",
         took_s <= SHOWN_WITHIN_S,
         f"after {took_s:.1f} s",
@@ -66,91 +117,87 @@ def _shown_soon(stage: Stage, route: dict[str, str]) -> dict[str, object]:
     )
 
 
-def _connection_is_reset(stage: Stage) -> dict[str, object]:
-    def reported() -> str:
-        console = stage.ec2.get_console_output(InstanceId=stage.client, Latest=True)
-        return connection_reset.reported(console.get("Output", ""))
-
-    with contextlib.suppress(TimeoutError):  # the other tests can still run
-        wait("the client's report", reported, within_s=REPORTED_WITHIN_S)
-    found = reported()
-    return result(
+def _connection_is_reset(stage: Stage) -> Result:
+    found = _await_report(stage, connection_reset.reported)
+    was_tried = found not in ("", connection_reset.NOT_CONNECTED)
+    return Result(
         "the segment that resets a dead primary's connections passes security groups",
-        found == connection_reset.RESET,
-        found or "the client reported nothing",
+        found == connection_reset.RESET if was_tried else None,
+        found or NO_REPORT,
         "after a power loss, a client that waits for a response may wait until its own timeout: set"
         " keepalives as in docs/how-to/connect.md",
     )
 
 
-def _volume_grows(stage: Stage) -> list[dict[str, object]]:
-    def reported() -> str:
-        console = stage.ec2.get_console_output(InstanceId=stage.grower, Latest=True)
-        return volume_growth.reported(console.get("Output", ""))
+def _volume_grows(stage: Stage) -> list[Result]:
+    volumes: list[str] = []
 
-    def volumes() -> list[str]:
-        attached = [{"Name": "attachment.instance-id", "Values": [stage.grower]}]
-        found = stage.ec2.describe_volumes(Filters=attached)["Volumes"]
-        return [v["VolumeId"] for v in found if v["Attachments"][0]["Device"] == volume_growth.DEVICE]
+    def is_listed() -> bool:
+        found = aws.volumes(stage.ec2, where("attachment.instance-id", stage.client))
+        volumes.extend(
+            one["VolumeId"]
+            for one in found
+            for link in one["Attachments"]
+            if link["Device"] == volume_growth.DEVICE
+        )
+        return bool(volumes)
 
-    wait("the volume to be listed", volumes)
-    with contextlib.suppress(TimeoutError):
-        wait("the file system", reported, within_s=REPORTED_WITHIN_S)
-    (volume,) = volumes()
-    stage.ec2.modify_volume(VolumeId=volume, Size=volume_growth.TO_GIB)
-    again = _answer(stage.ec2.modify_volume, VolumeId=volume, Size=volume_growth.TO_GIB + 1)
-    with contextlib.suppress(TimeoutError):
-        wait("the growth", lambda: reported() != volume_growth.MOUNTED, within_s=REPORTED_WITHIN_S)
-    found = reported()
+    wait("the volume to be listed", is_listed)
+    # If the console shows nothing, the volume must not count: it may have grown before the script looked.
+    before = _await_report(stage, volume_growth.reported)
+    once_visible(stage.ec2.modify_volume, VolumeId=volumes[0], Size=volume_growth.TO_GIB)
+    again = _refusal(stage.ec2.modify_volume, VolumeId=volumes[0], Size=volume_growth.TO_GIB + 1)
+
+    found = before and _await_report(stage, volume_growth.outcome)
+    was_tried = found not in ("", volume_growth.NOT_TRIED)
     return [
-        result(
+        Result(
             "a mounted ext4 grows with its volume",
-            None if found == volume_growth.NOT_TRIED else found == volume_growth.GROWN,
-            found or "the instance reported nothing",
+            found == volume_growth.GROWN if was_tried else None,
+            found or NO_REPORT,
             "a node uses a grown data volume only after a reboot: see docs/how-to/storage.md",
+            is_required=True,
         ),
-        result(
+        Result(
             "ModifyVolume refuses a volume that is being modified",
-            again.startswith(TOO_EARLY),
-            again,
+            again is not None and code_of(again) in TOO_EARLY,
+            _text(again),
             "the alert storage-cannot-grow may give another remedy than to wait",
         ),
     ]
 
 
-def _acl_shown_soon(stage: Stage) -> dict[str, object]:
-    def link() -> dict[str, Any]:
-        by_subnet = [{"Name": "association.subnet-id", "Values": [stage.subnet]}]
-        (acl,) = stage.ec2.describe_network_acls(Filters=by_subnet)["NetworkAcls"]
-        return next(one for one in acl["Associations"] if one["SubnetId"] == stage.subnet)
+def _acl_shown_soon(stage: Stage, fencing: Fencing) -> Result:
+    link: NetworkAclAssociationTypeDef = {}
 
-    association = link()["NetworkAclAssociationId"]
-    stage.ec2.replace_network_acl_association(AssociationId=association, NetworkAclId=stage.acl)
-    took_s = wait("the changed network ACL", lambda: link()["NetworkAclId"] == stage.acl, 0.2)
-    return result(
-        f"a subnet's changed network ACL is visible within {SHOWN_WITHIN_S:g} s",
-        took_s <= SHOWN_WITHIN_S,
-        f"after {took_s:.1f} s",
-        "fencing by `isolate` takes that long: raise timeout_s of primacy_fencing, or use stop-instance",
+    def listed_acl() -> str:
+        by_subnet = [where("association.subnet-id", stage.subnet)]
+        for acl in stage.ec2.describe_network_acls(Filters=by_subnet)["NetworkAcls"]:
+            for one in acl["Associations"]:
+                if one["SubnetId"] == stage.subnet:
+                    link.update(one)
+        return link.get("NetworkAclId", "")
+
+    wait("the subnet's network ACL", listed_acl)
+    once_visible(
+        stage.ec2.replace_network_acl_association,
+        AssociationId=link["NetworkAclAssociationId"],
+        NetworkAclId=stage.acl,
     )
+    took_s = wait("the changed network ACL", lambda: listed_acl() == stage.acl, 0.2)
+    return _fenced_in_time("a subnet's changed network ACL is visible", "isolate", took_s, fencing)
 
 
-def _stopped(stage: Stage) -> list[dict[str, object]]:
-    began = time.monotonic()
-    stage.ec2.stop_instances(InstanceIds=[stage.machine], Force=True, SkipOsShutdown=True)
-    wait("the instance to stop", lambda: stage.state(stage.machine) == "stopped", 1.0)
-    took_s = time.monotonic() - began
-    time.sleep(SHOWN_WITHIN_S)  # the delay is part of the test: EC2 must show the state by then
+def _stopped(stage: Stage, fencing: Fencing) -> list[Result]:
+    once_visible(stage.ec2.stop_instances, InstanceIds=[stage.server], Force=True, SkipOsShutdown=True)
+    took_s = wait("the instance to stop", lambda: stage.state(stage.server) == "stopped", 1.0)
+
+    with contextlib.suppress(TimeoutError):
+        wait("the blackhole", lambda: _route(stage).get("State") == "blackhole", 0.2, SHOWN_WITHIN_S)
     state = _route(stage).get("State", "")
     return [
-        result(
-            f"a force-stopped instance is `stopped` within {STOPPED_WITHIN_S:g} s",
-            took_s <= STOPPED_WITHIN_S,
-            f"after {took_s:.0f} s",
-            "a failover with fencing by `stop-instance` waits that long: raise timeout_s of primacy_fencing"
-            f" above {took_s:.0f}, or fencing times out",
-        ),
-        result(
+        _fenced_in_time("a force-stopped instance is `stopped`", "stop-instance", took_s, fencing),
+        Result(
             "a route to a stopped instance is a `blackhole`",
             state == "blackhole",
             f"it is {state!r}",
@@ -159,18 +206,57 @@ def _stopped(stage: Stage) -> list[dict[str, object]]:
     ]
 
 
-def _route(stage: Stage) -> dict[str, Any]:
-    (table,) = stage.ec2.describe_route_tables(RouteTableIds=[stage.table])["RouteTables"]
-    return next((r for r in table["Routes"] if r.get("DestinationCidrBlock") == VIP), {})
+def _fenced_in_time(behaviour: str, method: str, took_s: float, fencing: Fencing) -> Result:
+    return Result(
+        f"{behaviour} within {fencing.timeout_s:g} s",
+        took_s <= fencing.timeout_s,
+        f"after {took_s:.1f} s",
+        f"fencing by `{method}` times out, unless timeout_s of primacy_fencing is above {took_s:.0f}",
+        is_required=fencing.method == method,
+    )
 
 
-def _answer(call: Callable[..., object], **parameters: object) -> str:
-    try:
-        call(**parameters)
-    except ClientError as error:
-        return f"{error.response['Error']['Code']}: {error.response['Error']['Message']}"
-    return "it was done"
+def _await_report(stage: Stage, parse: Callable[[str], str]) -> str:
+    """Return what `parse` finds on the client's console; empty if nothing appears in time."""
+    found = ""
+
+    def has_appeared() -> bool:
+        nonlocal found
+        console = once_visible(stage.ec2.get_console_output, InstanceId=stage.client, Latest=True)
+        found = parse(console.get("Output", ""))
+        return bool(found)
+
+    with contextlib.suppress(TimeoutError):  # the other tests can still run
+        wait("the instance's report", has_appeared, within_s=REPORTED_WITHIN_S)
+    return found
 
 
-def result(behaviour: str, as_assumed: bool | None, found: str, means: str) -> dict[str, object]:
-    return {"behaviour": behaviour, "as_assumed": as_assumed, "found": found, "means": means}
+def _route(stage: Stage) -> RouteTypeDef:
+    """Return the route of the virtual IP; empty if EC2 does not list it."""
+    tables = aws.route_tables(stage.ec2, where("route-table-id", stage.table))
+    found = [
+        one for table in tables for one in table["Routes"] if one.get("DestinationCidrBlock") == DESTINATION
+    ]
+    return found[0] if found else {}
+
+
+def _refusal(call: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> ClientError | None:
+    """Return the error under test, or None. One that says nothing about EC2's behaviour is raised."""
+
+    def attempt() -> ClientError | None:
+        try:
+            call(*args, **kwargs)
+        except ClientError as error:
+            code = code_of(error)
+            is_early = code.endswith(".NotFound") and not is_missing_route(error)
+            is_unanswered = error.response["ResponseMetadata"]["HTTPStatusCode"] >= 500
+            if is_early or is_unanswered or code in (*aws.DENIED, "RequestLimitExceeded"):
+                raise
+            return error
+        return None
+
+    return once_visible(attempt)
+
+
+def _text(error: ClientError | None) -> str:
+    return f"{code_of(error)}: {error.response['Error']['Message']}" if error else "it was done"

@@ -16,6 +16,7 @@ from primacy.common.sockets import tickle_ack
 
 ENDS = Connection("10.255.255.4", 5432, "10.255.255.5", 20000)
 RESET = "the connection was reset"
+NOT_CONNECTED = "the client could not connect"
 CONNECT_WITHIN_S, RESET_WITHIN_S = 240, 30
 _SEGMENT = tickle_ack(socket.AF_INET, (ENDS.vip, ENDS.port), (ENDS.client, ENDS.client_port))
 _REPORT = re.compile(r"primacy-verify-account: ([a-z ]+)\.")
@@ -48,7 +49,7 @@ def outcome():
             break
         except OSError:
             if time.monotonic() > deadline:
-                return "the client could not connect"
+                return {NOT_CONNECTED!r}
             time.sleep(1)
     connection.settimeout({RESET_WITHIN_S})
     try:

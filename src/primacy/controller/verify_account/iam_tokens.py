@@ -19,7 +19,7 @@ from primacy.controller import aws
 from primacy.controller.aws import Client, code_of, once_visible, unless
 from primacy.controller.iam_issuers import ENABLE, own_issuer
 from primacy.controller.verify_account import names
-from primacy.controller.verify_account.behaviours import result
+from primacy.controller.verify_account.results import Result
 from primacy.node.iam_login import MAX_AGE_S, audience, keys, tokens
 from primacy.node.iam_login.settings import Settings
 
@@ -47,7 +47,7 @@ MAY_ASK = {
 
 def run_tests(
     client: Client, custom_tags: Tags | None = None, iam_path: str = "/", boundary: str = ""
-) -> list[dict[str, object]]:
+) -> list[Result]:
     """Run the tests. If the account or the caller cannot, return one result whose `as_assumed` is None."""
     iam = client("iam")
     try:
@@ -67,7 +67,7 @@ def run_tests(
         return _not_tried(str(error))
 
 
-def _try_tokens(sts: STSClient, issuer: str, arn: str, boundary: str) -> list[dict[str, object]]:
+def _try_tokens(sts: STSClient, issuer: str, arn: str, boundary: str) -> list[Result]:
     def ask(*audiences: str) -> str:
         issued = sts.get_web_identity_token(
             Audience=audiences, SigningAlgorithm="ES384", DurationSeconds=MAX_AGE_S
@@ -80,7 +80,7 @@ def _try_tokens(sts: STSClient, issuer: str, arn: str, boundary: str) -> list[di
     except ClientError as error:
         if boundary and _is_denied(error):
             return _not_tried(f"the permissions boundary {boundary} may not allow sts:GetWebIdentityToken")
-        return [result(accepted, False, f"STS issued none: {error}", means)]
+        return [Result(accepted, False, f"STS issued none: {error}", means)]
     refusal = _refusal(token, issuer, arn)
     claims = jwt.decode(token, options={"verify_signature": False})
     found = f"{refusal or 'accepted'}; {len(token)} bytes, sub {claims.get('sub')}"
@@ -91,8 +91,8 @@ def _try_tokens(sts: STSClient, issuer: str, arn: str, boundary: str) -> list[di
         if unless(partial(ask, *requested), "AccessDenied")
     ]
     return [
-        result(accepted, not refusal, found, means),
-        result(
+        Result(accepted, not refusal, found, means),
+        Result(
             "a condition on the audience keeps a principal from other roles' tokens",
             not issued,
             f"STS issued a token for {' and '.join(issued[0])}" if issued else "AccessDenied",
@@ -169,5 +169,5 @@ def _policy(statement: object) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
 
-def _not_tried(why: str) -> list[dict[str, object]]:
-    return [result("tokens for IAM logins", None, why, "")]
+def _not_tried(why: str) -> list[Result]:
+    return [Result("tokens for IAM logins", None, why)]

@@ -1,70 +1,103 @@
-"""A small test VPC with three instances. Everything is tagged, so that a later run can find it."""
+"""A small test VPC with two instances. Everything is tagged, so that a later run can find it."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, ParamSpec
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Tags, tag_list
 from primacy.common.wait import wait_until
-from primacy.controller import aws
-from primacy.controller.aws import code_of
-from primacy.controller.verify_account import volume_growth
-from primacy.controller.verify_account.connection_reset import CLIENT, ENDS, SERVER
+from primacy.controller import aws, images
+from primacy.controller.aws import code_of, once_visible, where
+from primacy.controller.verify_account import connection_reset, volume_growth
+from primacy.controller.verify_account.connection_reset import ENDS
 from primacy.controller.verify_account.names import TAG, VALUE
 
 if TYPE_CHECKING:
-    from mypy_boto3_ec2.type_defs import FilterTypeDef
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.literals import ResourceTypeType
+    from mypy_boto3_ec2.type_defs import (
+        BlockDeviceMappingTypeDef,
+        InstanceTypeDef,
+        IpPermissionTypeDef,
+        TagSpecificationTypeDef,
+    )
 
-OURS: list[FilterTypeDef] = [{"Name": f"tag:{TAG}", "Values": [VALUE]}]
+P = ParamSpec("P")
+
+OURS = where(f"tag:{TAG}", VALUE)
 NETWORK = "10.255.255.0/28"  # the smallest possible; it is connected to no other network
+VCPUS = 4  # two for each nano instance; a new account may run 5
 STEP_S = 2.0
 PATIENCE_S = 600.0
 
 
 class Stage:
-    """The test resources. `build` creates them, and `clear` removes whichever exist."""
+    """The test resources. `build` creates them, and `clear` removes whichever exist.
 
-    def __init__(self, ec2: Any, custom_tags: Tags) -> None:
+    EC2 is eventually consistent. So each resource is awaited in the listing that `clear` reads, and a call
+    that names one is repeated while EC2 does not know it.
+    """
+
+    def __init__(self, ec2: EC2Client, custom_tags: Tags) -> None:
         self.ec2 = ec2
         self._tags = tag_list({**custom_tags, TAG: VALUE, "Name": "primacy-verify-account"})
         self.vpc = self.subnet = self.table = self.gateway = self.acl = ""
-        self.machine = self.interface = self.client = self.grower = ""
+        self.server = self.interface = self.client = ""
 
     def build(self, zone: str, image: str, instance_type: str) -> None:
-        ec2 = self.ec2
-        self.vpc = ec2.create_vpc(CidrBlock=NETWORK, **self._tagged("vpc"))["Vpc"]["VpcId"]
-        wait("the VPC", lambda: ec2.describe_vpcs(Filters=OURS)["Vpcs"])
-        created = ec2.create_subnet(
-            VpcId=self.vpc, CidrBlock=NETWORK, AvailabilityZone=zone, **self._tagged("subnet")
-        )
-        self.subnet = created["Subnet"]["SubnetId"]
-        created = ec2.create_route_table(VpcId=self.vpc, **self._tagged("route-table"))
-        self.table = created["RouteTable"]["RouteTableId"]
-        created = ec2.create_internet_gateway(**self._tagged("internet-gateway"))
-        self.gateway = created["InternetGateway"]["InternetGatewayId"]
-        ec2.attach_internet_gateway(InternetGatewayId=self.gateway, VpcId=self.vpc)
-        created = ec2.create_network_acl(VpcId=self.vpc, **self._tagged("network-acl"))
-        self.acl = created["NetworkAcl"]["NetworkAclId"]
+        self._create_network(zone)
         self._start(image, instance_type)
 
-    def _start(self, image: str, instance_type: str) -> None:
-        [described] = self.ec2.describe_images(ImageIds=[image])["Images"]
-        ebs = {"VolumeType": "gp3", "DeleteOnTermination": True, "Encrypted": True}
-        root_gib = next(
-            one["Ebs"]["VolumeSize"]
-            for one in described["BlockDeviceMappings"]
-            if one["DeviceName"] == described["RootDeviceName"]
-        )
-        root = {"DeviceName": described["RootDeviceName"], "Ebs": ebs | {"VolumeSize": root_gib}}
+    def _create_network(self, zone: str) -> None:
+        ec2 = self.ec2
+        self.vpc = ec2.create_vpc(CidrBlock=NETWORK, TagSpecifications=self._tagged("vpc"))["Vpc"]["VpcId"]
+        wait("the VPC", lambda: aws.vpcs(ec2, OURS, where("vpc-id", self.vpc)))
 
-        def launch(group: str, address: str, user_data: str, *volumes: object) -> Any:
-            return self.ec2.run_instances(
+        subnet = once_visible(
+            ec2.create_subnet,
+            VpcId=self.vpc,
+            CidrBlock=NETWORK,
+            AvailabilityZone=zone,
+            TagSpecifications=self._tagged("subnet"),
+        )
+        self.subnet = subnet["Subnet"]["SubnetId"]
+        wait("the subnet", lambda: aws.subnets(ec2, OURS, where("subnet-id", self.subnet)))
+
+        table = once_visible(
+            ec2.create_route_table, VpcId=self.vpc, TagSpecifications=self._tagged("route-table")
+        )
+        self.table = table["RouteTable"]["RouteTableId"]
+        wait("the route table", lambda: aws.route_tables(ec2, OURS, where("route-table-id", self.table)))
+
+        gateway = ec2.create_internet_gateway(TagSpecifications=self._tagged("internet-gateway"))
+        self.gateway = gateway["InternetGateway"]["InternetGatewayId"]
+        once_visible(ec2.attach_internet_gateway, InternetGatewayId=self.gateway, VpcId=self.vpc)
+        attached = [OURS, where("attachment.vpc-id", self.vpc)]
+        wait("the gateway", lambda: ec2.describe_internet_gateways(Filters=attached)["InternetGateways"])
+
+        acl = once_visible(
+            ec2.create_network_acl, VpcId=self.vpc, TagSpecifications=self._tagged("network-acl")
+        )
+        self.acl = acl["NetworkAcl"]["NetworkAclId"]
+        by_id = [OURS, where("network-acl-id", self.acl)]
+        wait("the network ACL", lambda: ec2.describe_network_acls(Filters=by_id)["NetworkAcls"])
+
+    def _start(self, image: str, instance_type: str) -> None:
+        described = images.by_id(self.ec2, image)
+        root_device = described["RootDeviceName"]
+        root = _volume(root_device, images.volumes_gib(described)[root_device])
+
+        def launch(
+            group: str, address: str, user_data: str, *volumes: BlockDeviceMappingTypeDef
+        ) -> InstanceTypeDef:
+            launched = once_visible(
+                self.ec2.run_instances,
                 ImageId=image,
-                InstanceType=instance_type,
+                InstanceType=images.as_type(instance_type),
                 MinCount=1,
                 MaxCount=1,
                 SubnetId=self.subnet,
@@ -73,67 +106,83 @@ class Stage:
                 UserData=user_data,
                 BlockDeviceMappings=[root, *volumes],
                 MetadataOptions={"HttpTokens": "required"},
-                **self._tagged("instance", "volume", "network-interface"),
+                TagSpecifications=self._tagged("instance", "volume", "network-interface"),
             )["Instances"][0]
+            wait("the instance to be listed", lambda: self.state(launched["InstanceId"]))
+            return launched
 
-        server, client = self._group("server"), self._group("client")
-        rule = {
+        of_server = self._group("server")
+        of_client = self._group("client")
+        rule: IpPermissionTypeDef = {
             "IpProtocol": "tcp",
             "FromPort": ENDS.port,
             "ToPort": ENDS.port,
             "IpRanges": [{"CidrIp": NETWORK}],
         }
-        self.ec2.authorize_security_group_ingress(GroupId=server, IpPermissions=[rule])
-        created = launch(server, ENDS.vip, SERVER)
-        self.machine = created["InstanceId"]
-        self.interface = created["NetworkInterfaces"][0]["NetworkInterfaceId"]
-        self.client = launch(client, ENDS.client, CLIENT)["InstanceId"]
-        data = {"DeviceName": volume_growth.DEVICE, "Ebs": ebs | {"VolumeSize": volume_growth.FROM_GIB}}
-        created = launch(client, volume_growth.ADDRESS, volume_growth.USER_DATA, data)
-        self.grower = created["InstanceId"]
-        launched = (self.machine, self.client, self.grower)
-        wait("the instances to run", lambda: all(self.state(one) == "running" for one in launched))
+        once_visible(self.ec2.authorize_security_group_ingress, GroupId=of_server, IpPermissions=[rule])
 
-    def _tagged(self, *kinds: str) -> dict[str, Any]:
-        return {"TagSpecifications": [{"ResourceType": kind, "Tags": self._tags} for kind in kinds]}
+        server = launch(of_server, ENDS.vip, connection_reset.SERVER)
+        self.server = server["InstanceId"]
+        self.interface = server["NetworkInterfaces"][0]["NetworkInterfaceId"]
+
+        # The client runs both scripts, one after the other, because a third instance needs two more vCPUs.
+        scripts = connection_reset.CLIENT + volume_growth.SCRIPT
+        data = _volume(volume_growth.DEVICE, volume_growth.FROM_GIB)
+        self.client = launch(of_client, ENDS.client, scripts, data)["InstanceId"]
+        wait("the instances to run", lambda: self.state(self.server) == self.state(self.client) == "running")
+
+    def _tagged(self, *kinds: ResourceTypeType) -> list[TagSpecificationTypeDef]:
+        return [{"ResourceType": kind, "Tags": self._tags} for kind in kinds]
 
     def _group(self, name: str) -> str:
-        created = self.ec2.create_security_group(
-            GroupName=name, Description=name, VpcId=self.vpc, **self._tagged("security-group")
-        )
-        by_id = [{"Name": "group-id", "Values": [created["GroupId"]]}]
-        wait("the security group", lambda: self.ec2.describe_security_groups(Filters=by_id)["SecurityGroups"])
-        return str(created["GroupId"])
+        group = once_visible(
+            self.ec2.create_security_group,
+            GroupName=name,
+            Description=name,
+            VpcId=self.vpc,
+            TagSpecifications=self._tagged("security-group"),
+        )["GroupId"]
+        wait("the security group", lambda: aws.security_groups(self.ec2, OURS, where("group-id", group)))
+        return group
 
-    def state(self, machine: str) -> str:
-        found = aws.instances(self.ec2, Filters=OURS)
-        return next((str(one["State"]["Name"]) for one in found if one["InstanceId"] == machine), "")
+    def state(self, instance_id: str) -> str:
+        """Return the instance's state; empty if EC2 does not list it."""
+        found = aws.instances(self.ec2, Filters=[OURS])
+        return next((one["State"]["Name"] for one in found if one["InstanceId"] == instance_id), "")
 
     def clear(self) -> None:
         """Remove the resources in dependency order, waiting while EC2 releases them."""
         ec2 = self.ec2
-        if machines := self._machines():
-            ec2.terminate_instances(InstanceIds=machines)
-            wait("the instances to terminate", lambda: not self._machines())
-        for group in ec2.describe_security_groups(Filters=OURS)["SecurityGroups"]:
+        if instances := self._instances():
+            once_visible(ec2.terminate_instances, InstanceIds=instances)
+            wait("the instances to terminate", lambda: not self._instances())
+
+        for group in aws.security_groups(ec2, OURS):
             _remove(ec2.delete_security_group, GroupId=group["GroupId"])
-        for subnet in ec2.describe_subnets(Filters=OURS)["Subnets"]:
+        for subnet in aws.subnets(ec2, OURS):
             _remove(ec2.delete_subnet, SubnetId=subnet["SubnetId"])
-        for table in ec2.describe_route_tables(Filters=OURS)["RouteTables"]:
+        for table in aws.route_tables(ec2, OURS):
             _remove(ec2.delete_route_table, RouteTableId=table["RouteTableId"])
-        for acl in ec2.describe_network_acls(Filters=OURS)["NetworkAcls"]:
+        for acl in ec2.describe_network_acls(Filters=[OURS])["NetworkAcls"]:
             _remove(ec2.delete_network_acl, NetworkAclId=acl["NetworkAclId"])
-        for gateway in ec2.describe_internet_gateways(Filters=OURS)["InternetGateways"]:
-            named = {"InternetGatewayId": gateway["InternetGatewayId"]}
+        for gateway in ec2.describe_internet_gateways(Filters=[OURS])["InternetGateways"]:
+            gateway_id = gateway["InternetGatewayId"]
             for attachment in gateway["Attachments"]:
-                _remove(ec2.detach_internet_gateway, VpcId=attachment["VpcId"], **named)
-            _remove(ec2.delete_internet_gateway, **named)
-        for vpc in ec2.describe_vpcs(Filters=OURS)["Vpcs"]:
+                _remove(ec2.detach_internet_gateway, InternetGatewayId=gateway_id, VpcId=attachment["VpcId"])
+            _remove(ec2.delete_internet_gateway, InternetGatewayId=gateway_id)
+        for vpc in aws.vpcs(ec2, OURS):
             _remove(ec2.delete_vpc, VpcId=vpc["VpcId"])
 
-    def _machines(self) -> list[str]:
-        found = aws.instances(self.ec2, Filters=OURS)
+    def _instances(self) -> list[str]:
+        found = aws.instances(self.ec2, Filters=[OURS])
         return [one["InstanceId"] for one in found if one["State"]["Name"] != "terminated"]
+
+
+def _volume(device: str, size_gib: int) -> BlockDeviceMappingTypeDef:
+    return {
+        "DeviceName": device,
+        "Ebs": {"VolumeType": "gp3", "VolumeSize": size_gib, "Encrypted": True, "DeleteOnTermination": True},
+    }
 
 
 def wait(
@@ -146,10 +195,10 @@ def wait(
     return time.monotonic() - began
 
 
-def _remove(call: Callable[..., object], **named: str) -> None:
+def _remove(call: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
     def gone() -> bool:
         try:
-            call(**named)
+            call(*args, **kwargs)
         except ClientError as error:
             code = code_of(error)
             if code == "DependencyViolation":
@@ -158,4 +207,4 @@ def _remove(call: Callable[..., object], **named: str) -> None:
                 raise
         return True
 
-    wait(f"{', '.join(named.values())} to be removed", gone)
+    wait(f"{', '.join(map(str, kwargs.values()))} to be removed", gone)

@@ -1,4 +1,4 @@
-"""The user data of an instance that grows a mounted ext4 with the nodes' code, and reports on its console."""
+"""The part of an instance's user data that grows a mounted ext4 with the nodes' code."""
 
 from __future__ import annotations
 
@@ -7,14 +7,15 @@ import re
 
 from primacy.hosts import filesystem
 
-ADDRESS, DEVICE, FROM_GIB, TO_GIB = "10.255.255.6", "/dev/sdf", 1, 2
+DEVICE = "/dev/sdf"
+FROM_GIB, TO_GIB = 1, 2
 MOUNTED, GROWN = "the file system is mounted", "it grew while mounted"
 NOT_TRIED = "the instance lacks CAP_SYS_RESOURCE, as the lab's may"
 GROWN_WITHIN_S = 240
 _REPORT = re.compile(r"primacy-verify-volume: (.+)\.")
 
-USER_DATA = f"""\
-#!/usr/bin/python3
+SCRIPT = f"""\
+
 import glob, os, subprocess
 
 nodes = {{"__name__": "filesystem"}}
@@ -48,3 +49,9 @@ except Exception as error:
 def reported(console: str) -> str:
     """Return the last report on the instance's console; empty if there is none yet."""
     return str(["", *_REPORT.findall(console)][-1])
+
+
+def outcome(console: str) -> str:
+    """Return the report that follows the mount; empty if there is none yet."""
+    last = reported(console)
+    return "" if last == MOUNTED else last
