@@ -40,13 +40,15 @@ from ec2_lab.api import (
     rules,
     s3_relay,
     seed,
+    shapes,
     signed_for,
     simulator,
     stale_reads,
+    texts,
     volume_lag,
     web_identity,
 )
-from ec2_lab.api.answers import Answer, Refused, code_in, refusal
+from ec2_lab.api.answers import Answer, Refused, code_in, ec2_answer, refusal
 from ec2_lab.api.calls import Call
 from ec2_lab.api.faults import INSTANT_KEYS, ApiFaults
 from ec2_lab.api.history import History
@@ -221,6 +223,8 @@ class ApiFrontend:
         known = (call, self.engine.backend, self.monitoring.alarms_in(call.region).tags)
         self.iam.check(call, iam_resources.requests(*known))
         iam_resources.check_tags(*known)
+        texts.check(call)
+        shapes.check_texts(call)
         if call.service in MONITORING_ADDRESSES:
             return self.monitoring.answer(call) or self._ask_moto(environ), []
         if call.service == balancers.SERVICE:
@@ -249,6 +253,8 @@ class ApiFrontend:
         if remembered := self._remembered(call):
             return remembered, []
         rules.check(call, self.engine.backend)
+        if rules.repeats_a_route(call, self.engine.backend):
+            return ec2_answer(call, "<return>true</return>"), []
         self.quotas.check(call, self.engine.backend)
         if call.action == "StartInstances" and not self.iam.may_use_the_keys(call, self.engine.backend):
             return self._start_without_key_grant(call, environ), []

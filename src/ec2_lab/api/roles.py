@@ -5,8 +5,7 @@ Simulated:
   <IAM user guide: permissions boundaries>
 - [documented] without white space, a role's inline policies have at most 10,240 characters together, a
   managed policy 6,144, and a trust policy 2,048: LimitExceeded <IAM user guide: IAM and AWS STS quotas>
-- [documented] a role has at most 10 managed policies, and a name of at most 64 characters <IAM user guide:
-  IAM and AWS STS quotas>
+- [documented] a role has at most 10 managed policies <IAM user guide: IAM and AWS STS quotas>
 - [documented] the name of a role, an instance profile or a policy is unique in the account, whatever its case
   and its path: EntityAlreadyExists <IAM user guide: IAM identifiers>
 - [documented] a path begins and ends with a slash <IAM API: CreateRole>
@@ -32,7 +31,7 @@ from ec2_lab.api.calls import Call
 from ec2_lab.api.policies import Decision, Request, decide, several, within
 
 INLINE_CHARS_MAX, MANAGED_CHARS_MAX, TRUST_CHARS_MAX = 10_240, 6_144, 2_048
-ATTACHED_MAX, NAME_CHARS_MAX = 10, 64
+ATTACHED_MAX = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,8 +101,6 @@ def _check_name(call: Call) -> None:
     if kind not in kept:
         return
     name = call.params.get(f"{kind}Name", "")
-    if kind == "Role" and len(name) > NAME_CHARS_MAX:
-        raise Refused("ValidationError", f"roleName must have length less than or equal to {NAME_CHARS_MAX}")
     if any(one.name.lower() == name.lower() and ACCOUNT in one.arn for one in kept[kind].values()):
         raise Refused("EntityAlreadyExists", f"{kind} with name {name} already exists.", 409)
 

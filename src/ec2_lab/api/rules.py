@@ -4,8 +4,8 @@ Invariant: a rejected call changes nothing, because the rules run before moto se
 
 Simulated:
 - [documented] DryRun returns DryRunOperation (412) and does nothing <EC2 API: common parameters>
-- [documented (code), assumed (same target)] a second route to a destination, even with the same target:
-  RouteAlreadyExists <EC2 API: error codes>
+- [documented] a second route to a destination, with another target: RouteAlreadyExists <EC2 API: error codes>
+- [assumed (users report it)] CreateRoute repeated with the same target succeeds, and changes nothing
 - [documented] a route inside the VPC's CIDR must cover exactly one subnet and target an interface or an
   instance <VPC user guide: subnet route tables>
 - [documented] 169.254.168.0/22 is not a valid destination <VPC user guide: subnet route tables>
@@ -86,14 +86,29 @@ def _destination_is_allowed(call: Call, backend: Any) -> None:
         )
 
 
+def repeats_a_route(call: Call, backend: Any) -> bool:
+    """True for a CreateRoute whose route exists with the same target, which moto would refuse."""
+    route = _existing_route(call, backend) if call.action == "CreateRoute" else None
+    if route is None:
+        return False
+    targets = (route.gateway, route.instance, route.interface, route.nat_gateway, route.vpc_pcx)
+    return any(target and target.id in call.params.values() for target in targets)
+
+
 def _route_is_new(call: Call, backend: Any) -> None:
+    if (route := _existing_route(call, backend)) and not repeats_a_route(call, backend):
+        text = f"The route identified by {route.destination_cidr_block} already exists."
+        raise Refused("RouteAlreadyExists", text)
+
+
+def _existing_route(call: Call, backend: Any) -> Any | None:
     table = backend.route_tables.get(call.params.get("RouteTableId", ""))
     destination = _network(call.params.get("DestinationCidrBlock", ""))
     if not table or destination is None:
-        return
-    for route in table.routes:
-        if _network(route.destination_cidr_block or "") == destination:
-            raise Refused("RouteAlreadyExists", f"The route identified by {destination} already exists.")
+        return None
+    return next(
+        (one for one in table.routes if _network(one.destination_cidr_block or "") == destination), None
+    )
 
 
 def _target_exists(call: Call, backend: Any) -> None:

@@ -46,6 +46,17 @@ def test_a_second_route_for_one_destination_is_refused_and_the_first_stays(lab: 
     assert lab.vip_route()["NetworkInterfaceId"] == first
 
 
+def test_a_route_may_be_created_again_with_the_same_target(lab: Lab) -> None:
+    ec2 = lab.client("ec2")
+    _, interface = lab.run("db1")
+    route = {"RouteTableId": lab.table, "DestinationCidrBlock": VIP, "NetworkInterfaceId": interface}
+    ec2.create_route(**route)
+
+    assert ec2.create_route(**route)["Return"] is True
+    (table,) = ec2.describe_route_tables(RouteTableIds=[lab.table])["RouteTables"]
+    assert [one["DestinationCidrBlock"] for one in table["Routes"]].count(VIP) == 1
+
+
 @pytest.mark.parametrize("destination", ["10.0.11.77/32", "10.0.0.0/16", "10.0.200.0/24", "169.254.169.9/32"])
 def test_a_destination_no_vpc_can_route_is_refused(lab: Lab, destination: str) -> None:
     _, eni = lab.run("db1")

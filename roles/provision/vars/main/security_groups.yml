@@ -47,7 +47,7 @@ provision_all_groups:
     description: SSH from the VPC
     rules: [{proto: tcp, ports: [22], from: ["{{ provision_vpc_cidr }}"]}]
   - name: api
-    description: EC2's interface endpoint, from the VPC
+    description: The interface endpoints, from the VPC
     rules: [{proto: tcp, ports: [443], from: [vpc]}] # every CIDR block, because private DNS serves the whole VPC
 
 # The security group allows every network that pg_hba.conf allows.

@@ -16,10 +16,9 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, current_region
+from ec2_lab.api import ACCOUNT, current_region, shapes
 from ec2_lab.api.answers import Answer, Refused, json_answer
 from ec2_lab.api.calls import Call
-from ec2_lab.api.monitoring import shapes
 
 INVALID = "InvalidParameterException"
 BATCH_BYTES_MAX, EVENT_OVERHEAD_BYTES = 1_048_576, 26

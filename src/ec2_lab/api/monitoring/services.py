@@ -18,9 +18,10 @@ import time
 from collections.abc import Callable
 from functools import partial
 
+from ec2_lab.api import shapes
 from ec2_lab.api.answers import Answer, Refused, json_answer
 from ec2_lab.api.calls import Call
-from ec2_lab.api.monitoring import dashboards, logs, shapes, sns
+from ec2_lab.api.monitoring import dashboards, logs, sns
 from ec2_lab.api.monitoring.alarms import Alarms
 from ec2_lab.api.monitoring.metrics import REQUEST_BYTES_MAX, Json, Metrics
 
