@@ -33,6 +33,9 @@ ALIVE_EVERY_S = 2.0
 SILENT_S = 10.0  # a host that does not answer for this long is taken for dead
 BROKEN = (paramiko.SSHException, OSError, EOFError)
 BEGINS = "primacy-output-begins"  # what precedes this line was printed by a file such as ~/.bashrc
+# Kills the process group $0 when its input ends, which happens however this process dies. The AWS CLI's
+# tunnel would outlive us: it ignores the end of its own input, and keeps one of the endpoint's connections.
+REAPER = 'read -r _; kill -s KILL -- "-$0"'
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())  # it logs tracebacks for what it also raises
 
@@ -57,6 +60,7 @@ class Link:
         self.closed = threading.Event()
         self._socket: socket.socket | None = None
         self._proxy: subprocess.Popen[bytes] | None = None
+        self._reaper: subprocess.Popen[bytes] | None = None
         self._proxy_errors = tempfile.TemporaryFile()  # noqa: SIM115  # closed by `open`
         self._transport: paramiko.Transport | None = None
 
@@ -116,6 +120,10 @@ class Link:
                 self._socket.shutdown(socket.SHUT_RDWR)
         if self._transport:
             self._transport.close()
+        reaper, self._reaper = self._reaper, None
+        if reaper:  # first, so that it cannot kill a group whose ID has been reused
+            with reaper:
+                reaper.kill()
         proxy, self._proxy = self._proxy, None
         if proxy:
             with contextlib.suppress(OSError):
@@ -163,13 +171,20 @@ class Link:
         command = re.sub("%(.)", lambda token: tokens.get(token[1], token[0]), command)
         ours, theirs = socket.socketpair()
         with theirs:
-            self._proxy = subprocess.Popen(
+            self._proxy = proxy = subprocess.Popen(
                 ["/bin/sh", "-c", f"exec {command}"],
                 stdin=theirs.fileno(),
                 stdout=theirs.fileno(),
                 stderr=self._proxy_errors,
                 start_new_session=True,  # Ctrl-C must not end the tunnel before the command
             )
+        self._reaper = subprocess.Popen(
+            ["/bin/sh", "-c", REAPER, str(proxy.pid)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+        )
         return ours
 
     def _explain(self, error: Exception, timeout_s: float) -> Unreachable:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -23,6 +24,7 @@ from primacy.cli.choose import choose
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, HostKeyRejected, Interrupted, NoMonitor, Unreachable
 from primacy.cli.terminal import SUPERVISOR
+from primacy.controller import processes
 from rehearsal.cluster import ROOT
 from rehearsal.waiting import wait_for
 
@@ -229,6 +231,26 @@ def test_an_unresponsive_connection_interrupts_its_command_and_is_replaced(
         site.cluster.run("db1", ["sh", "-c", f"kill -STOP $(cat {pid_file}); sleep 3600"], timeout_s=3600)
 
     assert (site.cluster.run("db1", ["true"]).ok, site.db1.logins) == (True, 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGTERM, signal.SIGKILL], ids=lambda one: one.name)
+def test_a_tunnel_ends_with_the_command_however_that_is_killed(site: Site, number: signal.Signals) -> None:
+    """The AWS CLI's tunnel ignores the end of its input, and so does this one."""
+    pid_file = site.folder / "tunnel.pid"
+    (site.folder / "tunnel.py").write_text(
+        f"import atexit, os, time; open('{pid_file}', 'w').write(str(os.getpid()))\n"
+        f"atexit.register(time.sleep, 600){TUNNEL}"
+    )
+    running = site.folder / "running"
+    with site.start("ssh", "db1", "--", "sh", "-c", f"touch {running}; sleep 600") as command:
+        wait_for("the remote command", running.exists, 300)
+        tunnel = processes.name(int(pid_file.read_text()))
+        assert tunnel
+
+        command.send_signal(number)
+
+    wait_for("the end of the tunnel", lambda: not processes.is_running(tunnel), 60)
 
 
 @pytest.mark.parametrize(
