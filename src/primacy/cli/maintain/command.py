@@ -48,7 +48,9 @@ def maintain(cluster: Cluster, dry_run: bool, at_once: bool, extra: Sequence[str
     if dry_run:
         run.show(opened_at)
         return
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # so that the end is recorded
+    for number in (signal.SIGHUP, signal.SIGTERM):  # raise, so that the end is recorded
+        if signal.getsignal(number) is not signal.SIG_IGN:
+            signal.signal(number, lambda received, _frame: sys.exit(128 + received))
     run.perform(opened_at)
 
 
