@@ -5,14 +5,15 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 import click
 
 from primacy.cli.connection import Cluster
-from primacy.cli.errors import Failure
+from primacy.cli.errors import Failure, not_written
 from primacy.cli.run_ansible import WITH_COLLECTION, inventory_options, render
-from primacy.cli.text import note
+from primacy.cli.text import note, printable
 
 # Without the plugins that look up instances, Ansible needs no credentials.
 OFFLINE = {
@@ -31,6 +32,12 @@ RENDER_S = 120.0
     help="Print only this part of a policy that is too large for one managed policy.",
 )
 @click.option(
+    "--directory",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="PATH",
+    help="Write one file for each managed policy instead: primacy-CLUSTER-part1.json, and so on.",
+)
+@click.option(
     "--restore-bucket",
     "buckets",
     multiple=True,
@@ -38,13 +45,17 @@ RENDER_S = 120.0
     help="Also allow reading this bucket, from which restore.yml restores another cluster's backups.",
 )
 @click.pass_obj
-def iam_policy(cluster: Cluster, *, part: int | None, buckets: tuple[str, ...]) -> None:
+def iam_policy(
+    cluster: Cluster, *, part: int | None, directory: Path | None, buckets: tuple[str, ...]
+) -> None:
     """Print the IAM policy with which the playbooks build, change and tear down this inventory's cluster.
 
     It reads only the inventory's files, so it needs neither a cluster nor AWS credentials.
     """
     from primacy.controller.preflight import controller_policy as policies
 
+    if part and directory:
+        raise Failure("BadArgument", "--directory writes all parts", "Omit --part.")
     settings = policies.Settings(_variables(cluster.inventory, policies.VARIABLES))
     _report_unread(cluster.inventory)
     if not re.fullmatch(r"[\w.-]+", settings.cluster) or not re.fullmatch(r"[a-z0-9-]+", settings.region):
@@ -53,14 +64,33 @@ def iam_policy(cluster: Cluster, *, part: int | None, buckets: tuple[str, ...]) 
         raise Failure("NotConfigured", message, hint)
     policy = policies.build(settings, buckets)
     parts = policies.split(policy)
+    if directory:
+        _write(directory, f"primacy-{settings.cluster}-part", parts)
+        return
     if part and part > len(parts):
         raise Failure("BadArgument", f"there is no part {part}", f"The last one is --part {len(parts)}.")
     click.echo(json.dumps(parts[part - 1] if part else policy, indent=2))
     if len(parts) > 1 and not part:
         note(
             f"this policy has {policies.chars(policy)} characters, and a managed policy holds"
-            f" {policies.MANAGED_CHARS_MAX}. Create one for each of --part 1 to --part {len(parts)}"
+            f" {policies.MANAGED_CHARS_MAX}. Create one for each of --part 1 to --part {len(parts)}, or"
+            " write them all with --directory"
         )
+
+
+def _write(directory: Path, prefix: str, parts: Sequence[object]) -> None:
+    """Write the parts, and print their paths. Further parts of an earlier, larger policy are deleted."""
+    files = {directory / f"{prefix}{number}.json": part for number, part in enumerate(parts, 1)}
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+        for file, part in files.items():
+            file.write_text(json.dumps(part, indent=2) + "\n")
+            click.echo(printable(str(file)))
+        for file in sorted(set(directory.glob(f"{prefix}[0-9].json")) - files.keys()):
+            file.unlink()
+            note(f"deleted {file}, which is no longer needed. Detach the policy {file.stem} too")
+    except OSError as error:
+        raise not_written(directory, error, "Name a directory that you can write to.") from None
 
 
 def _variables(sources: Sequence[str], names: Sequence[str]) -> dict[str, Any]:
