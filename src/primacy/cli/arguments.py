@@ -10,6 +10,7 @@ import click
 from primacy.cli import hints
 from primacy.cli.errors import Canceled, Failure
 from primacy.cli.help import SectionedGroup
+from primacy.common import errors
 
 # How many words these commands take before another program's arguments begin, as in `ssh db1 grep -i`.
 OWN_WORDS = {"ssh": 1}
@@ -109,6 +110,8 @@ class MainGroup(SectionedGroup):
                 if isinstance(error, Failure):
                     error.hint = hints.addressed(error.hint)
                 raise
+            except errors.Failure as failure:  # of the controller's code, which does not know Click
+                raise Failure(failure.name, failure.message, hints.addressed(failure.hint)) from None
 
     def _in_order(self, context: click.Context, args: Sequence[str]) -> list[str]:
         """Return the arguments with this group's options first, and each quantity as one word."""
