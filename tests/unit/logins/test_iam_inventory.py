@@ -107,12 +107,12 @@ def test_the_controllers_programs_need_federation(tmp_path: Path, monkeypatch: p
             issuers(lab.client, {"orders": [PRINCIPAL]}, {})
         with pytest.raises(Failure, match="IssuerUnknown"):
             issuers(lab.client, {"orders": ["arn:aws:iam::210987654321:role/a"]}, {})
-        assert [one["as_assumed"] for one in iam_tokens.run_tests(client)] == [None]
+        assert [one.as_assumed for one in iam_tokens.run_tests(client)] == [None]
         assert "enable-outbound" in CliRunner().invoke(main, command).output
 
         url = lab.client("iam").enable_outbound_web_identity_federation()["IssuerIdentifier"]
 
         assert issuers(lab.client, {"orders": [PRINCIPAL]}, {}) == {url: ACCOUNT}
         assert CliRunner().invoke(main, command).output.count(".") == 2
-        assert [one["as_assumed"] for one in iam_tokens.run_tests(client)] == [True, True]
+        assert [one.as_assumed for one in iam_tokens.run_tests(client)] == [True, True]
         assert lab.client("iam").list_roles()["Roles"] == []

@@ -1,16 +1,17 @@
 """What is assumed of an account is tried on it, told line by line, and nothing stays behind.
 
-Method: the playbook and its program against the lab's API; one of EC2's refusals is taken away.
+Method: the playbook and its program against the lab's API, in which single behaviours are changed.
 """
 
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import cast
+from typing import Any, cast
 
 import pytest
 from tests.contract.provisioning.operators import TAG, VALUE, Operator, guardrails
@@ -20,7 +21,14 @@ from tests.unit.ec2_lab.test_api_rights import allow
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 
 from ec2_lab.api import rules
-from primacy.controller.verify_account import iam_tokens
+from ec2_lab.api.answers import Refused
+from ec2_lab.api.calls import Call
+from ec2_lab.api.quotas import CODE
+from primacy.common.errors import Failure
+from primacy.controller import aws
+from primacy.controller.verify_account import behaviours, iam_tokens
+from primacy.controller.verify_account.__main__ import verify
+from primacy.controller.verify_account.results import Result
 
 pytestmark = pytest.mark.playbook
 
@@ -28,6 +36,16 @@ PLAYBOOK = ROOT / "playbooks/verify_account.yml"
 PROGRAM = ("-m", "primacy.controller.verify_account")
 WHERE = {"primacy_region": "eu-central-1", "primacy_azs": ["eu-central-1a"]}
 YES = {**WHERE, "verify_account_confirm": "yes"}
+REQUEST = {
+    "region": "eu-central-1",
+    "zone": "eu-central-1a",
+    "node_type": "t3.nano",
+    "image": {"owner": "136693071363", "name": "debian-13-amd64-*", "id": ""},
+    "iam_path": "/",
+    "iam_boundary": "",
+    "fencing": {},
+    "has_iam_logins": False,
+}
 GROWN = b"primacy-verify-volume: it grew while mounted.\r\n"
 
 
@@ -60,10 +78,88 @@ def test_nothing_is_created_without_confirmation(region: Region) -> None:
     assert region.asked("CreateVpc", "RunInstances")[1:] == []  # the first is the test's own VPC
 
 
-def test_aws_behaviour_that_differs_is_named_and_explained(
+def test_a_difference_on_which_nothing_depends_is_only_noted(region: Region) -> None:
+    region.lab.machines.on_console = GROWN + b"primacy-verify-account: the client kept waiting.\r\n"
+
+    said = " ".join(region.run(PLAYBOOK, **YES, primacy_instance_types={"db": "m7g.large"}).split())
+
+    assert (said.count("as assumed: "), said.count("noted: ")) == (9, 1)
+    launched = [cast(dict[str, str], call["parameters"]) for call in region.asked("RunInstances")]
+    assert [one["InstanceType"] for one in launched] == ["t4g.nano"] * 2
+    assert left(region) == 0
+
+
+def test_a_difference_on_which_the_cluster_depends_fails_the_playbook(region: Region) -> None:
+    region.lab.machines.on_console += b"primacy-verify-volume: the device kept its size.\r\n"
+
+    with pytest.raises(PlayFailed) as failed:
+        region.run(PLAYBOOK, **YES)
+
+    said = " ".join(str(failed.value).split())
+    assert "AccountDiffers:" in said
+    assert "different: a mounted ext4 grows with its volume (the device kept its size)" in said
+    assert left(region) == 0
+
+
+def verified(region: Region, **changes: Any) -> list[Result]:
+    return verify(cast(aws.Client, region.lab.client), REQUEST | changes)
+
+
+def failing(results: list[Result]) -> list[str]:
+    return [one.behaviour for one in results if one.is_required and one.as_assumed is False]
+
+
+@pytest.mark.parametrize(("method", "failures"), [("none", 0), ("stop-instance", 1), ("isolate", 1)])
+def test_slow_fencing_fails_only_the_method_in_use(region: Region, method: str, failures: int) -> None:
+    results = verified(region, fencing={"method": method, "timeout_s": 0})
+
+    assert [one.as_assumed for one in results].count(False) == 2
+    assert len(failing(results)) == failures
+
+
+def test_an_instance_that_reports_nothing_proves_no_difference(
     region: Region, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert region.run(PLAYBOOK, **YES).count("as assumed: ") == 10
+    monkeypatch.setattr(behaviours, "REPORTED_WITHIN_S", 0)
+    region.lab.machines.on_console = b""
+
+    results = verified(region)
+
+    assert [one.as_assumed for one in results if one.found == behaviours.NO_REPORT] == [None, None]
+
+
+def test_four_vcpus_suffice_and_a_smaller_quota_is_explained(region: Region) -> None:
+    quotas = region.lab.api.front.quotas.values
+    quotas[CODE] = 4
+    assert False not in [one.as_assumed for one in verified(region)]
+
+    quotas[CODE] = 3
+    with pytest.raises(Failure) as failed:
+        verified(region)
+
+    assert (failed.value.name, CODE in failed.value.hint) == ("VcpuQuotaTooSmall", True)
+    assert left(region) == 0
+
+
+def test_every_call_that_names_a_new_resource_is_repeated_while_ec2_does_not_know_it(
+    region: Region, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    refused: set[str] = set()
+    check = rules.check
+
+    def not_yet(call: Call, backend: Any) -> None:
+        named = {key: value for key, value in call.params.items() if re.fullmatch(r"\w+Id(\.1)?", key)}
+        is_first = repr((call.action, named)) not in refused
+        if named.keys() - {"ImageId.1"} and is_first and not call.action.startswith(("Delete", "Detach")):
+            refused.add(repr((call.action, named)))
+            raise Refused("InvalidID.NotFound", "The ID does not exist")
+        check(call, backend)
+
+    monkeypatch.setattr(rules, "check", not_yet)
+    monkeypatch.setattr(aws, "STEP_S", 0.01)
+
+    assert False not in [one.as_assumed for one in verified(region)]
+    assert any("AttachInternetGateway" in one for one in refused)
     assert left(region) == 0
 
     lenient = tuple(rule for rule in rules._RULES["CreateRoute"] if rule is not rules._route_is_new)
@@ -104,15 +200,14 @@ def test_a_foreign_role_of_the_test_roles_name_is_kept(region: Region) -> None:
 
     [told] = iam_tokens.run_tests(region.lab.client)
 
-    assert told["as_assumed"] is None
+    assert told.as_assumed is None
     assert iam.get_role(**named)["Role"]["RoleId"] == theirs["RoleId"]
 
 
 def test_resources_of_a_failed_or_killed_run_are_removed(region: Region) -> None:
     def run(image: str) -> subprocess.Popen[str]:
-        request = {"region": "eu-central-1", "zone": "eu-central-1a", "node_type": "t3.nano"}
         file = region.place / "request.json"
-        file.write_text(json.dumps(request | {"image": {"owner": "136693071363", "name": image, "id": ""}}))
+        file.write_text(json.dumps(REQUEST | {"image": {"owner": "136693071363", "name": image, "id": ""}}))
         with file.open() as stdin:
             argv = [sys.executable, *PROGRAM]
             return subprocess.Popen(
@@ -122,12 +217,12 @@ def test_resources_of_a_failed_or_killed_run_are_removed(region: Region) -> None
     # Its machine never runs, so it waits until it is killed.
     region.lab.machines.hold.clear()
     killed = run("debian-13-amd64-*")
-    while len(region.asked("RunInstances")) < 3:
+    while len(region.asked("RunInstances")) < 2:
         assert killed.poll() is None, killed.communicate()
     killed.kill()
     killed.wait()
     region.lab.machines.hold.set()
-    assert left(region) == 7
+    assert left(region) == 6
 
     failed = run("no such image")
 
