@@ -308,3 +308,15 @@ def test_a_new_node_needs_the_architecture_of_the_others(controller: Controller)
     assert controller.asks(types=WISH["types"] | {"nat": "t4g.nano"}, image=image)[0] == {}
     problem = controller.finds(types=WISH["types"] | {"db": "m7g.large"}, image=image)
     assert (problem["error"], problem["value"]) == ("ArchitectureDiffers", "m7g.large (arm64)")
+
+
+@pytest.mark.parametrize(
+    ("changes", "setting"),
+    [({"cluster": "sg"}, "primacy_cluster"), ({"table": "my_leases"}, "primacy_store_table")],
+)
+def test_a_name_that_aws_would_refuse_is_refused_beforehand(
+    controller: Controller, changes: dict[str, str], setting: str
+) -> None:
+    problem = controller.finds(**changes)
+
+    assert (problem["error"], problem["object"]) == ("NameRefusedByAws", setting)

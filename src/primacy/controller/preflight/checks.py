@@ -14,6 +14,7 @@ from primacy.controller.preflight import (
     controller,
     governance,
     instances,
+    names,
     network,
     permissions,
 )
@@ -40,6 +41,8 @@ def run_checks(request: dict[str, Any]) -> dict[str, object]:
         bucket = backups.Bucket(client("s3"), request, account)
     hosts = instances.Instances(ec2, request)
     endpoint = ConnectEndpoint(ec2, request)
+    if hosts.is_new():
+        findings += names.problems(request)
 
     def rights() -> list[Finding]:
         wanted = permissions.wanted(
