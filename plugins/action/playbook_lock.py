@@ -55,7 +55,7 @@ def hold(args: Mapping[str, Any], run_pid: int) -> dict[str, Any]:
     elif state == "unavailable":
         hint = "if you are sure that no other playbook is running, add -e check_lock_is_optional=true."
         return {"failed": True, "msg": f"{message} Nothing was changed. HINT: {hint}"}
-    elif state == "taken":
+    elif state in ("taken", "refused"):
         return {"failed": True, "msg": message}
     if message:
         Display().warning(message)

@@ -16,6 +16,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from primacy.common.aws_clients import ClientFactory, by_service
 from primacy.common.errors import Failure
 from primacy.common.wait import call_with_retry
+from primacy.controller import mfa
 
 if TYPE_CHECKING:
     from boto3.session import Session
@@ -65,11 +66,13 @@ BRIEF = profile(5, 8, attempts=2)  # for a region or service that may be down, a
 
 
 def session(region: str | None) -> Session:
+    mfa.refuse_prompt()
     return boto3.session.Session(region_name=region)
 
 
 @by_service
 def client(service: str, region: str, config: Config = PATIENT) -> object:
+    mfa.refuse_prompt()
     return boto3.client(service, region_name=region, config=config)  # type: ignore[call-overload]
 
 

@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from primacy.common.errors import Failure
 from primacy.controller import aws, processes
 from primacy.controller.aws import code_of
 from primacy.controller.playbook_lock import TTL_S, Lock, Run, Seen
@@ -135,7 +136,11 @@ def lock_for(request: Request) -> Lock:
 
 def main() -> None:
     request = Request(**json.loads(sys.argv[1]))
-    lock = lock_for(request)
+    try:
+        lock = lock_for(request)
+    except Failure as failure:  # the run's other programs would fail too, so doing without a lock is no use
+        print(json.dumps({"state": "refused", "message": str(failure)}))
+        return
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     state, message = take(lock)
     try:
