@@ -142,7 +142,9 @@ def absolute_imports(nodes: list[ast.AST]) -> Iterator[str]:
         if isinstance(node, ast.Import):
             yield from (alias.name.partition(".")[0] for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and not node.level:
-            yield (node.module or "").partition(".")[0]
+            package = (node.module or "").partition(".")[0]
+            if not package.startswith("mypy_boto3_"):  # only mypy imports it: test_typed_clients.py
+                yield package
 
 
 @pytest.mark.parametrize("package", THIRD_PARTY)

@@ -46,7 +46,7 @@ class ServerClock:
         def on_response(response_dict: Mapping[str, Any], **_: object) -> None:
             self.update_offset({name.lower(): value for name, value in response_dict["headers"].items()})
 
-        client.meta.events.register("choose-signer", lambda **_: SIGNATURE)
+        client.meta.events.register("choose-signer", lambda **_: SIGNATURE)  # type: ignore[arg-type]  # it is used
         client.meta.events.register("before-parse", on_response)
 
     def signer(self) -> type[botocore.auth.SigV4Auth]:

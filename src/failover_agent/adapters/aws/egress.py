@@ -7,7 +7,7 @@ import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 from urllib.parse import urlsplit
 
 from botocore.exceptions import BotoCoreError, ClientError
@@ -152,11 +152,11 @@ class Ec2Egress:
         )
         if isinstance(answer, Unknown):
             return answer
-        checks: Final = ("SystemStatus", "InstanceStatus")
         return {
             entry["InstanceId"]
             for entry in answer["InstanceStatuses"]
-            if "impaired" in {entry.get(check, {}).get("Status") for check in checks}
+            if "impaired"
+            in (entry.get("SystemStatus", {}).get("Status"), entry.get("InstanceStatus", {}).get("Status"))
         }
 
     def _table(self, table: RouteTableTypeDef, hosts: list[InstanceTypeDef]) -> Table:

@@ -18,7 +18,6 @@ from botocore.exceptions import (
 
 from failover_agent.adapters.aws.client import new_session
 from failover_agent.errors import BackupFailed
-from primacy.common.aws_clients import by_service
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
@@ -114,9 +113,10 @@ def _client(bucket: str, region: str, endpoint: str = "", ca_file: str = "", sty
         retries={"mode": "standard", "max_attempts": 5},
     )
     with _reported(bucket):
-        return by_service(new_session().create_client)(
+        created = new_session().create_client(
             "s3", region, endpoint_url=endpoint or None, verify=ca_file or None, config=config
         )
+    return cast("S3Client", created)
 
 
 def region_of(bucket: str, guess: str) -> str:

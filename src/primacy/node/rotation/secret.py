@@ -7,13 +7,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws.client import new_session
-from primacy.common.aws_clients import by_service
 from primacy.node.rotation.settings import RotationFailed, Settings
 
 if TYPE_CHECKING:
@@ -35,9 +34,10 @@ class Version:
 
 def client(settings: Settings) -> SecretsManagerClient:
     config = Config(connect_timeout=5, read_timeout=10, retries={"mode": "standard", "total_max_attempts": 3})
-    return by_service(new_session().create_client)(
+    created = new_session().create_client(
         "secretsmanager", settings.region, endpoint_url=settings.endpoint_url or None, config=config
     )
+    return cast("SecretsManagerClient", created)
 
 
 class Secret:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.egress import Ec2Egress
@@ -17,6 +19,9 @@ from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector
 from primacy.node.ctl.doctor.peers import PeerChecks
 from primacy.node.storage import settings as storage_settings
 from primacy.node.storage import volumes
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
 
 API_TIMEOUT_S = 5.0
 
@@ -41,7 +46,9 @@ class Cloud:
     def __init__(self, config: Config, neighbours: PeerChecks) -> None:
         self._config = config
         self._neighbours = neighbours
-        self._client = lambda: client("ec2", config.ec2.region, config.ec2.endpoint_url)
+        self._client: Callable[[], EC2Client] = lambda: client(
+            "ec2", config.ec2.region, config.ec2.endpoint_url
+        )
         self._ec2 = Ec2Inspector(self._client)
         self._tables = once(lambda: self._ec2.tables(config.ec2.route_table_ids))
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 NAMESPACE = "Primacy"
 # Metrics and their units. Several nodes send these with the dimension Cluster alone: read their Maximum.
-OF_CLUSTER = {
+OF_CLUSTER: dict[str, StandardUnitType] = {
     "Serving": "None",
     "CriticalAlerts": "Count",
     "WarningAlerts": "Count",
@@ -23,16 +23,16 @@ OF_CLUSTER = {
     "LongestLockWait": "Seconds",
     "TransactionIdAge": "Count",
 }
-OF_PAIR = {"PartnerLag": "Seconds"}  # the same, but only with a partner
+OF_PAIR: dict[str, StandardUnitType] = {"PartnerLag": "Seconds"}  # the same, but only with a partner
 # With the dimensions Cluster and Node.
-OF_NODE = {
+OF_NODE: dict[str, StandardUnitType] = {
     "ActiveSessions": "Count",
     "Connections": "Count",
     "ReplayLag": "Seconds",
     "DataVolumeUsed": "Percent",
     "LogDelay": "Seconds",
 }
-UNITS: dict[str, StandardUnitType] = OF_CLUSTER | OF_PAIR | OF_NODE
+UNITS = OF_CLUSTER | OF_PAIR | OF_NODE
 LOGS = {
     "postgresql": ("primacy-postgresql.service",),
     "agent": ("failover-agent.service",),
