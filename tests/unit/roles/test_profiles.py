@@ -114,6 +114,17 @@ def test_credentials_that_need_no_code_work(laptop: Laptop, selected: dict[str, 
     assert (done.returncode, done.stdout) == (0, "[]"), done.stderr
 
 
+def test_a_command_without_a_terminal_gives_the_same_remedy(laptop: Laptop) -> None:
+    laptop.selected = {"AWS_PROFILE": "admin"}
+    argv = [Path(sys.executable).with_name("primacy"), "list", "--region", "eu-central-1"]
+
+    done = subprocess.run(
+        argv, env=laptop.environment(), input="", capture_output=True, text=True, start_new_session=True
+    )
+
+    assert (done.returncode, "ProfileNeedsMfa" in done.stderr, "Traceback" in done.stderr) == (1, True, False)
+
+
 @pytest.mark.playbook
 def test_a_playbook_names_the_profile_and_does_not_advise_to_skip_the_lock(laptop: Laptop) -> None:
     laptop.selected = {"AWS_PROFILE": "admin"}
