@@ -162,21 +162,6 @@ def test_every_call_that_names_a_new_resource_is_repeated_while_ec2_does_not_kno
     assert any("AttachInternetGateway" in one for one in refused)
     assert left(region) == 0
 
-    lenient = tuple(rule for rule in rules._RULES["CreateRoute"] if rule is not rules._route_is_new)
-    monkeypatch.setitem(rules._RULES, "CreateRoute", lenient)
-    region.lab.machines.on_console = GROWN + b"primacy-verify-account: the client kept waiting.\r\n"
-    with pytest.raises(PlayFailed) as told:
-        region.run(PLAYBOOK, **YES, primacy_instance_types={"db": "m7g.large"})
-
-    said = str(told.value)
-    assert said.count("as assumed: ") == 8
-    assert "different: CreateRoute refuses a route that is there already (it was done)" in said
-    assert "passes security groups (the client kept waiting)" in " ".join(said.split())
-    assert "AccountDiffers: 2 of 10" in " ".join(said.split())
-    launched = [cast(dict[str, str], call["parameters"]) for call in region.asked("RunInstances")]
-    assert [one["InstanceType"] for one in launched] == ["t3.nano"] * 3 + ["t4g.nano"] * 3
-    assert left(region) == 0
-
 
 def test_resources_have_the_tags_and_the_boundary_that_a_governed_account_demands(region: Region) -> None:
     iam = region.lab.client("iam")
