@@ -5,7 +5,7 @@
     step        added to the request, for a program that has steps
     timeout_s   the time limit, by default two hours
 
-Returns the program's `result`, and `changed` if that has a true `changed`; or fails with its error as `msg`.
+Returns the program's `result`, with the `changed` and `diff` that it has; or fails with its error as `msg`.
 Its warnings are shown. Check mode skips the task, unless it has `check_mode: false`.
 """
 
@@ -58,7 +58,8 @@ class ActionModule(ActionBase):
         error = _without_warnings(process.stderr)
         if process.returncode == 0:
             result = json.loads(process.stdout)
-            return {"changed": isinstance(result, dict) and bool(result.get("changed")), "result": result}
+            fields = result if isinstance(result, dict) else {}
+            return {"changed": bool(fields.get("changed")), "result": result, "diff": fields.get("diff", [])}
         if process.returncode == 1 and error and "Traceback (most recent call last)" not in error:
             return {"failed": True, "msg": error}
         reason = error.rpartition("\n")[2] or f"exit status {process.returncode}"

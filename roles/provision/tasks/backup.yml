@@ -12,8 +12,10 @@
       cluster: "{{ provision_cluster | string }}"
       bucket: "{{ provision_backup_bucket_name }}"
       kms_key: "{{ provision_backup_kms_key }}"
+      check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
-  when: provision_backup_bucket == 'create' and not ansible_check_mode
+  check_mode: false
+  when: provision_backup_bucket == 'create'
 
 - name: Allow the nodes to read and write backups, but not to delete them permanently
   amazon.aws.iam_policy:
@@ -25,4 +27,4 @@
 
 - name: Enable or disable the copy in a second region
   ansible.builtin.include_tasks: backup_copy.yml
-  when: provision_backup_bucket == 'create' and not ansible_check_mode
+  when: provision_backup_bucket == 'create'

@@ -11,12 +11,7 @@
       secrets_dir: "{{ provision_secrets_dir | expanduser | realpath }}"
       side: "{{ provision__side }}"
       args: "{{ provision__balancer[1:] | map('string') | list }}"
+      check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision__balanced
-  when: not ansible_check_mode
-
-- name: Report what a real run would do with the load balancer
-  ansible.builtin.debug:
-    msg: A real run would {{ provision__balancer[0] }} the {{ provision__side }} load balancer.
-  changed_when: true
-  when: ansible_check_mode and provision__balancer[0] == ('delete' if provision__side in primacy_recorded_balancers else 'create')
+  check_mode: false

@@ -9,5 +9,7 @@
       cluster: "{{ provision_cluster | string }}"
       vpc_id: "{{ provision_vpc.vpc.id }}"
       subnets: "{{ provision_connect_subnets | map('extract', provision_subnet_ids) | list }}"
+      check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision_connect
+  check_mode: false

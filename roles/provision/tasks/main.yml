@@ -16,7 +16,7 @@
 
 - name: Start to create the Instance Connect Endpoint
   ansible.builtin.include_tasks: connect_endpoint.yml
-  when: provision_connect_endpoint | bool and not ansible_check_mode
+  when: provision_connect_endpoint | bool
   vars:
     primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
 
@@ -90,3 +90,4 @@
   ansible.builtin.include_tasks: await_connect_endpoint.yml
   loop: "{{ provision_connect.result.awaited | default([]) }}"
   loop_control: {loop_var: provision_awaited}
+  when: not ansible_check_mode

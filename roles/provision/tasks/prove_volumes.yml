@@ -6,6 +6,7 @@
       region: "{{ provision_region }}"
       instance_ids: "{{ provision_standing.instances | map(attribute='instance_id') }}"
   register: provision_volumes
+  check_mode: false
   # EC2 lists a new volume as attached only after a delay.
   until: >-
     provision_standing.instances | map(attribute='instance_id')

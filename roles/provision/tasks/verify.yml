@@ -33,7 +33,6 @@
 
 - name: Verify that every volume is encrypted
   ansible.builtin.include_tasks: prove_volumes.yml
-  when: not ansible_check_mode
 
 - name: Check that every instance requires IMDSv2 with a hop limit of 1
   ansible.builtin.assert:

@@ -70,6 +70,14 @@ def session(region: str | None) -> Session:
     return boto3.session.Session(region_name=region)
 
 
+def default_session() -> Session:
+    """Return the session from which `client` builds its clients."""
+    if boto3.DEFAULT_SESSION is None:
+        boto3.setup_default_session()
+    assert boto3.DEFAULT_SESSION is not None, "set up above"
+    return boto3.DEFAULT_SESSION
+
+
 @by_service
 def client(service: str, region: str, config: Config = PATIENT) -> object:
     mfa.refuse_prompt()

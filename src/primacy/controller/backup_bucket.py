@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import DENIED, unless
 from primacy.controller.ownership.guard import complete_tags, refuse_foreign
 
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
 ENDED_AFTER_DAYS = 7
 UNTIL_VISIBLE: WaiterConfigTypeDef = {"Delay": 1, "MaxAttempts": 60}
+RESET = "if that is not intended, run `aws s3api delete-{}` for the bucket, and then site.yml."
 IF_UNTAGGED = "If an interrupted run of this cluster created it, add the tag primacy:cluster yourself."
 RULE: LifecycleRuleTypeDef = {
     "ID": "primacy",
@@ -95,33 +97,81 @@ def _create(s3: S3Client, region: str, bucket: str, owner: Owner) -> None:
         created.add_tags(owner.tags())
 
 
-def settle(s3: S3Client, region: str, bucket: str, owner: Owner, kms_key: str) -> Iterator[str]:
-    """Apply and yield each change. Versioning comes last, so it marks a complete bucket. Raises Taken."""
+def settle(
+    s3: S3Client, region: str, bucket: str, owner: Owner, kms_key: str, *, check: bool = False
+) -> Iterator[str]:
+    """Apply and yield each change. With `check`, only yield it. Raises Taken."""
     refuse_foreign(owner, existing := find(s3, bucket))
     if existing is None:
+        diff.creation(f"bucket {bucket}", f"present in {region}")
+        if check:
+            yield "bucket"
+            return
         _create(s3, region, bucket, owner)
         yield "bucket"
-    elif complete_tags(existing, owner):
-        yield "tags"
-    if not unless_missing(lambda: s3.get_public_access_block(Bucket=bucket)):
-        s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=PRIVATE)
-        yield "public access"
-    if not unless_missing(lambda: s3.get_bucket_policy(Bucket=bucket)):
-        s3.put_bucket_policy(Bucket=bucket, Policy=tls_only(bucket))
-        yield "policy"
+    elif missing := existing.missing_tags(owner):
+        diff.change(f"bucket {bucket}", "tags", {key: existing.tags.get(key) for key in missing}, missing)
+        if check or complete_tags(existing, owner):
+            yield "tags"
+
+    for name, make in _missing_settings(s3, bucket, kms_key):
+        if not check:
+            make()
+        yield name
+
+
+def _missing_settings(s3: S3Client, bucket: str, kms_key: str) -> Iterator[tuple[str, Callable[[], object]]]:
+    """Versioning comes last, so it marks a complete bucket."""
+    name = f"bucket {bucket}"
+    block = unless_missing(lambda: s3.get_public_access_block(Bucket=bucket))
+    if not block:
+        diff.change(name, "public access", "not blocked", "blocked")
+        put_block = partial(s3.put_public_access_block, Bucket=bucket, PublicAccessBlockConfiguration=PRIVATE)
+        yield "public access", put_block
+    elif allowed := [key for key in PRIVATE if not block["PublicAccessBlockConfiguration"].get(key)]:
+        diff.drift(
+            name, "public access block", f"without {', '.join(allowed)}", RESET.format("public-access-block")
+        )
+
+    policy = unless_missing(lambda: s3.get_bucket_policy(Bucket=bucket))
+    if not policy:
+        diff.change(name, "policy", None, "TLS only")
+        yield "policy", partial(s3.put_bucket_policy, Bucket=bucket, Policy=tls_only(bucket))
+    elif json.loads(policy["Policy"]) != json.loads(tls_only(bucket)):
+        diff.drift(name, "policy", "edited", RESET.format("bucket-policy"))
+
     wanted = encryption(kms_key)
     found = unless_missing(lambda: s3.get_bucket_encryption(Bucket=bucket))
     rules = found["ServerSideEncryptionConfiguration"]["Rules"] if found else []
     how: Final = "ApplyServerSideEncryptionByDefault"
     if not rules or (kms_key and rules[0][how] != wanted[how]):
-        s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [wanted]})
-        yield "encryption"
-    if not unless_missing(lambda: s3.get_bucket_lifecycle_configuration(Bucket=bucket)):
-        s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [RULE]})
-        yield "lifecycle"
-    if s3.get_bucket_versioning(Bucket=bucket).get("Status") != "Enabled":
-        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
-        yield "versions"
+        diff.change(name, "encryption", rules[0][how] if rules else {}, wanted[how])
+        yield (
+            "encryption",
+            lambda: s3.put_bucket_encryption(
+                Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [wanted]}
+            ),
+        )
+
+    lifecycle = unless_missing(lambda: s3.get_bucket_lifecycle_configuration(Bucket=bucket))
+    if not lifecycle:
+        diff.change(name, "lifecycle rule", None, f"old versions expire after {ENDED_AFTER_DAYS} days")
+        yield (
+            "lifecycle",
+            lambda: s3.put_bucket_lifecycle_configuration(
+                Bucket=bucket, LifecycleConfiguration={"Rules": [RULE]}
+            ),
+        )
+    for rule in lifecycle["Rules"] if lifecycle else ():
+        if rule.get("ID") != RULE["ID"]:
+            diff.drift(name, "lifecycle rule", rule.get("ID", "unnamed"), RESET.format("bucket-lifecycle"))
+
+    if (status := s3.get_bucket_versioning(Bucket=bucket).get("Status")) != "Enabled":
+        diff.change(name, "versioning", status, "Enabled")
+        yield (
+            "versions",
+            lambda: s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"}),
+        )
 
 
 def unless_missing(call: Callable[[], T]) -> T | None:
@@ -134,9 +184,9 @@ def unless_missing(call: Callable[[], T]) -> T | None:
         return None
 
 
-def main(region: str, bucket: str, cluster: str, kms_key: str) -> dict[str, object]:
+def main(region: str, bucket: str, cluster: str, kms_key: str, check: bool = False) -> dict[str, object]:
     owner = Owner.from_environment(cluster, region)
-    return {"changed": list(settle(aws.client("s3", region), region, bucket, owner, kms_key))}
+    return {"changed": list(settle(aws.client("s3", region), region, bucket, owner, kms_key, check=check))}
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import CLUSTER, REGION, Owner, Resource
-from primacy.controller import aws, backup_bucket, backup_role, program
+from primacy.controller import aws, backup_bucket, backup_role, diff, program
 from primacy.controller.aws import DENIED, Client, unless
 from primacy.controller.backup_bucket import settle, unless_missing
 from primacy.controller.ownership.guard import complete_tags, is_foreign, refuse_foreign
@@ -106,8 +106,10 @@ def excusing_outage(client: Client, bucket: str, region: str) -> Iterator[list[s
         excused.append(f"The copy of the backups in {region} was not checked: {error}")
 
 
-def replicate(client: Client, owner: Owner, bucket: str, copy: Mapping[str, str]) -> Iterator[str]:
-    """Apply and yield each change. Raises Taken."""
+def replicate(
+    client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], *, check: bool = False
+) -> Iterator[str]:
+    """Apply and yield each change. With `check`, only yield it. Raises Taken."""
     s3, is_wanted = client("s3"), bool(copy.get("region"))
     refuse_foreign(owner, backup_bucket.find(s3, bucket))
     before = _replication(s3, bucket, is_needed=is_wanted)
@@ -119,9 +121,14 @@ def replicate(client: Client, owner: Owner, bucket: str, copy: Mapping[str, str]
             "remove them; or remove that rule and leave primacy_backup_copy_region empty.",
         )
     if is_wanted:
-        yield from _start(client, owner, bucket, copy, before)
+        yield from _start(client, owner, bucket, copy, before, check=check)
     elif own:
         name = _destination(own)[0]
+        diff.change(f"bucket {bucket}", "copied to", name, None)
+        diff.deletion(f"IAM role {before['Role'].rpartition('/')[2]}")
+        if check:
+            yield "replication ended"
+            return
         if found := unless_missing(lambda: s3.head_bucket(Bucket=name)):
             other = client("s3", found["ResponseMetadata"]["HTTPHeaders"]["x-amz-bucket-region"])
             if not is_foreign(kept := backup_bucket.find(other, name), owner):
@@ -139,11 +146,13 @@ def _start(
     bucket: str,
     copy: Mapping[str, str],
     before: ReplicationConfigurationOutputTypeDef,
+    *,
+    check: bool,
 ) -> Iterator[str]:
     s3, other, iam = client("s3"), client("s3", copy["region"]), client("iam")
     name, found = find_copy(client, owner, bucket, copy["region"])
     copy, role = {**copy, "bucket": name}, backup_role.name_of(copy["iam_prefix"])
-    refuse_foreign(owner, found, backup_role.find(iam, role))
+    refuse_foreign(owner, found, found_role := backup_role.find(iam, role))
     wanted = rule_for(copy)
     is_new = [_destination(rule) for rule in before.get("Rules", ())] != [_destination(wanted)]
     if is_new and _system(other, name, owner) not in ([], _system(s3, bucket, owner)):
@@ -153,17 +162,29 @@ def _start(
             f"the bucket {name} has the backups of an earlier cluster of this name.",
             "if they are no longer needed, delete its backup/ and archive/.",
         )
-    yield from settle(other, copy["region"], name, owner, copy["kms_key"])
+    if is_new:
+        old_name, old_key = _destination(before["Rules"][0]) if before["Rules"] else ("", "")
+        diff.change(f"bucket {bucket}", "copied to", old_name or None, name)
+        diff.change(f"bucket {bucket}", "key of the copies", old_key or None, copy["kms_key"] or None)
+    yield from settle(other, copy["region"], name, owner, copy["kms_key"], check=check)
     source = {"bucket": bucket, "region": owner.region, "kms_key": copy["source_kms_key"]}
-    yield from backup_role.settle(iam, owner, copy, backup_role.policy_for(source, copy))
+    yield from backup_role.settle(iam, owner, copy, backup_role.policy_for(source, copy), check=check)
+    if check and (is_new or not found or not found_role):
+        yield from ["replication"] * is_new
+        return
+
     arn = iam.get_role(RoleName=role)["Role"]["Arn"]
     if is_new or before["Role"] != arn:
+        diff.change(f"bucket {bucket}", "replication role", before["Role"] or None, arn)
+        if check:
+            yield "replication"
+            return
         if (former := (before["Role"] or arn).rpartition("/")[2]) != role:
             yield from backup_role.delete(iam, owner, former)
         s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": arn, "Rules": [wanted]})
         is_new = True
         yield "replication"
-    yield from _catch_up(s3, bucket, other, name, timedelta() if is_new else REPLICATED_WITHIN)
+    yield from _catch_up(s3, bucket, other, name, timedelta() if is_new else REPLICATED_WITHIN, check=check)
 
 
 def _system(s3: S3Client, bucket: str, owner: Owner) -> list[bytes]:
@@ -186,7 +207,9 @@ def _destination(rule: ReplicationRuleOutputTypeDef) -> tuple[str, str]:
     return rule["Destination"]["Bucket"].rpartition(":")[2], key
 
 
-def _catch_up(s3: S3Client, bucket: str, other: S3Client, copy: str, older_than: timedelta) -> Iterator[str]:
+def _catch_up(
+    s3: S3Client, bucket: str, other: S3Client, copy: str, older_than: timedelta, *, check: bool = False
+) -> Iterator[str]:
     """Copy the missing objects. Backup catalogs come last, so that they never list a missing file."""
     have, before = _objects(other, copy), datetime.now(UTC) - older_than
     missing = [
@@ -202,9 +225,10 @@ def _catch_up(s3: S3Client, bucket: str, other: S3Client, copy: str, older_than:
 
     lists = {key for key in missing if key.endswith((".info", ".info.copy", "/snapshot.json"))}
     with ThreadPoolExecutor(8) as pool:
-        for keys in (set(missing) - lists, lists):
+        for keys in () if check else (set(missing) - lists, lists):
             list(pool.map(copy_one, keys))
     if missing:
+        diff.change(f"bucket {copy}", "missing objects", len(missing), 0)
         yield f"{len(missing)} objects"
 
 
@@ -213,11 +237,14 @@ def _objects(s3: S3Client, bucket: str) -> dict[str, datetime]:
     return {found["Key"]: found["LastModified"] for page in pages for found in page.get("Contents", ())}
 
 
-def main(region: str, bucket: str, cluster: str, copy: Mapping[str, str]) -> dict[str, object]:
+def main(
+    region: str, bucket: str, cluster: str, copy: Mapping[str, str], check: bool = False
+) -> dict[str, object]:
+    owner = Owner.from_environment(cluster, region)
     client = aws.clients(aws.session(region))
     changed: list[str] = []
     with excusing_outage(client, bucket, copy.get("region", "")) as notes:
-        changed.extend(replicate(client, Owner.from_environment(cluster, region), bucket, copy))
+        changed.extend(replicate(client, owner, bucket, copy, check=check))
     return {"changed": changed, "notes": notes}
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from primacy.common.ownership import REGION, Owner, Resource, tag_list, tags_from
+from primacy.controller import diff
 from primacy.controller.aws import unless
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 
@@ -41,11 +42,17 @@ def find(iam: IAMClient, name: str) -> Resource | None:
     )
 
 
-def settle(iam: IAMClient, owner: Owner, copy: Mapping[str, str], wanted: dict[str, Any]) -> Iterator[str]:
+def settle(
+    iam: IAMClient, owner: Owner, copy: Mapping[str, str], wanted: dict[str, Any], *, check: bool = False
+) -> Iterator[str]:
     """Apply and yield each change. An existing role keeps its path, which IAM cannot change. Raises Taken."""
     name, boundary = name_of(copy["iam_prefix"]), copy["iam_boundary"]
     refuse_foreign(owner, found := find(iam, name))
     if found is None:
+        diff.creation(f"IAM role {name}")
+        if check:
+            yield "role"
+            return
         request: CreateRoleRequestTypeDef = {
             "RoleName": name,
             "Path": copy["iam_path"],
@@ -61,10 +68,16 @@ def settle(iam: IAMClient, owner: Owner, copy: Mapping[str, str], wanted: dict[s
     elif boundary:
         has = iam.get_role(RoleName=name)["Role"].get("PermissionsBoundary", {})
         if has.get("PermissionsBoundaryArn") != boundary:
-            iam.put_role_permissions_boundary(RoleName=name, PermissionsBoundary=boundary)
+            diff.change(
+                f"IAM role {name}", "permissions boundary", has.get("PermissionsBoundaryArn"), boundary
+            )
+            if not check:
+                iam.put_role_permissions_boundary(RoleName=name, PermissionsBoundary=boundary)
             yield "boundary"
-    if _policy(iam, name) != wanted:
-        iam.put_role_policy(RoleName=name, PolicyName=POLICY, PolicyDocument=json.dumps(wanted))
+    if (present := _policy(iam, name)) != wanted:
+        diff.change(f"IAM role {name}", f"policy {POLICY}", present, wanted)
+        if not check:
+            iam.put_role_policy(RoleName=name, PolicyName=POLICY, PolicyDocument=json.dumps(wanted))
         yield "role's policy"
 
 

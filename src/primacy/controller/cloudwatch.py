@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Resource, Standing, tag_list, tags_from
 from primacy.common.wait import poll
-from primacy.controller import aws, program, released_policy
+from primacy.controller import aws, diff, program, released_policy
 from primacy.controller.aws import items, unless
 from primacy.controller.cloudwatch_layout import (
     ALARMS,
@@ -86,9 +86,13 @@ class CloudWatch:
         found, days = self._found_groups(), self._request.retention_days
         refuse_foreign(self._owner, *map(self._group, found.values()))
         for group in self._groups:
+            if group not in found:
+                diff.creation(f"log group {group}")
             if group not in found and self._changes(f"create {group}"):
                 self._logs.create_log_group(logGroupName=group, tags=self._owner.tags())
             kept_days = found.get(group, {}).get("retentionInDays")
+            if kept_days != days:
+                diff.change(f"log group {group}", "retention in days", kept_days, days)
             if kept_days != days and self._changes(f"keep {group} for {days} days"):
                 self._logs.put_retention_policy(logGroupName=group, retentionInDays=days)
 
@@ -106,11 +110,18 @@ class CloudWatch:
         for alarm in alarms(request.cluster, request.topic):
             existing: Mapping[str, object] = found.get(alarm["AlarmName"], {})
             differs = any(existing.get(key) != value for key, value in alarm.items())
+            if differs:
+                before = {key: existing.get(key) for key in alarm} if existing else None
+                diff.change(f"alarm {alarm['AlarmName']}", "settings", before, alarm)
             if differs and self._changes(f"put {alarm['AlarmName']}"):
                 alarm["Tags"] = tags
                 self._cloudwatch.put_metric_alarm(**alarm)
         arns = [alarm["AlarmArn"] for _, alarm in sorted(self._found_alarms().items())]
         body = dashboard(request.cluster, request.region, sorted(request.nodes), arns, request.has_partner)
+        if board != body:
+            diff.change(
+                f"dashboard {self._dashboard}", "state", "outdated" if board else diff.ABSENT, "current"
+            )
         if board != body and self._changes(f"put {self._dashboard}"):
             parameters: PutDashboardInputTypeDef = {
                 "DashboardName": self._dashboard,

@@ -14,7 +14,7 @@ from botocore.exceptions import ClientError
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner
 from primacy.common.wait import poll
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import code_of, items, once_visible, unless, where
 from primacy.controller.network.vpc import CONNECT, GROUP, Part, Vpc, listed, tagged
 
@@ -43,13 +43,18 @@ def id_of(endpoint: Ec2InstanceConnectEndpointTypeDef) -> str:
     return str(endpoint["InstanceConnectEndpointId"])
 
 
-def create(ec2: EC2Client, owner: Owner, vpc_id: str, *subnets: str) -> dict[str, object]:
+def create(
+    ec2: EC2Client, owner: Owner, vpc_id: str, *subnets: str, check: bool = False
+) -> dict[str, object]:
     """Start to create an endpoint, unless the VPC has one. One of ours that failed is replaced."""
     found = endpoints(ec2, vpc_id)
     if any(one["State"] in USABLE for one in found):
         return {"changed": False, "awaited": []}
     if coming := [id_of(one) for one in found if one["State"] == CREATING]:
         return {"changed": False, "awaited": coming}
+    diff.creation(f"Instance Connect Endpoint {owner.cluster}-connect")
+    if check:
+        return {"changed": True, "awaited": []}
     for one in found:
         if one["State"] != DELETING and is_ours(one, owner):
             ec2.delete_instance_connect_endpoint(InstanceConnectEndpointId=id_of(one))
@@ -150,7 +155,7 @@ def main(step: str, region: str, **request: Any) -> object:
     if step == "state":
         return " ".join(state(ec2, request["id"])).strip()
     owner = Owner.from_environment(request["cluster"], region)
-    return create(ec2, owner, request["vpc_id"], *request["subnets"])
+    return create(ec2, owner, request["vpc_id"], *request["subnets"], check=request.get("check", False))
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 from primacy.common.errors import Failure
 from primacy.common.ownership import tag_list, tag_of
 from primacy.common.wait import poll
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import where
 from primacy.controller.read_cluster import DATA_DEVICE
 
@@ -59,10 +59,15 @@ def apply(ec2: EC2Client, request: Request) -> dict[str, object]:
             if missing := tag_list(
                 {key: value for key, value in tags.items() if tag_of(volume, key) != value}
             ):
+                diff.change(
+                    f"volume {name}", "tags", {key: tag_of(volume, key) or None for key in tags}, tags
+                )
                 changed.append(f"{name}: tags")
                 if not request.check_mode:
                     ec2.create_tags(Resources=[volume_id], Tags=missing)
             if differing:
+                for key, value in differing.items():
+                    diff.change(f"volume {name}", key, volume.get(key), value)
                 changed.append(f"{name}: {differing}")
                 if not request.check_mode:
                     ec2.modify_volume(**modification)  # one request: EBS allows four a day

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Standing, tag_list, tags_from
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import items, once_visible, unless
 from primacy.controller.ownership import attached
 from primacy.controller.ownership.iam import REMEDY, find_profile, find_role, inline_policy
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from mypy_boto3_iam.type_defs import CreateRoleRequestTypeDef, InstanceProfileTypeDef, RoleTypeDef
 
 ATTACHED = "primacy:policies"
+FROM_TASKS = ("backup", "volume-keys")  # inline policies that roles/provision writes itself
 Change = tuple[str, Callable[[], object]]
 Document = Mapping[str, Any]
 
@@ -65,19 +66,45 @@ def _needed(iam: IAMClient, owner: Owner, request: Request, name: str) -> Iterat
         }
         if request.boundary:
             new["PermissionsBoundary"] = request.boundary
+        diff.creation(f"IAM role {name}")
         yield f"{name}: role", lambda: iam.create_role(**new)
     elif _plain(role["AssumeRolePolicyDocument"]) != _plain(request.trust):
+        diff.change(f"IAM role {name}", "trust policy", role["AssumeRolePolicyDocument"], request.trust)
         yield f"{name}: trust", partial(iam.update_assume_role_policy, RoleName=name, PolicyDocument=trust)
     yield from _inline(iam, name, request.roles[name]["inline"], exists=bool(role))
+    if role and request.check_mode:
+        _report_other_policies(iam, request, name, role)
     yield from _governed(iam, request, name, role)
     if not profile:
+        diff.creation(f"instance profile {name}")
         yield (
             f"{name}: profile",
             partial(iam.create_instance_profile, InstanceProfileName=name, Path=request.path, Tags=tags),
         )
     if not profile or not profile.get("Roles"):
+        diff.change(f"instance profile {name}", "role", None, name)
         add = partial(iam.add_role_to_instance_profile, InstanceProfileName=name, RoleName=name)
         yield f"{name}: role in profile", add
+
+
+def _report_other_policies(iam: IAMClient, request: Request, name: str, role: RoleTypeDef) -> None:
+    """A controller that may not list them reports none."""
+    present = unless(lambda: _attached_policies(iam, name), *aws.DENIED) or []
+    plan = attached.plan(request.policies, present, tags_from(role.get("Tags")).get(ATTACHED, ""))
+    for arn in sorted(set(present).difference(request.policies, plan.detach)):
+        remedy = "add it to primacy_iam_policies, or detach it."
+        diff.drift(f"IAM role {name}", "attached policy", arn, remedy)
+
+    pages = iam.get_paginator("list_role_policies").paginate(RoleName=name)
+    inline = unless(lambda: items(pages, lambda page: page.get("PolicyNames")), *aws.DENIED) or []
+    for policy in sorted(set(inline).difference(request.roles[name]["inline"], FROM_TASKS)):
+        remedy = "delete it, and name a managed policy in primacy_iam_policies if the nodes need it."
+        diff.drift(f"IAM role {name}", "inline policy", policy, remedy)
+
+
+def _attached_policies(iam: IAMClient, name: str) -> list[str]:
+    pages = iam.get_paginator("list_attached_role_policies").paginate(RoleName=name)
+    return [one["PolicyArn"] for one in items(pages, lambda page: page.get("AttachedPolicies"))]
 
 
 def _unneeded(iam: IAMClient, owner: Owner, request: Request, name: str) -> Iterator[Change]:
@@ -107,6 +134,7 @@ def _inline(iam: IAMClient, role: str, wanted: Mapping[str, Document], *, exists
     for name in sorted(wanted, key=lambda name: len(_plain(wanted[name])) - len(_plain(has[name]))):
         if _plain(wanted[name]) == _plain(has[name]):
             continue
+        diff.change(f"IAM role {role}", f"policy {name}", has[name] or None, wanted[name] or None)
         if wanted[name]:
             put = partial(
                 iam.put_role_policy, RoleName=role, PolicyName=name, PolicyDocument=json.dumps(wanted[name])
@@ -124,13 +152,13 @@ def _governed(iam: IAMClient, request: Request, name: str, role: RoleTypeDef | N
     boundary = role.get("PermissionsBoundary", {}).get("PermissionsBoundaryArn") if role else None
     if role and request.boundary not in ("", boundary):
         put = partial(iam.put_role_permissions_boundary, RoleName=name, PermissionsBoundary=request.boundary)
+        diff.change(f"IAM role {name}", "permissions boundary", boundary, request.boundary)
         yield f"{name}: boundary", put
     record = tags_from(role.get("Tags")).get(ATTACHED, "") if role else ""
-    present = []
-    if role and (request.policies or record):
-        pages = iam.get_paginator("list_attached_role_policies").paginate(RoleName=name)
-        present = [one["PolicyArn"] for one in items(pages, lambda page: page.get("AttachedPolicies"))]
+    present = _attached_policies(iam, name) if role and (request.policies or record) else []
     plan = attached.plan(request.policies, present, record)
+    if plan.detach or plan.attach:
+        diff.change(f"IAM role {name}", "attached policies", list(plan.detach), list(plan.attach))
     for arn in plan.detach:  # first: a role has a quota of them
         yield f"{name}: without {arn}", partial(iam.detach_role_policy, RoleName=name, PolicyArn=arn)
     if plan.after != record:

@@ -16,7 +16,7 @@ from botocore.exceptions import ClientError
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
 from primacy.common.wait import call_with_retry
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import Client, code_of, items, unless
 from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
 
@@ -119,7 +119,7 @@ def settle(client: Client, owner: Owner, name: str, template: str, *, check: boo
     table, stack = find(client, name)
     refuse_foreign(owner, table, stack)
     if check:
-        yield from ["stack"] * (table is None)
+        yield from _preview(owner, name, table, stack)
         return
     stacks = client("cloudformation")
     described = _describe_stack(stacks, name) if stack else None
@@ -150,6 +150,16 @@ def settle(client: Client, owner: Owner, name: str, template: str, *, check: boo
             yield "stack"
     if _record_user(find(client, name)[0], owner):
         yield "tags"
+
+
+def _preview(owner: Owner, name: str, table: Resource | None, stack: Resource | None) -> Iterator[str]:
+    """The stack's template is not compared, because only an update of Primacy changes it."""
+    if table is None:
+        diff.creation(f"DynamoDB table {name}")
+        yield "stack"
+    elif stack and (missing := {k: v for k, v in owner.custom_tags.items() if k not in stack.tags}):
+        diff.change(f"CloudFormation stack {stack.name}", "tags", {}, missing)
+        yield "stack"
 
 
 def _update(stacks: CloudFormationClient, wanted: UpdateStackInputTypeDef) -> bool:

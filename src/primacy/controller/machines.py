@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Standing, Tags, tag_list, tag_of, tags_from
-from primacy.controller import aws, data_volumes, program, protection, read_cluster
+from primacy.controller import aws, data_volumes, diff, program, protection, read_cluster
 from primacy.controller.aws import once_visible, where
 from primacy.controller.iam_roles import Change
 from primacy.controller.launch import METADATA, Launch, launch, profile_arn
@@ -80,6 +80,8 @@ class Machines:
                 for instance in named:
                     changed += self._make(self._differences(machine, instance))
                 if not named:
+                    detail = f"{self.request.types[machine['role']]} in {machine['az']}"
+                    diff.creation(f"instance {machine['name']}", detail)
                     changed += self._make(iter([(machine["name"], partial(self._launch, machine))]))
             except ClientError as error:
                 refused.append(f"{machine['name']}: {error}")
@@ -105,10 +107,12 @@ class Machines:
                 )
             if key["PublicKey"].split()[:2] == self.request.public_key.split()[:2]:  # the rest is a comment
                 return
+            diff.deletion(f"key pair {name}")
             yield "without the old key pair", partial(self.ec2.delete_key_pair, KeyName=name)
         tags: list[TagSpecificationTypeDef] = [
             {"ResourceType": "key-pair", "Tags": tag_list(self.owner.tags())}
         ]
+        diff.creation(f"key pair {name}")
         material = self.request.public_key.encode()
         yield (
             "key pair",
@@ -174,17 +178,25 @@ class Machines:
         name, instance_id, tags = machine["name"], instance["InstanceId"], tags_from(instance["Tags"])
         modify = partial(self.ec2.modify_instance_attribute, InstanceId=instance_id)
         if missing := {key: value for key, value in self._tags(machine).items() if tags.get(key) != value}:
+            diff.change(f"instance {name}", "tags", {key: tags.get(key) for key in missing}, missing)
             yield f"{name}: tags", partial(self._tag, instance_id, missing)
         if instance["SourceDestCheck"] != (is_checked := machine["role"] not in FORWARDING):
+            diff.change(f"instance {name}", "source/destination check", not is_checked, is_checked)
             yield f"{name}: source/destination check", partial(modify, SourceDestCheck={"Value": is_checked})
         if any(instance["MetadataOptions"].get(key) != value for key, value in METADATA.items()):
+            present = {key: instance["MetadataOptions"].get(key) for key in METADATA}
+            diff.change(f"instance {name}", "metadata options", present, METADATA)
             options = partial(self.ec2.modify_instance_metadata_options, InstanceId=instance_id, **METADATA)
             yield f"{name}: metadata options", options
+        if instance["InstanceType"] != (wanted_type := self.request.types[machine["role"]]):
+            remedy = f"the inventory has {wanted_type}. playbooks/change_instance_type.yml applies that."
+            diff.drift(f"instance {name}", "type", instance["InstanceType"], remedy)
         yield from self._groups(machine, instance)
         yield from self._association(machine, instance)
         if machine["role"] == "db":
             on, is_marked = self.request.protects_nodes, tags.get(protection.TAG) == "true"
             if on != is_marked or (on and not protection.is_on(self.ec2, instance_id)):
+                diff.change(f"instance {name}", "termination protection", not on, on)
                 yield (
                     f"{name}: termination protection",
                     partial(protection.switch, self.ec2, instance_id, on=on),
@@ -197,12 +209,16 @@ class Machines:
         present = {group["GroupId"] for group in instance["SecurityGroups"]}
         record = tag_of(instance, ATTACHED)
         plan = attached.plan(self.request.further_groups, present | {own}, record)
+        for group in sorted(present.difference([own, *self.request.further_groups, *plan.detach])):
+            remedy = "add it to primacy_security_group_ids, or remove it from the instance."
+            diff.drift(f"instance {name}", "security group", group, remedy)
         if plan.attach:
             yield f"{name}: tags", partial(self._tag, instance_id, {ATTACHED: plan.during})
         if (groups := {*present, own, *plan.attach}.difference(plan.detach)) != present:
             modify = partial(
                 self.ec2.modify_instance_attribute, InstanceId=instance_id, Groups=sorted(groups)
             )
+            diff.change(f"instance {name}", "security groups", sorted(present), sorted(groups))
             yield f"{name}: security groups", modify
         if plan.after != (plan.during if plan.attach else record):
             yield f"{name}: tags", partial(self._tag, instance_id, {ATTACHED: plan.after})
@@ -214,8 +230,14 @@ class Machines:
         before = read_cluster.prefix_of(instance, self.request.cluster)
         has_moved = before not in ("", self.request.prefix)
         if self._has_profile(machine) and (not has or (has_moved and has == self._profile(machine, before))):
+            wanted = self._profile(machine, self.request.prefix)
+            diff.change(f"instance {name}", "instance profile", has or None, wanted)
             yield f"{name}: instance profile", partial(self._associate, machine, instance)
+        elif has and has != self._profile(machine, self.request.prefix):
+            remedy = "disassociate it, and run site.yml. Put further permissions into primacy_iam_policies."
+            diff.drift(f"instance {name}", "instance profile", has, remedy)
         if has_moved:
+            diff.change(f"instance {name}", "IAM prefix", before, self.request.prefix)
             yield f"{name}: tags", partial(self._tag, instance_id, {read_cluster.PREFIX: self.request.prefix})
 
     def _associate(self, machine: Machine, instance: InstanceTypeDef) -> None:

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable
 
 from primacy.common.errors import Failure
+from primacy.controller import diff
 
 WARNING = "[WARNING]: "  # plugins/action/controller.py shows the lines that begin with it
 
@@ -32,7 +33,8 @@ def run(main: Callable[..., object]) -> None:
     gc.freeze()
     gc.set_threshold(100_000)
     try:
-        json.dump(main(**json.load(sys.stdin)), sys.stdout)
+        result = main(**json.load(sys.stdin))
+        json.dump(result | diff.take() if isinstance(result, dict) else result, sys.stdout)
     except (Failure, ExceptionGroup) as error:
         failures = getattr(error, "exceptions", [error])
         sys.exit("\n".join([*map(str, failures), *getattr(error, "__notes__", ())]))

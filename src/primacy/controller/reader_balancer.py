@@ -8,16 +8,16 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, ParamSpec, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Literal, ParamSpec, TypedDict, TypeVar, cast
 
 from primacy.common.errors import Failure
 from primacy.common.files import write_durably
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.common.wait import poll
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import unless, where
 from primacy.controller.ownership.guard import is_foreign, is_ours, objection
 
@@ -145,11 +145,15 @@ class Balancer:
         cluster: str,
         secrets_dir: Path,
         side: str = "reader",
+        *,
+        check: bool = False,
     ) -> None:
+        self._only_checks = check
         self._elb, self._ec2, self._name = elb, ec2, name_of(cluster, side)
         self._side, self._policy = side, POLICIES[side]
         self._owner = Owner.from_environment(cluster, elb.meta.region_name)
         self._record = secrets_dir / f"{side}-balancer"
+        self._label = f"load balancer {self._name}"
         self.changed: list[str] = []
 
     def create(self, vpc_id: str, port: str, check_port: str, *subnets: str) -> None:
@@ -158,7 +162,12 @@ class Balancer:
         tags = tag_list(self._owner.tags())
         group = self._group()
         balancer = self._balancer()
-        if not self._record.exists():
+        if group is None or balancer is None:
+            diff.creation(self._label)
+            if self._only_checks:
+                self.changed.append("create_load_balancer")
+                return
+        if not self._record.exists() and not self._only_checks:
             write_durably(self._record, b"")
 
         check = health_check(self._policy, check_port)
@@ -177,6 +186,7 @@ class Balancer:
             )["TargetGroups"][0]
         group_arn = group["TargetGroupArn"]
         if any(group.get(key) != value for key, value in check.items()):
+            diff.change(self._label, "health check", {key: group.get(key) for key in check}, check)
             self._change(elb.modify_target_group, TargetGroupArn=group_arn, **check)
         self._set_group_attributes(group_arn)
 
@@ -191,11 +201,13 @@ class Balancer:
             )["LoadBalancers"][0]
         arn = balancer["LoadBalancerArn"]
         if set(subnets) - (present := {zone["SubnetId"] for zone in balancer["AvailabilityZones"]}):
+            diff.change(self._label, "subnets", sorted(present), sorted({*subnets, *present}))
             self._change(elb.set_subnets, LoadBalancerArn=arn, Subnets=sorted({*subnets, *present}))
         self._set_balancer_attributes(arn)
 
         listeners = aws.once_visible(elb.describe_listeners, LoadBalancerArn=arn)["Listeners"]
         if all(one["Port"] != int(port) for one in listeners):
+            diff.change(self._label, "listener", None, port)
             self._change(
                 elb.create_listener,
                 LoadBalancerArn=arn,
@@ -204,13 +216,18 @@ class Balancer:
                 DefaultActions=[{"Type": "forward", "TargetGroupArn": group_arn}],
                 Tags=tags,
             )
-        if self._record.read_text() != balancer["DNSName"]:
-            write_durably(self._record, balancer["DNSName"].encode())
+        recorded = self._record.read_text() if self._record.exists() else ""
+        if recorded != balancer["DNSName"]:
+            diff.change(self._label, "recorded name", recorded or None, balancer["DNSName"])
+            if not self._only_checks:
+                write_durably(self._record, balancer["DNSName"].encode())
             self.changed.append("record")
 
     def register(self, *instances: str, needs_healthy: bool = True) -> None:
         """Make these instances the targets. A stopped one stays registered, but AWS cannot add it."""
         group = self._group()
+        if group is None and self._only_checks:
+            return  # `create` has reported it
         if group is None:
             raise Failure("BalancerMissing", f"there is no target group {self._name}.", "run site.yml.")
         self.deregister(*(self._states(group).keys() - set(instances)))
@@ -218,6 +235,7 @@ class Balancer:
         found = self._ec2.describe_instances(InstanceIds=instances, Filters=running)["Reservations"]
         new = {one["InstanceId"] for each in found for one in each["Instances"]} - self._states(group).keys()
         if new:
+            diff.change(self._label, "targets", [], sorted(new))
             self._change(self._elb.register_targets, **_targets(group, new))
 
         def awaited() -> str:
@@ -240,12 +258,20 @@ class Balancer:
     def deregister(self, *instances: str) -> None:
         group = self._group()
         if group and (leaving := self._states(group).keys() & set(instances)):
+            diff.change(self._label, "targets", sorted(leaving), [])
             self._change(self._elb.deregister_targets, **_targets(group, leaving))
 
     def delete(self) -> None:
         """Delete the balancer, and wait until its interfaces no longer block the subnets' deletion."""
         group, of_group = _look_up_group(self._elb, self._owner.cluster, self._side)
         balancer, of_balancer = _look_up_balancer(self._elb, self._owner.cluster, self._side)
+        if is_ours(of_balancer, self._owner) or is_ours(of_group, self._owner):
+            diff.deletion(self._label)
+            if self._only_checks:
+                self.changed.append("delete_load_balancer")
+        if self._only_checks:
+            return
+
         self._record.with_suffix(".verified").unlink(missing_ok=True)  # playbooks/internal/balancer.yml
         has_namesake = is_foreign(of_balancer, self._owner)
         if balancer and not has_namesake:
@@ -284,6 +310,7 @@ class Balancer:
         values = {**GROUP_ATTRIBUTES, **self._policy.attributes}
         wanted: list[TargetGroupAttributeTypeDef] = [{"Key": key, "Value": values[key]} for key in values]
         if any(one not in found["Attributes"] for one in wanted):
+            self._report_attributes(found["Attributes"], values)
             self._change(self._elb.modify_target_group_attributes, TargetGroupArn=arn, Attributes=wanted)
 
     def _set_balancer_attributes(self, arn: str) -> None:
@@ -292,13 +319,22 @@ class Balancer:
             {"Key": key, "Value": value} for key, value in BALANCER_ATTRIBUTES.items()
         ]
         if any(one not in found["Attributes"] for one in wanted):
+            self._report_attributes(found["Attributes"], BALANCER_ATTRIBUTES)
             self._change(self._elb.modify_load_balancer_attributes, LoadBalancerArn=arn, Attributes=wanted)
+
+    def _report_attributes(self, found: Iterable[Mapping[str, object]], wanted: Mapping[str, str]) -> None:
+        present = {one["Key"]: one["Value"] for one in found}
+        diff.change(self._label, "attributes", {key: present.get(key) for key in wanted}, wanted)
 
     def _change(self, call: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         self.changed.append(call.__name__)
+        if self._only_checks:
+            return cast("T", None)  # only a creation's result is used, and a check stops before that
         return aws.once_visible(call, *args, **kwargs)
 
     def _wait(self, awaited: Callable[[], str], remedy: str) -> None:
+        if self._only_checks:
+            return
         for _ in poll(PATIENCE_S, STEP_S):
             if not (why := awaited()):
                 return
@@ -316,11 +352,17 @@ def _targets(group: TargetGroupTypeDef, instances: set[str]) -> RegisterTargetsI
     " run this playbook again.",
 )
 def main(
-    step: str, region: str, cluster: str, secrets_dir: str, args: list[str], side: str = "reader"
+    step: str,
+    region: str,
+    cluster: str,
+    secrets_dir: str,
+    args: list[str],
+    side: str = "reader",
+    check: bool = False,
 ) -> dict[str, object]:
     """Call the method `step` of Balancer."""
     elb, ec2 = aws.client("elbv2", region), aws.client("ec2", region)
-    balancer = Balancer(elb, ec2, cluster, Path(secrets_dir), side)
+    balancer = Balancer(elb, ec2, cluster, Path(secrets_dir), side, check=check)
     getattr(balancer, step)(*args)
     return {"changed": balancer.changed}
 

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any
 
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.iam_roles import Change
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.inventory import events
@@ -52,8 +52,14 @@ class Topic:
         if found is None:
             name, tags = name_of(self._owner.cluster), tag_list(self._owner.tags())
             policy = {"Policy": json.dumps(self._policy())}
+            diff.creation(f"SNS topic {name}")
             yield f"create {name}", partial(self._sns.create_topic, Name=name, Attributes=policy, Tags=tags)
         present = self.subscriptions() if found else {}
+        for other in sorted(present.keys() - set(endpoints)):
+            remedy = "add it to primacy_sns_subscriptions, or run `aws sns unsubscribe`."
+            diff.drift(
+                f"SNS topic {name_of(self._owner.cluster)}", "subscription", events.shown(other), remedy
+            )
         for endpoint in dict.fromkeys(endpoints):
             if endpoint not in present:
                 subscribe = partial(
@@ -62,10 +68,14 @@ class Topic:
                     Protocol=events.protocol(endpoint),
                     Endpoint=endpoint,
                 )
+                diff.change(
+                    f"SNS topic {name_of(self._owner.cluster)}", "subscription", None, events.shown(endpoint)
+                )
                 yield f"subscribe {events.shown(endpoint)}", subscribe
 
     def removals(self) -> Iterator[Change]:
         if is_ours(self.find(), self._owner):
+            diff.deletion(f"SNS topic {name_of(self._owner.cluster)}")
             yield f"delete {self.arn}", partial(self._sns.delete_topic, TopicArn=self.arn)
 
     def subscriptions(self) -> dict[str, bool]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from primacy.common.ownership import Owner
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.ownership import keys
 
 if TYPE_CHECKING:
@@ -17,10 +17,14 @@ def settle(kms: KMSClient, owner: Owner, policy: str, *, check: bool = False) ->
     key = keys.for_volumes(owner.cluster)
     found = keys.look_up(kms, owner, key)
     if found is None:
+        diff.creation(f"KMS key {key.alias}")
         return {"changed": True, "key_arn": "" if check else keys.create(kms, owner, key, policy)["Arn"]}
     key_id = found["KeyId"]
     is_enabled = found["KeyState"] == "Enabled"
     needs_repair = not is_enabled or not kms.get_key_rotation_status(KeyId=key_id)["KeyRotationEnabled"]
+    if needs_repair:
+        state = "Enabled, not rotated" if is_enabled else found["KeyState"]
+        diff.change(f"KMS key {key.alias}", "state", state, "Enabled, rotated")
     if needs_repair and not check:
         if found["KeyState"] == "PendingDeletion":
             kms.cancel_key_deletion(KeyId=key_id)

@@ -30,6 +30,7 @@ class Account:
     def __init__(self, lab: Lab, secrets: Path) -> None:
         self.lab, self.secrets, self.record = lab, secrets, secrets / "reader-balancer"
         self.side = "reader"
+        self.only_checks = False
         self.elb, self.ec2 = lab.client("elbv2"), lab.client("ec2")
         other = self.ec2.create_subnet(
             VpcId=lab.vpc, CidrBlock="10.0.12.0/24", AvailabilityZone="eu-central-1b"
@@ -37,7 +38,7 @@ class Account:
         self.subnets = (lab.subnet, other["Subnet"]["SubnetId"])
 
     def run(self, verb: str, *words: str) -> list[str]:
-        balancer = Balancer(self.elb, self.ec2, "shop", self.secrets, self.side)
+        balancer = Balancer(self.elb, self.ec2, "shop", self.secrets, self.side, check=self.only_checks)
         getattr(balancer, verb)(*words)
         return balancer.changed
 
@@ -291,3 +292,15 @@ def test_calls_are_repeated_until_aws_knows_of_a_creation_or_deletion(
     account.run("delete")
 
     assert (early, account.leftovers()) == ({}, [])
+
+
+def test_check_mode_names_each_change_and_makes_none(account: Account) -> None:
+    node = account.node()
+
+    for step in (account.create, lambda: account.run("register", node), lambda: account.run("delete")):
+        account.only_checks = True
+        assert [bool(step()) for _ in range(2)] == [True, True]
+        account.only_checks = False
+        assert step()
+        account.only_checks = True
+        assert step() == []

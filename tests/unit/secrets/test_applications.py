@@ -44,6 +44,18 @@ def test_secret_and_parameter_have_the_shape_of_rds_and_follow_the_directory(
     assert (parameter["Type"], json.loads(parameter["Value"])) == ("SecureString", first.login("app"))
 
 
+def test_check_mode_says_whether_a_login_is_outdated_and_leaves_it(first: Controller) -> None:
+    def is_outdated() -> bool:
+        return first.step("publish", WITH_A_PARAMETER, check_mode=True)
+
+    assert is_outdated()
+    assert first.step("publish", WITH_A_PARAMETER)
+    assert not is_outdated()
+    first.write({"passwords/app": "two\n"})
+    assert is_outdated()
+    assert first.login("app")["password"] != "two"
+
+
 def test_the_policy_allows_only_the_roles_own_secret_and_parameter(lab: Lab, first: Controller) -> None:
     first.step("publish", WITH_A_PARAMETER, WITH_A_PARAMETER | {"name": "app-report"})
     node = Node(lab)

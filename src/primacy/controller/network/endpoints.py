@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from primacy.common.ownership import Owner
+from primacy.controller import diff
 from primacy.controller.aws import once_visible
 from primacy.controller.network.vpc import SUBNET, Part, Vpc, tagged
 
@@ -30,6 +31,7 @@ def gateway_changes(vpc: Vpc, owner: Owner, tables: Sequence[str]) -> Iterator[C
         missing = sorted(set(tables) - {table for one in found for table in one["RouteTableIds"]})
         ours = [one.id for one in found if one.is_from(owner)]
         if missing and ours:
+            diff.change(f"VPC endpoint {ours[0]} for {service}", "route tables", [], missing)
             add = partial(vpc.ec2.modify_vpc_endpoint, VpcEndpointId=ours[0], AddRouteTableIds=missing)
             yield service, partial(once_visible, add)
         elif missing:
@@ -60,6 +62,7 @@ def interface_changes(
             yield service, _creation(vpc, owner, service, placed)
         for ours in (one for one in found if one.is_from(owner) and one.state == "available"):
             if missing := _in_other_zones(vpc, subnets, ours["SubnetIds"]):
+                diff.change(f"VPC endpoint {ours.id} for {service}", "subnets", [], missing)
                 add = partial(vpc.ec2.modify_vpc_endpoint, VpcEndpointId=ours.id, AddSubnetIds=missing)
                 yield service, partial(once_visible, add)
 
@@ -73,6 +76,7 @@ def _in_other_zones(vpc: Vpc, wanted: Sequence[str], present: Sequence[str]) -> 
 def _creation(
     vpc: Vpc, owner: Owner, service: str, placed: CreateVpcEndpointRequestTypeDef
 ) -> Callable[[], object]:
+    diff.creation(f"VPC endpoint {owner.cluster}-{service}")
     request = placed.copy()
     request["ServiceName"] = vpc.service_name(service)
     request["TagSpecifications"] = tagged("vpc-endpoint", owner, f"{owner.cluster}-{service}")

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
-from primacy.controller import released_policy
+from primacy.controller import diff, released_policy
 from primacy.controller.aws import code_of, items, once_visible, where
 from primacy.controller.network.vpc import GROUP, Part, Vpc, contains, tagged
 
@@ -35,7 +35,8 @@ class Rule(NamedTuple):
     source: str  # a network, ITSELF, or the ID of a security group or prefix list
 
     def __str__(self) -> str:
-        return f"{self.protocol} {self.ports[0]} from {self.source}"
+        first, last = self.ports
+        return f"{self.protocol} {first if first == last else f'{first}-{last}'} from {self.source}"
 
     def covers(self, other: Rule) -> bool:
         if "/" not in self.source or "/" not in other.source:
@@ -113,6 +114,7 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
     ids, revoked, changed = {}, [], False
     for group in groups:
         planned, name = plan(vpc, owner, group, vpc.blocks()), f"{owner.cluster}-{group['name']}"
+        _report(f"security group {name}", planned)
         group_id = planned.group_id
         stale = sorted(planned.stale)
         if not check:
@@ -131,6 +133,21 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
         revoked += [f"{name}: {rule}" for rule in stale]
         ids[group["name"]] = group_id
     return {"changed": changed, "ids": ids, "revoked": revoked}
+
+
+def _report(name: str, planned: Plan) -> None:
+    if not planned.group_id:
+        diff.creation(name)
+    for rule in sorted(planned.missing):
+        diff.change(name, "inbound rule", None, str(rule))
+    for rule in sorted(planned.stale):
+        diff.change(name, "inbound rule", str(rule), None)
+    for rule, rule_id in sorted(planned.extra.items()):
+        remedy = (
+            "if no client needs it, run `aws ec2 revoke-security-group-ingress --group-id"
+            f" {planned.group_id} --security-group-rule-ids {rule_id}`."
+        )
+        diff.drift(name, "inbound rule", str(rule), remedy)
 
 
 def _change_rules(ec2: EC2Client, owner: Owner, group_id: str, planned: Plan) -> list[Rule]:

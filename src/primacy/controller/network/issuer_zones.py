@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Standing, tag_list, tags_from
 from primacy.common.wait import wait_until
-from primacy.controller import aws
+from primacy.controller import aws, diff
 from primacy.controller.aws import unless
 from primacy.controller.network.endpoints import usable
 from primacy.controller.network.vpc import Vpc
@@ -49,7 +49,9 @@ def apply(
         if name in zones and not zone:
             continue
         if check:
-            changed += [] if zone and _record(route53, zone) else [name]
+            if not zone or not _record(route53, zone):
+                diff.creation(f"alias record {name}")
+                changed.append(name)
             continue
         alias = _alias(vpc)  # first, because a zone without the record would hide the public name
         zone = (

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from primacy.common.ownership import Owner, Standing
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import Client
 from primacy.controller.ownership import iam, network, services
 from primacy.controller.ownership.guard import Taken, complete_tags
@@ -20,6 +20,9 @@ def run(client: Client, owner: Owner, request: dict[str, Any], *, tags: bool) ->
     found = [one for part, finder in FINDERS.items() for one in finder(client, owner, request[part])]
     problems = [str(Taken(one, owner)) for one in found if one.standing(owner) is Standing.FOREIGN]
     untagged = [one for one in found if one.missing_tags(owner)] if not problems else []
+    for one in untagged:
+        missing = one.missing_tags(owner)
+        diff.change(f"{one.kind} {one.name}", "tags", {key: one.tags.get(key) for key in missing}, missing)
     if tags:
         untagged = [one for one in untagged if complete_tags(one, owner)]
     return {

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import shutil
+import tempfile
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from primacy.common.errors import AgentError, Failure
 from primacy.common.ownership import Owner
-from primacy.controller import program
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import BRIEF, PATIENT, client
 from primacy.controller.ownership.guard import refuse_foreign
 from primacy.controller.partner import Refused, network, pairing, shared_secrets, witness, writer_dns
@@ -18,6 +21,8 @@ from primacy.inventory.partner import SEPARATE
 
 if TYPE_CHECKING:
     from botocore.config import Config
+
+Step = Callable[[Request, Path], dict[str, Any]]
 
 
 def record(request: Request, root: Path, *, writes: bool) -> dict[str, Any]:
@@ -107,11 +112,12 @@ def check_vpcs(request: Request, root: Path) -> dict[str, Any]:
     return {"changed": False}
 
 
-def name(request: Request, root: Path) -> dict[str, Any]:
+def name(request: Request, root: Path, zone_records: Path | None = None) -> dict[str, Any]:
     """Apply `primacy_writer_dns`. A name that is set up does without Route 53's API in us-east-1."""
     other = shared_secrets.record(shared_secrets.of_directory(root)).get("partner")
     route53, ec2 = client("route53", request["region"], BRIEF), client("ec2", request["region"])
-    zones = writer_dns.Zones(route53, ec2, _owner(request), root, other if request["partner"] else None)
+    partner = other if request["partner"] else None
+    zones = writer_dns.Zones(route53, ec2, _owner(request), zone_records or root, partner)
     vpc_ids = request.get("vpc_ids") or []
     try:
         changed = zones.apply(request["name"], request["vpc_id"], vpc_ids)
@@ -148,6 +154,25 @@ def tear_down(request: Request, root: Path) -> dict[str, Any]:
     return done | {"changed": True}
 
 
+def _preview(step: str, request: Request, root: Path) -> dict[str, Any]:
+    """Take a step as far as it only reads."""
+    if step in ("leave", "teardown"):
+        diff.deletion("pair")
+        return {"changed": True}
+
+    events = aws.default_session().events
+    found: dict[str, Any] = {}
+    subject = "peering and witness" if step == "connect" else "hosted zone of the writer's name"
+    with diff.until_first_change(subject, events) as changed, tempfile.TemporaryDirectory() as scratch:
+        if step == "connect":
+            found = connect(request, root)
+        else:
+            if (root / writer_dns.FILE).is_file():
+                shutil.copy(root / writer_dns.FILE, scratch)
+            found = name(request, root, zone_records=Path(scratch))
+    return found | {"changed": bool(changed or found["changed"])}
+
+
 def run(step: str, request: Request) -> dict[str, Any]:
     root = Path(request["directory"])
     if step in ("check", "record"):
@@ -155,8 +180,9 @@ def run(step: str, request: Request) -> dict[str, Any]:
     if step == "check-vpcs":
         return check_vpcs(request, root)
     if request["check_mode"]:
-        return {"changed": step in ("leave", "teardown")}
-    return {"connect": connect, "name": name, "leave": leave, "teardown": tear_down}[step](request, root)
+        return _preview(step, request, root)
+    steps: dict[str, Step] = {"connect": connect, "name": name, "leave": leave, "teardown": tear_down}
+    return steps[step](request, root)
 
 
 def main(step: str, **request: Any) -> dict[str, Any]:

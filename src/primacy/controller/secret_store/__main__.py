@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from primacy.common.errors import Failure
-from primacy.controller import aws, program
+from primacy.controller import aws, diff, program
 from primacy.controller.preflight import permissions
 from primacy.controller.secret_store import applications, moves
 from primacy.controller.secret_store.account import Account
@@ -29,18 +29,41 @@ def run(step: str, copy: WorkingCopy, request: dict[str, Any]) -> bool:
         moves.check_permissions(copy.account, needs[step])
     if step == "fetch":  # an edited password, or what an interrupted run left, is stored before it is used
         return copy.fetch() and not request["check_mode"] and copy.store()
-    if request["check_mode"]:
+    if request["check_mode"] and step != "publish":
         return False
     if step == "publish":
-        # An outdated copy would publish an old password over a new one.
-        copy.check_current()
         names = applications.Names(
             request.get("iam_prefix") or copy.account.cluster, request.get("iam_path") or "/"
         )
+        if request["check_mode"]:
+            return _preview_publishing(copy, roles, _server(request), names)
+        # An outdated copy would publish an old password over a new one.
+        copy.check_current()
         return bool(applications.publish(copy.account, copy.root, roles, _server(request), names))
     if step == "move-out":
         return moves.move_out(copy, roles)
     return {"store": WorkingCopy.store, "move-in": moves.move_in, "delete": moves.delete}[step](copy)
+
+
+def _preview_publishing(
+    copy: WorkingCopy, roles: list[applications.Role], server: applications.Server, names: applications.Names
+) -> bool:
+    """Return True if a login would change."""
+    client = copy.account.client
+    hooks = [
+        one.meta.events for one in (client("secretsmanager"), client("ssm"), client("iam"), client("kms"))
+    ]
+    outdated = []
+    for role in roles:
+        name = f"published login of {role.name}"
+        if not (copy.root / "passwords" / role.password_file).is_file():  # check mode has generated none
+            diff.creation(name)
+            outdated.append(name)
+            continue
+        with diff.until_first_change(name, *hooks) as changed:
+            applications.publish(copy.account, copy.root, [role], server, names)
+        outdated += changed
+    return bool(outdated)
 
 
 def _server(request: dict[str, Any]) -> applications.Server:

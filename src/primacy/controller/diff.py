@@ -1,0 +1,75 @@
+"""Collects what a controller program changes, and what it leaves although the inventory differs.
+
+`program.run` adds both to the result, for `--diff` and `primacy plan`. Never pass a secret.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:  # some programs do not use AWS
+    from botocore.hooks import BaseEventHooks
+    from botocore.model import OperationModel
+
+ABSENT, PRESENT = "absent", "present"
+READING = ("Describe", "Get", "List", "Head")  # the prefixes of AWS's operations
+
+_changes: list[dict[str, object]] = []
+_drift: list[dict[str, str]] = []
+
+
+def change(name: str, attribute: str, old: object, new: object) -> None:
+    """Record that an attribute of the object `name` changes. None is a value that is not set."""
+    headers = {"before_header": name, "after_header": name}
+    _changes.append({**headers, "before": {attribute: old}, "after": {attribute: new}})
+
+
+def creation(name: str, detail: str = PRESENT) -> None:
+    change(name, "state", ABSENT, detail)
+
+
+def deletion(name: str) -> None:
+    change(name, "state", PRESENT, ABSENT)
+
+
+def drift(name: str, attribute: str, value: str, remedy: str) -> None:
+    """Record something that the inventory does not have, and that stays."""
+    _drift.append({"object": name, "attribute": attribute, "value": value, "remedy": remedy})
+
+
+def take() -> dict[str, object]:
+    """Return the fields for the program's result, and forget them."""
+    fields: dict[str, object] = {"diff": list(_changes), "drift": list(_drift)}
+    _changes.clear()
+    _drift.clear()
+    return {name: value for name, value in fields.items() if value}
+
+
+class _WouldChange(BaseException):
+    """No handler of AWS's errors may catch it."""
+
+
+@contextmanager
+def until_first_change(name: str, *hooks: BaseEventHooks) -> Iterator[list[str]]:
+    """Preview steps that depend on one another's results. Yields a list that gets `name` if one is due.
+
+    `hooks` are the events of the steps' clients, or of the session that builds them. They may only read.
+    """
+
+    def refuse(model: OperationModel, **_: object) -> None:
+        if not model.name.startswith(READING):
+            raise _WouldChange(model.name)
+
+    for events in hooks:
+        events.register("before-call", refuse)
+    changed: list[str] = []
+    try:
+        yield changed
+    except _WouldChange as refused:
+        change(name, "state", "outdated", f"updated, beginning with {refused}")
+        changed.append(name)
+    finally:
+        for events in hooks:
+            events.unregister("before-call", refuse)
