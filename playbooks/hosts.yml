@@ -191,6 +191,12 @@
         tasks_from: require_certificates
       when: primacy_replication_auth == 'certificate' and primacy_certificates_marker is not file and not ansible_check_mode
 
+    - name: Report that a real run would require certificates for replication
+      ansible.builtin.debug:
+        msg: "pg_hba.conf: method for replication: scram-sha-256 -> cert"
+      changed_when: true
+      when: ansible_check_mode and primacy_replication_auth == 'certificate' and primacy_certificates_marker is not file
+
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 

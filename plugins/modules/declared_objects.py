@@ -58,6 +58,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 made: {description: The objects that were changed., type: list, elements: str, returned: always}
+drift: {description: What differs from the declaration and is left alone., type: list, returned: success}
 """
 
 COLUMNS = {
@@ -74,7 +75,7 @@ SCRAM = re.compile(r"SCRAM-SHA-256\$(\d+):([A-Za-z0-9+/=]+)\$([A-Za-z0-9+/=]+):(
 HASHED = re.compile(SCRAM.pattern + r"|md5[0-9a-f]{32}")
 ROLE = f"""
 SELECT {", ".join(COLUMNS.values())}, rolconnlimit, rolpassword,
-  rolvaliduntil IS NOT DISTINCT FROM %s::timestamptz
+  rolvaliduntil IS NOT DISTINCT FROM %s::timestamptz, rolvaliduntil::text
   FROM pg_authid WHERE rolname = %s
 """  # noqa: S608  # the names above
 GROUPS = """
@@ -103,6 +104,8 @@ BEGIN
 END
 """
 
+Values = dict[str, tuple[object, object]]  # old and new, by attribute
+
 
 class Refused(Exception):
     """PostgreSQL would accept the object, but creating it is unsafe."""
@@ -116,47 +119,56 @@ class Objects:
         self._dry = dry
         self._away = away
         self.changed: list[str] = []
+        self.diffs: list[dict[str, object]] = []
+        self.drift: list[dict[str, str]] = []
         self.warnings: list[str] = []
+        self._missing_roles: set[str] = set()  # those that a dry run has not created
 
     def role(self, declared: dict[str, Any], password: str | None) -> None:
         """Create or alter one role, except for its memberships. Raises psycopg.Error."""
         name = declared["name"]
         rows = self._query(ROLE, (declared["valid_until"], name))
-        current = dict(zip((*COLUMNS, "limit", "password", "until"), rows[0], strict=True)) if rows else {}
-        options = [
-            SQL(flag if wanted else f"NO{flag}")  # type: ignore[arg-type]  # a name of COLUMNS
-            for flag, wanted in declared["flags"].items()
-            if current.get(flag) is not wanted
-        ]
+        columns = (*COLUMNS, "limit", "password", "is_until", "until")
+        current = dict(zip(columns, rows[0], strict=True)) if rows else {}
+        options: list[Composable] = []
+        values: Values = {} if current else {"state": ("absent", "present")}
+        for flag, wanted in declared["flags"].items():
+            if current.get(flag) is not wanted:
+                options.append(SQL(flag if wanted else f"NO{flag}"))  # type: ignore[arg-type]  # of COLUMNS
+                values |= {flag: (current.get(flag), wanted)} if current or wanted else {}
         if declared["connection_limit"] not in (None, current.get("limit")):
             options.append(SQL("CONNECTION LIMIT {}").format(Literal(declared["connection_limit"])))
-        if declared["valid_until"] is not None and not current.get("until"):
+            values["CONNECTION LIMIT"] = (current.get("limit"), declared["connection_limit"])
+        if declared["valid_until"] is not None and not current.get("is_until"):
             options.append(SQL("VALID UNTIL {}").format(Literal(declared["valid_until"])))
+            values["VALID UNTIL"] = (current.get("until"), declared["valid_until"])
         if password and not is_password(password, current.get("password")):
             options.append(SQL("PASSWORD {}").format(Literal(self._hashed(password, name))))
-        if options or not current:
-            verb = "ALTER" if current else "CREATE"
-            self._apply(
-                f"role {name}",
-                SQL(verb + " ROLE {} {}").format(Identifier(name), SQL(" ").join(options)),  # type: ignore[arg-type]
-            )
+            values["PASSWORD"] = ("another" if current.get("password") else None, "from its password_file")
+
+        if self._dry and not current:
+            self._missing_roles.add(name)
+        if values:
+            statement = SQL("ALTER ROLE {} {}" if current else "CREATE ROLE {} {}")
+            self._apply(f"role {name}", statement.format(Identifier(name), SQL(" ").join(options)), values)
 
     def membership(self, declared: dict[str, Any]) -> None:
         """Grant the role's declared memberships and revoke all others. Raises psycopg.Error."""
-        if declared["member_of"] is None or (self._dry and f"role {declared['name']}" in self.changed):
+        if declared["member_of"] is None:
             return
-        role = Identifier(declared["name"])
-        current = self._query(GROUPS, (role.as_string(self._connection),))
+        name = declared["name"]
+        role = Identifier(name)
+        quoted = role.as_string(self._connection)
+        current = [] if name in self._missing_roles else self._query(GROUPS, (quoted,))
         for group, grantor in current:
             if group not in declared["member_of"]:
                 by = SQL(" GRANTED BY {}").format(Identifier(grantor)) if self._version >= 16 else SQL("")
-                self._apply(
-                    f"role {declared['name']}",
-                    SQL("REVOKE {} FROM {}{}").format(Identifier(group), role, by),
-                )
+                statement = SQL("REVOKE {} FROM {}{}").format(Identifier(group), role, by)
+                self._apply(f"role {name}", statement, {"member of": (group, None)})
         for group in declared["member_of"]:
             if group not in {row[0] for row in current}:
-                self._apply(f"role {declared['name']}", SQL("GRANT {} TO {}").format(Identifier(group), role))
+                statement = SQL("GRANT {} TO {}").format(Identifier(group), role)
+                self._apply(f"role {name}", statement, {"member of": (None, group)})
 
     def logins(self, wanted: Sequence[str]) -> None:
         """Let login roles log in only while their role is declared with rotate_days. Raises psycopg.Error.
@@ -166,7 +178,8 @@ class Objects:
         for login, can_log_in in self._query(LOGINS, ()):
             if can_log_in != (login in wanted):
                 flag = SQL("NOLOGIN" if can_log_in else "LOGIN")
-                self._apply(f"role {login}", SQL("ALTER ROLE {} {}").format(Identifier(login), flag))
+                statement = SQL("ALTER ROLE {} {}").format(Identifier(login), flag)
+                self._apply(f"role {login}", statement, {"LOGIN": (can_log_in, not can_log_in)})
 
     def other_passwords(self, roles: Sequence[dict[str, Any]], iam_roles: Sequence[str] | None) -> None:
         """Remove or report passwords that the inventory has not set. Raises psycopg.Error.
@@ -180,21 +193,26 @@ class Objects:
             is_iam = was_iam if iam_roles is None else name in iam_roles
             if has_password and declared.get("password_file") is None:
                 if was_iam or is_iam or declared.get("password_null"):
-                    self._apply(f"role {name}", SQL("ALTER ROLE {} PASSWORD NULL").format(role))
+                    statement = SQL("ALTER ROLE {} PASSWORD NULL").format(role)
+                    self._apply(f"role {name}", statement, {"PASSWORD": ("set", None)})
                     self.warnings.append(
                         f"PasswordRemoved: the role '{name}' loses a password that is not in the inventory."
                         " HINT: if clients use it, put it into a file in the secrets' passwords/, and name"
                         " that as password_file."
                     )
                 elif declared and can_log_in:
+                    remedy = (
+                        "put it into a file in the secrets' passwords/ and name that as password_file"
+                        " (a missing file gets a new one), or use `attributes: LOGIN PASSWORD NULL`."
+                    )
+                    self._leave(f"role {name}", "PASSWORD", "set", remedy)
                     self.warnings.append(
                         f"UndeclaredPassword: the role '{name}' has a password that is not in the inventory."
-                        " HINT: put it into a file in the secrets' passwords/ and name that as password_file"
-                        " (a missing file gets a new one), or use `attributes: LOGIN PASSWORD NULL`."
+                        f" HINT: {remedy}"
                     )
             if is_iam != was_iam:  # last, so that an interrupted run still removes the password
                 block = SQL(MARK).format(role=name, is_iam=is_iam, mark=IAM_MARK).as_string(self._connection)
-                self._apply(f"role {name}", SQL("DO {}").format(block))
+                self._apply(f"role {name}", SQL("DO {}").format(block), {"IAM login": (was_iam, is_iam)})
 
     def database(self, declared: dict[str, Any]) -> None:
         """Create one database, or change its owner. Raises psycopg.Error."""
@@ -211,17 +229,20 @@ class Objects:
                 )
             options = SQL(" ").join(_creation_options(declared))
             statement = SQL("CREATE DATABASE {} OWNER {} {}").format(Identifier(name), owner, options)
-            self._apply(f"database {name}", statement)
+            values: Values = {"state": ("absent", "present"), "owner": (None, declared["owner"])}
+            self._apply(f"database {name}", statement, values)
             return
         ((owned_by, letter),) = rows
         if owned_by != declared["owner"]:
             statement = SQL("ALTER DATABASE {} OWNER TO {}").format(Identifier(name), owner)
-            self._apply(f"database {name}", statement)
+            self._apply(f"database {name}", statement, {"owner": (owned_by, declared["owner"])})
         current = PROVIDERS.get(letter, letter)
         if declared["making"].get("LOCALE_PROVIDER", current) != current:
+            remedy = "declare another database and copy the data with pg_dump."
+            self._leave(f"database {name}", "locale provider", current, remedy)
             self.warnings.append(
                 f"The database '{name}' uses the locale provider {current}, not the declared one. It is"
-                " fixed at creation. HINT: declare another database and copy the data with pg_dump."
+                f" fixed at creation. HINT: {remedy}"
             )
 
     @property
@@ -232,11 +253,17 @@ class Objects:
         rows: list[tuple[Any, ...]] = self._connection.execute(query, values).fetchall()
         return rows
 
-    def _apply(self, what: str, statement: Composable) -> None:
+    def _apply(self, what: str, statement: Composable, values: Values) -> None:
         if not self._dry:
             self._connection.execute(statement)
         if what not in self.changed:
             self.changed.append(what)
+        before = {attribute: old for attribute, (old, _) in values.items()}
+        after = {attribute: new for attribute, (_, new) in values.items()}
+        self.diffs.append({"before_header": what, "after_header": what, "before": before, "after": after})
+
+    def _leave(self, what: str, attribute: str, value: str, remedy: str) -> None:
+        self.drift.append({"object": what, "attribute": attribute, "value": value, "remedy": remedy})
 
     def _hashed(self, password: str, role: str) -> str:
         """Hash the password on the client, so that it appears in no statement or log."""
@@ -320,7 +347,9 @@ def main() -> None:
             msg=f"DeclaredRefused: the {what} cannot be applied: {text}. HINT: correct it in the inventory.",
             made=objects.changed,
         )
-    module.exit_json(changed=bool(objects.changed), made=objects.changed)
+    module.exit_json(
+        changed=bool(objects.changed), made=objects.changed, diff=objects.diffs, drift=objects.drift
+    )
 
 
 if __name__ == "__main__":

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import grp
 import os
 import pwd
@@ -46,7 +45,7 @@ options:
   units:
     description:
       - The systemd units to enable and start afterwards, in this order.
-      - If a file has changed, systemd reloads first. Check mode then ignores the units, which may not exist.
+      - If a file has changed, systemd reloads first.
     type: list
     elements: dict
     default: []
@@ -102,7 +101,7 @@ class FileSet:
     def __init__(self, dry: bool) -> None:
         self.dry = dry
         self.changed: list[str] = []
-        self.diffs: list[dict[str, str]] = []
+        self.diffs: list[dict[str, object]] = []
 
     def settle_below(self, root: Path, entry: dict[str, Any]) -> None:
         """Apply one entry under `root`, owned by the current user, as others may not exist. See `settle`."""
@@ -132,7 +131,7 @@ class FileSet:
             return
         if path.is_dir() and not path.is_symlink():
             raise Refused("is a directory, and this module does not remove directories")
-        self._note(path, "present\n", "absent\n")
+        self._note(path, {"state": "present"}, {"state": "absent"})
         if not self.dry:
             path.unlink()
             _sync_folder(path)
@@ -141,7 +140,7 @@ class FileSet:
         if not path.is_dir():
             if path.exists() or path.is_symlink():
                 raise Refused("exists and is not a directory")
-            self._note(path, "absent\n", "directory\n")
+            self._note(path, {"state": "absent"}, {"state": "directory"})
             if self.dry:
                 return
             path.mkdir(parents=True)
@@ -153,7 +152,7 @@ class FileSet:
             return
         if before is None and path.is_dir():
             raise Refused(f"is a directory, not a link to {target}")
-        self._note(path, f"-> {before}\n", f"-> {target}\n")
+        self._note(path, {"link": before}, {"link": target})
         if self.dry:
             return
         fresh = path.with_name(f".new-{os.getpid()}-{path.name}")
@@ -169,7 +168,10 @@ class FileSet:
         if there == wanted:
             self._own(path, entry, int(entry.get("mode") or "0644", 8))
             return
-        self._note(path, (there or b"").decode(errors="replace"), entry["content"])
+        if there is None:
+            self._note(path, {"state": "absent"}, {"state": "file"})
+        else:
+            self._note(path, there.decode(errors="replace"), entry["content"])
         if not self.dry or path.parent.is_dir():
             self._replace(path, wanted, entry)
 
@@ -212,46 +214,52 @@ class FileSet:
         before = (current.st_uid, current.st_gid, stat.S_IMODE(current.st_mode))
         if before == (uid, gid, mode):
             return
-        self._note(path, f"{before[0]}:{before[1]} {before[2]:04o}\n", f"{uid}:{gid} {mode:04o}\n")
+        old = {"owner": f"{before[0]}:{before[1]}", "mode": f"{before[2]:04o}"}
+        self._note(path, old, {"owner": f"{uid}:{gid}", "mode": f"{mode:04o}"})
         if not self.dry:
             os.chown(path, uid, gid)
             path.chmod(mode)
 
-    def _note(self, path: Path, before: str, after: str) -> None:
+    def _note(self, path: Path, before: object, after: object) -> None:
         if str(path) not in self.changed:
             self.changed.append(str(path))
-        lines = difflib.unified_diff(before.splitlines(True), after.splitlines(True), str(path), str(path))
-        self.diffs.append({"prepared": "".join(lines)})
+        self.diffs.append(_diff(str(path), before, after))
 
 
 def start_units(
     run: Callable[[list[str]], tuple[int, str, str]], units: list[dict[str, Any]], *, stale: bool, dry: bool
-) -> bool:
-    """Enable and start the units; `stale` if their files have changed. True for a change. Raises Refused."""
-    if not units or (dry and stale):
-        return False
-    orders = []
+) -> list[dict[str, object]]:
+    """Enable and start the units, and return the diff. `stale`: their files have changed. Raises Refused."""
+    diffs = []
 
     def order(*args: str) -> None:
-        orders.append(args)
         status, out, err = (0, "", "") if dry else run(["systemctl", *args])
         if status != 0:
             raise Refused(f"`systemctl {' '.join(args)}` exited with {status}: {out}{err}")
 
     def ask(question: str, name: str) -> str:
-        return run(["systemctl", question, name])[1].strip()
+        return run(["systemctl", question, name])[1].strip() or "not-found"
 
-    if stale:
+    if units and stale:
         order("daemon-reload")
     for unit in units:
-        name, options = unit["name"], () if unit["wait"] else ("--no-block",)
-        if ask("is-enabled", name) not in ("enabled", "static"):
+        name = unit["name"]
+        options = () if unit["wait"] else ("--no-block",)
+        if (at_boot := ask("is-enabled", name)) not in ("enabled", "static"):
             order("enable", name)
-        if ask("is-active", name) not in ("active", "activating"):
+            diffs.append(_diff(f"unit {name}", {"at boot": at_boot}, {"at boot": "enabled"}))
+        if (state := ask("is-active", name)) not in ("active", "activating"):
             order("start", *options, name)
+            diffs.append(_diff(f"unit {name}", {"state": state}, {"state": "active"}))
         elif stale and unit["restart"]:
             order("restart", *options, name)
-    return bool(orders)
+            diffs.append(_diff(f"unit {name}", {"state": "outdated"}, {"state": "restarted"}))
+    return diffs
+
+
+def _diff(name: str, before: object, after: object) -> dict[str, object]:
+    """Return an entry of Ansible's diff: two texts, or two mappings of attributes."""
+    return {"before_header": name, "after_header": name, "before": before, "after": after}
 
 
 def _ids(entry: dict[str, Any]) -> tuple[int, int]:
@@ -313,7 +321,9 @@ def main() -> None:
         started = start_units(module.run_command, module.params["units"], stale=stale, dry=module.check_mode)
     except Refused as refused:
         module.fail_json(msg=str(refused), changed_paths=files.changed)
-    module.exit_json(changed=bool(files.changed) or started, changed_paths=files.changed, diff=files.diffs)
+    diffs = files.diffs + started
+    has_reloaded = stale and bool(module.params["units"])
+    module.exit_json(changed=bool(diffs) or has_reloaded, changed_paths=files.changed, diff=diffs)
 
 
 if __name__ == "__main__":

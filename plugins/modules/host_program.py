@@ -61,6 +61,7 @@ def programs() -> dict[str, Callable[..., Any]]:
         "make_locales": make_locales.make_locales,
         "pgbouncer_auth": pgbouncer_auth.prepare,
         "plain_server": plain_server.convert,
+        "preview_settings": sizing.preview,
         "read_node": read_node.read,
         "reload_corosync": reload_corosync.run_step,
         "resize_settings": sizing.resize,

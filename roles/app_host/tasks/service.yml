@@ -11,6 +11,7 @@
       - path: /etc/postgresql-common/pg_service.conf
         content: "{{ lookup('ansible.builtin.template', 'pg_service.conf.j2') }}"
   no_log: true
+  register: app_host__logins
 
 - name: Set the TCP retransmission limit
   file_set:

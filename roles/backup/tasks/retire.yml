@@ -5,4 +5,5 @@
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'retire.sh') }}"]
   register: backup__retired
   changed_when: backup__retired.stdout != ''
-  when: not ansible_check_mode
+  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  check_mode: false

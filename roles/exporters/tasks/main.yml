@@ -45,6 +45,7 @@
           {{ {'tls_server_config': exporters__web | combine({'client_allowed_sans': ['primacy-scraper']} if exporters__are_recent else {})}
           | to_nice_yaml(indent=2) }}
   no_log: true
+  register: exporters__delivered
   when: not ansible_check_mode or (exporters__certificate ~ '.crt') is file # check mode issues no certificates
 
 # On a database node, the monitor exports them.
@@ -55,4 +56,3 @@
 
 - name: Start the exporters, and verify them
   ansible.builtin.import_tasks: start.yml
-  when: not ansible_check_mode

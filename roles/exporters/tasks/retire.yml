@@ -14,3 +14,5 @@
   ignore_unreachable: true # the next run tries again
   any_errors_fatal: false # it would override ignore_unreachable
   changed_when: exporters__retired.stdout != ''
+  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  check_mode: false

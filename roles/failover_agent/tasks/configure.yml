@@ -9,6 +9,7 @@
   file_set:
     entries: "{{ failover_agent__secrets }}"
   no_log: true
+  register: failover_agent__delivered
 
 - name: Write the agent's settings
   file_set:
@@ -26,13 +27,15 @@
   register: failover_agent__gate
   changed_when: false
   check_mode: false
+  when: not (ansible_check_mode and failover_agent__links is changed) # which has not installed the release
 
 # The rules are not loaded here: that would close an open gate until the next lease renewal. The agent maintains the live table.
 - name: Write the gate's rules and the systemd units
   file_set:
     entries:
       - path: /etc/failover-agent/gate.nft
-        content: "{{ failover_agent__gate.stdout }}\n"
+        content: "{{ '' if failover_agent__gate is skipped else failover_agent__gate.stdout }}\n"
+        keep: "{{ failover_agent__gate is skipped }}"
         mode: "0600"
         validate: /usr/sbin/nft -c -f %s
       - path: /etc/systemd/system/failover-gate.service
@@ -58,3 +61,4 @@
   file_set:
     entries: ["{{ failover_agent__token }}"]
   no_log: true
+  register: failover_agent__token_written

@@ -19,7 +19,8 @@
   ansible.builtin.import_tasks: install.yml
 
 - name: Set up the agent
-  when: not (ansible_check_mode and failover_agent__links is changed)
+  # Check mode issues no certificates, and has not set up a new host.
+  when: not ansible_check_mode or failover_agent__links is not changed or '/etc/primacy/secrets' in primacy__found_paths
   block:
     - name: Configure the agent
       ansible.builtin.import_tasks: configure.yml

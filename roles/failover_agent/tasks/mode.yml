@@ -16,7 +16,7 @@
 
 - name: Report the pending mode switch in check mode
   ansible.builtin.debug:
-    msg: "The mode would be switched from {{ failover_agent__mode_now }} to {{ failover_agent_mode }}."
+    msg: "lease: replication mode: {{ failover_agent__mode_now }} -> {{ failover_agent_mode }}"
   changed_when: true
   when:
     - ansible_check_mode

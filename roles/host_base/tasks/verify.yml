@@ -1,11 +1,6 @@
 ---
 - name: Read the active host settings, and what is installed
-  ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/files/inspect.sh') }}"]
-    expand_argument_vars: false
-  register: host_base__live
-  changed_when: false
-  failed_when: false
+  ansible.builtin.import_tasks: inspect.yml
 
 - name: Verify the host name, the kernel parameters and that suspend is masked
   ansible.builtin.assert:

@@ -14,4 +14,5 @@
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'start.sh') }}"]
   register: iam_login__started
   changed_when: iam_login__started.stdout != ''
-  when: not ansible_check_mode
+  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  check_mode: false

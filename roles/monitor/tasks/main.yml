@@ -26,6 +26,7 @@
         mode: "0400"
       - {path: "{{ monitor__folder }}/events.json", content: "{{ monitor__events | to_json }}\n", owner: primacy_monitor, mode: "0400"}
   no_log: true
+  register: monitor__delivered
   when: not ansible_check_mode or (monitor__certificate ~ '.crt') is file # check mode issues no certificates
 
 - name: Write the monitor's settings and unit
@@ -49,7 +50,8 @@
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'start.sh') }}"]
   register: monitor__started
   changed_when: monitor__started.stdout != ''
-  when: not ansible_check_mode
+  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  check_mode: false
 
 - name: Install the timer for scheduled switchovers
   ansible.builtin.import_tasks: schedule.yml

@@ -3,7 +3,7 @@
 - name: Create the role primacy_monitor, if this node is the primary
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'role.sh') }}", role.sh, "{{ postgresql_port | string }}"]
-  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}", CHECK_MODE: "{{ ansible_check_mode }}"}
   register: monitor__role
   changed_when: monitor__role.stdout != ''
-  when: not ansible_check_mode
+  check_mode: false

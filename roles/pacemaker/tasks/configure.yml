@@ -24,4 +24,5 @@
   register: pacemaker__forgotten
   changed_when: pacemaker__forgotten.stdout != ''
   run_once: true
-  when: not ansible_check_mode
+  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  check_mode: false

@@ -18,6 +18,7 @@
   file_set:
     entries: ["{{ pacemaker__key }}"]
   no_log: true
+  register: pacemaker__delivered
   # Check mode generates no key, so there may be none to install.
   when: not ansible_check_mode or (pacemaker_secrets_dir ~ '/corosync-key') is file
 

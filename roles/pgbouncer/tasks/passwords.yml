@@ -54,3 +54,4 @@
       {{ [pgbouncer__directory] + (pgbouncer__auth_user if pgbouncer__has_auth_dbname else [])
       + (pgbouncer__userlist if not pgbouncer__has_auth_dbname or 'userlist.txt' in pgbouncer__version.stdout else []) }}
   no_log: true
+  register: pgbouncer__auth_written

@@ -7,11 +7,12 @@
     query:
       - "{{ postgresql__s3_outdated }}"
       - >-
-        DO $$ BEGIN IF EXISTS ({{ postgresql__s3_outdated }}) THEN
+        DO $$ BEGIN IF {{ not ansible_check_mode }} AND EXISTS ({{ postgresql__s3_outdated }}) THEN
         ALTER EXTENSION aws_s3 UPDATE TO 'next'; ALTER EXTENSION aws_s3 UPDATE TO '1.2'; END IF; END $$
   environment: # without event triggers
     PGOPTIONS: "{{ {'session_replication_role': 'replica'} | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}"
   loop: "{{ postgresql__server.query_result[0].databases }}"
+  loop_control: {label: "extension aws_s3 in {{ item }}"}
   register: postgresql__s3_updated
   changed_when: postgresql__s3_updated.query_all_results[0] | default([]) | length > 0
   vars:

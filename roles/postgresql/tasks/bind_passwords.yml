@@ -9,5 +9,6 @@
       {%- endfor -%}
       {{ entries }}
   no_log: true
+  register: postgresql__bind_written
   when: postgresql__bind_files | length > 0
   notify: Reload PostgreSQL if it is running

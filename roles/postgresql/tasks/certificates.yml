@@ -29,6 +29,7 @@
         group: postgres
         mode: "0600"
   no_log: true
+  register: postgresql__replicator_written
   when: primacy_replicates_by_certificate and (not ansible_check_mode or (postgresql__replicator ~ '.crt') is file)
   vars:
     postgresql__replicator: "{{ postgresql_secrets_dir }}/replicators/{{ inventory_hostname }}"

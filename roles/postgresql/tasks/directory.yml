@@ -91,7 +91,7 @@
     enabled: true
     state: started
     daemon_reload: true
-  when: postgresql_ldap_sync is truthy and not ansible_check_mode
+  when: postgresql_ldap_sync is truthy and not (ansible_check_mode and postgresql__directory is changed)
 
 - name: Stop the LDAP sync # noqa: command-instead-of-module
   ansible.builtin.shell: |

@@ -46,6 +46,14 @@
       {{ postgresql__triggers.results | selectattr('rowcount', 'defined') | selectattr('rowcount') | map(attribute='item') | list }}
   loop: "{{ postgresql__to_create }}"
   loop_control: {label: "{{ item.name }} in {{ item.database }}"}
+  register: postgresql__created
+
+- name: Report the extensions that a real run would create after their package or database
+  ansible.builtin.debug:
+    msg: "extension {{ item.name }} in {{ item.database }}: version: absent -> {{ item.version | default('present') }}"
+  loop: "{{ postgresql__unreachable }}"
+  loop_control: {label: "{{ item.name }} in {{ item.database }}"}
+  changed_when: true
 
 - name: Report the extensions that wait for a restart
   ansible.builtin.debug:

@@ -22,6 +22,13 @@
       register: postgresql__locales_made
       changed_when: true
 
+    - name: Report the locales that a real run would generate
+      ansible.builtin.debug:
+        msg: "locale {{ item }}: state: absent -> present"
+      loop: "{{ postgresql__locales_seen.result.missing }}"
+      changed_when: true
+      when: ansible_check_mode
+
     - name: Check that every locale exists
       ansible.builtin.assert:
         that: postgresql__locales_left.missing | length == 0

@@ -7,6 +7,7 @@
     fail_msg: >-
       RoleRefused: postgresql_roles names a password_file that is missing from {{ postgresql_secrets_dir }}/passwords:
       {{ postgresql__missing_passwords | join(', ') }}. HINT: run playbooks/provision.yml to generate it.
+  when: not ansible_check_mode # in which provision.yml has generated none
   vars:
     postgresql__missing_passwords: >-
       {%- set missing = [] -%}
@@ -25,7 +26,7 @@
       {%- set passwords = {} -%}
       {%- for role in postgresql__all_roles | primacy.primacy.roles_declared if role.password_file is not none -%}
       {%- set file = postgresql_secrets_dir ~ '/passwords/' ~ role.password_file -%}
-      {{- passwords.update({role.name: lookup('ansible.builtin.file', file)}) -}}
+      {{- passwords.update({role.name: lookup('ansible.builtin.file', file) if file is file else 'yet to be generated'}) -}}
       {%- endfor -%}
       {{ passwords }}
     databases: "{{ postgresql_databases | primacy.primacy.databases_declared(postgresql_version) }}"
@@ -33,17 +34,19 @@
     away: "{{ groups['db'] | default([]) | difference(groups['up'] | default(groups['db'] | default([]))) }}"
   environment:
     PGOPTIONS: "{{ {'TimeZone': none} | primacy.primacy.session_options }}" # VALID UNTIL is in the server's time zone
+  register: postgresql__declared
 
 - name: Create the declared extensions
   ansible.builtin.import_tasks: extensions.yml
 
 - name: Update the extension aws_s3
   ansible.builtin.include_tasks: aws_s3_update.yml
-  when: primacy_has_aws_s3 | default(false) and not ansible_check_mode
+  when: primacy_has_aws_s3 | default(false)
 
 - name: Grant the use of aws_s3
   ansible.builtin.include_tasks: aws_s3_grants.yml
-  when: primacy_s3_roles | length > 0 and not ansible_check_mode
+  # Check mode has not created a new role or extension.
+  when: primacy_s3_roles | length > 0 and not (ansible_check_mode and (postgresql__declared is changed or postgresql__created is changed))
 
 # Preflight sees only postgresql_settings.
 - name: Find roles and databases with settings that harm pgpool's sessions

@@ -70,6 +70,13 @@
   changed_when: postgresql__hold.stdout is search('(?<!already) set on hold')
   when: postgresql__installed is changed or postgresql__held is not subset(primacy__found_held)
 
+- name: Report the packages that a real run would hold
+  ansible.builtin.debug:
+    msg: "package {{ item }}: hold: no -> yes"
+  loop: "{{ postgresql__held | difference(primacy__found_held) | sort }}"
+  changed_when: true
+  when: ansible_check_mode
+
 - name: Install the extension aws_s3
   ansible.builtin.include_tasks: aws_s3.yml
   when: primacy_has_aws_s3

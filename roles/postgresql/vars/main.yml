@@ -85,9 +85,11 @@ postgresql__extensions: >-
   | selectattr('name', 'eq', 'pg_stat_statements') | list else []) + postgresql_extensions | default([], true) }}
 postgresql__state: "{{ postgresql__server.query_result[0] }}"
 postgresql__waiting: "{{ postgresql__extensions | primacy.primacy.extensions_waiting(postgresql__state) if postgresql__is_sized else [] }}"
-# Check mode has installed no package.
-postgresql__to_create: >-
+postgresql__due: >-
   {{ (postgresql__extensions | primacy.primacy.extensions_creatable(postgresql__state) if postgresql__updates | default(false)
-  else postgresql__extensions) | reject('in', postgresql__waiting)
-  | selectattr('name', 'in', postgresql__state.available if ansible_check_mode and postgresql__is_sized
-  else postgresql__extensions | map(attribute='name') | list) | list }}
+  else postgresql__extensions) | reject('in', postgresql__waiting) | list }}
+# Check mode has installed no package, and created no database.
+postgresql__to_create: >-
+  {{ postgresql__due | selectattr('name', 'in', postgresql__state.available) | selectattr('database', 'in', postgresql__state.databases)
+  | list if ansible_check_mode and postgresql__due else postgresql__due }}
+postgresql__unreachable: "{{ postgresql__due | reject('in', postgresql__to_create) | list }}"

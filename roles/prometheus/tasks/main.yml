@@ -26,8 +26,8 @@
       {{ {prometheus__folder: prometheus__files | combine(prometheus__main_file), prometheus__alertmanager_folder: prometheus__routes_file}
       | primacy.primacy.private_entries('prometheus') }}
   no_log: true
+  register: prometheus__written
   when: prometheus__has_certificate
 
 - name: Start Prometheus and Alertmanager, and verify them
   ansible.builtin.import_tasks: start.yml
-  when: not ansible_check_mode

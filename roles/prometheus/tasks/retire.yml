@@ -8,3 +8,5 @@
     - ["{{ prometheus__folder }}", prometheus]
   register: prometheus__retired
   changed_when: prometheus__retired.stdout != ''
+  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  check_mode: false

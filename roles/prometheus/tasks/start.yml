@@ -11,6 +11,8 @@
     - ["{{ prometheus__folder }}", prometheus]
   register: prometheus__started
   changed_when: prometheus__started.stdout != ''
+  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  check_mode: false
 
 - name: Verify that the running hosts are scraped, the rules are evaluated, and Alertmanager is ready
   primacy.primacy.host_program:
@@ -19,6 +21,7 @@
       running: "{{ groups['up'] }}"
       targets: "{{ prometheus__jobs.values() | map(attribute='hosts') | flatten | length }}"
       rules: "{{ (prometheus__files['rules.yml'] | from_yaml).groups | map(attribute='rules') | flatten | length }}"
+  changed_when: false
 
 - name: Report that no alert is delivered
   ansible.builtin.debug:

@@ -4,10 +4,10 @@
 - name: Grow the file system if the data volume is larger
   primacy.primacy.host_program:
     name: grow_filesystem
-    arguments: {device: "{{ postgresql_data_device }}", size_gib: "{{ storage__size_gib | int }}"}
+    arguments: {device: "{{ postgresql_data_device }}", size_gib: "{{ storage__size_gib | int }}", dry: "{{ ansible_check_mode }}"}
   register: storage__grown
   failed_when: false
-  when: not ansible_check_mode
+  check_mode: false
 
 - name: Install or remove the settings and units of storage autoscaling
   ansible.builtin.import_role: {name: unit_set, public: false, rolespec_validate: false}
@@ -28,4 +28,4 @@
   ansible.builtin.systemd_service:
     name: failover-storage-boot.service
     enabled: true
-  when: storage__grows_at_boot and not ansible_check_mode
+  when: storage__grows_at_boot and not (ansible_check_mode and unit_set__written is changed)

@@ -3,7 +3,7 @@
 - name: Write or remove the units of {{ unit_set_name }}
   file_set:
     entries: "{{ unit_set_files + unit_set__units }}"
-    units: "{{ [{'name': unit_set_name ~ '.' ~ unit_set_trigger}] if unit_set_is_on and not ansible_check_mode else [] }}"
+    units: "{{ [{'name': unit_set_name ~ '.' ~ unit_set_trigger}] if unit_set_is_on else [] }}"
   register: unit_set__written
   when: >-
     unit_set_is_on or not primacy__found_paths

@@ -69,11 +69,23 @@ def grow(device: str, marker: Path = MARKER) -> bool:
     return True
 
 
-def grow_to(device: str, size_gib: int) -> dict[str, bool]:
+def grow_to(device: str, size_gib: int, dry: bool = False) -> dict[str, object]:
     """Grow the mounted file system once its device has this size. Raises CannotGrow."""
+    if dry:
+        return _growth(device, size_gib)
     if not await_device(device, size_gib, DEVICE_S):
         raise CannotGrow(f"{device} does not have {size_gib} GiB yet. Run site.yml again later")
     return {"changed": grow(device)}
+
+
+def _growth(device: str, size_gib: int) -> dict[str, object]:
+    """Describe what `grow_to` would do, as Ansible's diff."""
+    old_bytes = filesystem_bytes(device)
+    new_bytes = max(size_gib * GIB, device_bytes(device))
+    if new_bytes - old_bytes < UNUSABLE_BYTES:
+        return {"changed": False}
+    before, after = ({"size": f"{round(size / GIB)} GiB"} for size in (old_bytes, new_bytes))
+    return {"changed": True, "diff": [{"after_header": "data file system", "before": before, "after": after}]}
 
 
 def grow_at_boot(device: str, marker: Path = MARKER) -> bool:

@@ -67,8 +67,26 @@ def _within(least: int, value: int, most: int) -> int:
 def apply(root: str = "/", run: Callable[..., Finished] = system.run) -> dict[str, bool]:
     """Write sizing.conf, and have a running server reload it."""
     base = Path(root)
-    request = json.loads((base / REQUEST).read_text())
     before = _text(base / CONF)
+    text = _fitted(base, json.loads((base / REQUEST).read_text()), before)
+    if text != before:
+        write_durably(base / CONF, text, mode=0o644)
+    if text != _text(base / LOADED) and _reload(run):
+        write_durably(base / LOADED, text, mode=0o644)
+    return {"changed": text != before}
+
+
+def preview(request: dict[str, Any], root: str = "/") -> dict[str, object]:
+    """Return as Ansible's diff what `apply` would write, if sizing.json held `request`."""
+    before = _text(Path(root, CONF))
+    after = _fitted(Path(root), request, before)
+    return {
+        "changed": after != before,
+        "diff": [{"after_header": f"/{CONF}", "before": before, "after": after}],
+    }
+
+
+def _fitted(base: Path, request: dict[str, Any], before: str) -> str:
     memory_mib, vcpus = request["memory_mib"], request["vcpus"]
     seen_mib = int(re.findall(r"(?m)^MemTotal:\s*(\d+)", (base / "proc/meminfo").read_text())[0]) // 1024
     if not memory_mib or seen_mib < VISIBLE_FRACTION * memory_mib:  # the instance is not of that type
@@ -76,12 +94,7 @@ def apply(root: str = "/", run: Callable[..., Finished] = system.run) -> dict[st
     volume_gib = _volume_gib(request, before)
     settings = postgresql(memory_mib, vcpus, volume_gib, **request["load"])
     text = f"# Written by failover-sizing for {memory_mib} MiB, {vcpus} vCPUs and {volume_gib} GiB.\n"
-    text += "".join(f"{name} = '{value}'\n" for name, value in settings.items())
-    if text != before:
-        write_durably(base / CONF, text, mode=0o644)
-    if text != _text(base / LOADED) and _reload(run):
-        write_durably(base / LOADED, text, mode=0o644)
-    return {"changed": text != before}
+    return text + "".join(f"{name} = '{value}'\n" for name, value in settings.items())
 
 
 def _volume_gib(request: dict[str, Any], before: str) -> int:

@@ -149,10 +149,10 @@ def test_an_image_tree_is_written_with_its_modes_and_without_changing_owners(
         ({"is-active": "failed"}, ["start u"], True),
         ({"is-active": "inactive", "wait": False}, ["start --no-block u"], True),
         ({"is-enabled": "enabled-runtime"}, ["enable u"], True),
-        ({"stale": True}, ["daemon-reload"], True),
+        ({"stale": True}, ["daemon-reload"], False),
         ({"stale": True, "restart": True}, ["daemon-reload", "restart u"], True),
         ({"is-active": "inactive", "dry": True}, [], True),
-        ({"is-active": "inactive", "dry": True, "stale": True}, [], False),
+        ({"is-active": "inactive", "dry": True, "stale": True}, [], True),
     ],
 )
 def test_a_unit_gets_only_the_orders_that_it_needs(
@@ -166,7 +166,7 @@ def test_a_unit_gets_only_the_orders_that_it_needs(
         calls.append(" ".join(argv[1:]))
         return 0, f"{case.get(argv[1])}\n", ""
 
-    assert file_set.start_units(run, [case], stale="stale" in case, dry="dry" in case) == is_change
+    assert bool(file_set.start_units(run, [case], stale="stale" in case, dry="dry" in case)) == is_change
     assert [call for call in calls if not call.startswith("is-")] == orders
 
 
