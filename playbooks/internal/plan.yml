@@ -1,5 +1,5 @@
 ---
-# The first run of `primacy plan`. plugins/callback/plan.py passes on the facts whose names start with plan_.
+# site.yml for `primacy plan`. plugins/callback/plan.py passes on the facts whose names start with plan_.
 - name: Check that nothing can change
   hosts: localhost
   any_errors_fatal: true
@@ -13,6 +13,7 @@
 
 - name: Compare the AWS resources with the inventory
   ansible.builtin.import_playbook: ../provision.yml
+  vars: {playbook_is_imported: true}
 
 - name: Describe the cluster
   hosts: localhost
@@ -29,28 +30,37 @@
     - name: Describe the cluster's resources
       ansible.builtin.include_role: {name: provision, tasks_from: describe}
 
-- name: Ask which settings need a restart
+- name: Compare the hosts and the database with the inventory
+  ansible.builtin.import_playbook: configure.yml
+  when: &is_built hostvars['localhost'].plan_cluster.is_built
+
+- name: Look for what site.yml would leave alone
   hosts: "{{ 'db:&up' if 'db' in groups and 'up' in groups else '!all' }}"
   become: true
   gather_facts: false
   ignore_unreachable: true
-  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
-  roles:
-    - role: primacy # for its settings
   tasks:
-    - name: List the settings that PostgreSQL reads only at its start
-      community.postgresql.postgresql_query:
-        login_user: postgres
-        login_unix_socket: /run/postgresql
-        login_db: postgres
-        login_port: "{{ postgresql_port }}"
-        query: SELECT name FROM pg_settings WHERE context = 'postmaster'
-      register: plan_asked
-      changed_when: false
-      failed_when: false # another node may answer
-      when: hostvars['localhost'].plan_cluster.is_built
+    - name: Ask PostgreSQL
+      ansible.builtin.import_role: {name: postgresql, tasks_from: plan}
+      when: *is_built
 
-    - name: Record those settings
+- name: Complete the plan
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Record what the nodes answered, and the values that must not be shown
       ansible.builtin.set_fact:
-        plan_restart_settings: "{{ plan_asked.query_result | map(attribute='name') | list }}"
-      when: plan_asked.query_result is defined
+        plan_restart_settings: "{{ plan_servers | map(attribute='restart_settings') | flatten | unique }}"
+        plan__typed_settings: "{{ plan_servers | map(attribute='typed_settings') | flatten | unique }}"
+        plan__sized_settings: "{{ dict(plan_nodes | zip(plan_servers | map(attribute='sized_settings'))) }}"
+        plan__changed_paths: "{{ hostvars | primacy.primacy.changed_paths }}"
+        plan__secrets: "{{ hostvars | primacy.primacy.indirect_values }}"
+      vars:
+        plan_nodes: >-
+          {{ groups['db'] | default([]) | map('extract', hostvars) | selectattr('postgresql__planned.query_result', 'defined')
+          | map(attribute='inventory_hostname') }}
+        plan_servers: "{{ plan_nodes | map('extract', hostvars, ['postgresql__planned', 'query_result', 0]) }}"
+
+- name: Finish the run
+  ansible.builtin.import_playbook: finish.yml

@@ -18,6 +18,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     features,
     generations,
     identity,
+    indirect,
     matrix,
     outdated_secrets,
     partner,
@@ -78,6 +79,14 @@ def software_problems(hostvars: Variables, host: str, versions: str, **duties: b
 def unknown_settings(hostvars: Variables, hosts: Iterable[str]) -> list[str]:
     """Return one sentence per variable, key or file that has no effect on these hosts."""
     return _unread(list(_scopes({host: hostvars[host] for host in hosts}, hostvars)))
+
+
+def indirect_values(hostvars: Variables) -> list[str]:
+    """Return the settings' values that come from Vault, a lookup or a plugin, and so may be secrets."""
+    files = list(definitions.variables_files(hostvars["localhost"]["ansible_inventory_sources"]))
+    settings = _specs()[1].keys() - definitions.Product(ROOT).derived.keys() - set(unread.OF_INSTANCES)
+    rendered = (_values(hostvars[host], settings) for host in {"localhost", *hostvars})
+    return sorted({value for of_host in rendered for value in indirect.values(of_host, files)})
 
 
 def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[str]) -> list[str]:
@@ -293,6 +302,7 @@ class FilterModule:
             "operation_problems": operation_problems,
             "software_problems": software_problems,
             "unknown_settings": unknown_settings,
+            "indirect_values": indirect_values,
             "aws_changes": aws_changes,
             "node_changes": node_changes,
             "upgrade_plan": upgrade_plan,

@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 
 from ec2_lab.api import ACCOUNT
+from primacy.controller.aws import instances, where
+from primacy.controller.reader_balancer import name_of
 from primacy.node.monitor.cloudwatch import names
 from tests.contract.provisioning.account import Account, Snapshot, differences
 from tests.contract.provisioning.newcomer import Newcomer, created, planned
@@ -153,3 +155,50 @@ def test_the_plan_lists_the_resources_of_every_feature(account: Account, tmp_pat
     built = build(account, operator, "db1", "db2")
 
     assert planned(built.plan) == created(built.before, built.after)
+
+
+def listed(plan: dict[str, Any]) -> set[tuple[Any, ...]]:
+    return {tuple(each.values())[:4] for one in plan["changes"] for each in one["differences"]}
+
+
+def test_a_plan_has_the_old_and_new_values_of_aws_resources_and_the_drift_that_stays(
+    account: Account, tmp_path: Path
+) -> None:
+    features = {"primacy_reader_balancer": True, "primacy_check_port": 8010}
+    operator = Newcomer(account.lab, tmp_path / "shop", "--alerts=ops@example.com", **features)
+    operator.runs("provision.yml")
+    ec2, s3, iam = (account.client(service) for service in ("ec2", "s3", "iam"))
+    bucket, copy = f"primacy-shop-{ACCOUNT}-eu-central-1", f"primacy-shop-{ACCOUNT}-eu-west-1-copy"
+    (group,) = ec2.describe_security_groups(Filters=[where("group-name", "shop-db")])["SecurityGroups"]
+    (node,) = instances(ec2, Filters=[where("tag:Name", "db1")])
+    world = {"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}
+    ec2.authorize_security_group_ingress(GroupId=group["GroupId"], IpPermissions=[world])
+    ec2.modify_instance_attribute(InstanceId=node["InstanceId"], DisableApiTermination={"Value": False})
+    s3.delete_bucket_policy(Bucket=bucket)
+    iam.put_role_policy(RoleName="shop-db", PolicyName="by-hand", PolicyDocument=policy(allow("*")))
+    operator.edits(
+        primacy_backup_copy_region="eu-west-1", primacy_check_port=8011, primacy_writer_balancer=True
+    )
+    before = account.snapshot()
+
+    _, plan = operator.plans()
+
+    assert differences(before, account.snapshot()) == {}
+    assert listed(plan) >= {
+        ("instance db1", "termination protection", "false", "true"),
+        (f"bucket {bucket}", "policy", None, "TLS only"),
+        (f"bucket {bucket}", "copied to", None, copy),
+        (f"bucket {copy}", "state", "absent", "present in eu-west-1"),
+        ("IAM role shop-backup-copy", "state", "absent", "present"),
+        (f"load balancer {name_of('shop', 'reader')}", "health check.HealthCheckPort", "8010", "8011"),
+        (f"load balancer {name_of('shop', 'writer')}", "state", "absent", "present"),
+    }
+    assert {(one["object"], one["value"]) for one in plan["drift"]} == {
+        ("security group shop-db", "tcp 5432 from 0.0.0.0/0"),
+        ("IAM role shop-db", "by-hand"),
+    }
+
+    operator.runs("provision.yml")
+    _, afterwards = operator.plans()
+
+    assert (listed(afterwards), afterwards["drift"]) == (set(), plan["drift"])

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
+from ansible.parsing.vault import VaultLib, VaultSecret
 from tests.unit.roles.region import ROOT
 
 from primacy.cli import run_ansible
 from primacy.cli.plan import changes, command, prices, report
+from primacy.cli.plan.secrecy import HIDDEN
 
 FACTS = {"plan_cluster": {"pooler": "pgpool"}, "plan_restart_settings": ["shared_buffers"]}
 CONF = "/etc/primacy/postgresql/postgresql.conf"
@@ -25,8 +28,10 @@ def change(role: str, *objects: str, **fields: Any) -> dict[str, Any]:
         "host": "db1",
         "role": role,
         "task": "",
+        "causes": objects,
         "objects": objects,
         "settings": [],
+        "differences": [],
     } | fields
 
 
@@ -41,6 +46,7 @@ def effects(*records: dict[str, Any], facts: dict[str, Any] = FACTS) -> list[str
         (change("postgresql", CONF, settings=["shared_buffers"]), ["reload", "restart"]),
         (change("failover_agent", "/opt/failover-agent/current"), ["agent", "monitor"]),
         (change("failover_agent", "/etc/failover-agent/agent.yml"), ["agent"]),
+        (change("postgresql", "/etc/primacy/tls/server.crt"), ["reload"]),
         (change("pgpool", "/etc/primacy/pgpool/pool_hba.conf"), []),
         (change("pgpool", "/etc/primacy/pgpool/pgpool.conf"), ["pooler"]),
         (change("pgbouncer", "/etc/primacy/pgbouncer/pgbouncer.ini"), []),
@@ -108,45 +114,105 @@ def test_a_running_clusters_plan_has_each_change_once_and_names_an_unknown_price
     assert "At least" in "".join(report.lines(edited))
 
 
+def test_a_setting_is_shown_with_its_values_and_its_restart() -> None:
+    differences = [
+        {"object": CONF, "attribute": "shared_buffers", "old": "1GB", "new": "2GB"},
+        {"object": CONF, "attribute": "work_mem", "old": None, "new": "8MB"},
+    ]
+    edit = change("postgresql", CONF, settings=["shared_buffers", "work_mem"], differences=differences)
+
+    (listed,) = changes.changes([{"kind": "facts", "values": FACTS}, edit])
+
+    assert [one["needs_restart"] for one in listed["differences"]] == [True, False]
+    assert listed["objects"] == [CONF, "shared_buffers", "work_mem"]
+
+
 @pytest.mark.playbook
-def test_a_real_run_is_recorded_by_names_and_without_values(
+def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     conf = tmp_path / "postgresql.conf"
-    conf.write_text("work_mem = 4MB\nport = 5432\n")
-    entries = {"entries": [{"path": str(conf), "content": "work_mem = hidden\nport = 5432\n"}]}
+    conf.write_text("work_mem = 4MB\nport = 5432\napp.retired = 'sesame-old'\n")
+    inventory = write_inventory(tmp_path)
+    monkeypatch.setenv("ANSIBLE_VAULT_PASSWORD_FILE", str(tmp_path / "password"))
+    monkeypatch.setenv("FROM_OUTSIDE", "sesame-looked-up")
+    text = "port = 5432\n{{ postgresql_settings.items() | map('join', ' = ') | join(newline) }}"
+    key = {"entries": [{"path": str(tmp_path / "key"), "content": "sesame-key"}]}
+    facts = {
+        "plan_cluster": 1,
+        "other": "sesame",
+        "plan__secrets": "{{ hostvars | primacy.primacy.indirect_values }}",
+        "plan__changed_paths": "{{ hostvars | primacy.primacy.changed_paths }}",
+    }
+    reading = {"check_mode": False, "changed_when": False}
     tasks = [
-        {"name": "Write", "primacy.primacy.file_set": entries},
-        {"name": "Secret", "primacy.primacy.file_set": entries, "no_log": True},
-        {"name": "Due", "command": "echo due: yes", "check_mode": False, "changed_when": False},
-        {"name": "Same", "command": "echo", "check_mode": False, "changed_when": False},
+        {"name": "Write", "primacy.primacy.file_set": {"entries": [{"path": str(conf), "content": text}]}},
+        {"name": "Secret", "primacy.primacy.file_set": key, "no_log": True, "register": "role__key"},
+        {"name": "Due", "command": "echo due: yes", **reading},
+        {"name": "Same", "command": "echo", **reading},
+        {"name": "Script", "command": "echo 'unit a: state: failed -> active'", "check_mode": False},
         {
             "name": "Loop",
             "file": {"path": f"{tmp_path}/{{{{ item }}}}", "state": "directory"},
             "loop": ["", "a"],
         },
-        {"debug": {"msg": ["plain", "Late. HINT: hurry."]}},
-        {"set_fact": {"plan_kept": 1, "other": "hidden"}},
+        {"debug": {"msg": ["plain", "Late. HINT: tell {{ postgresql_settings.application_name }}."]}},
+        {"set_fact": facts},
     ]
-    python = {"ansible_python_interpreter": "{{ ansible_playbook_python }}"}
+    variables = {"ansible_python_interpreter": "{{ ansible_playbook_python }}", "newline": "\n"}
     play = {
         "hosts": "localhost",
         "connection": "local",
         "gather_facts": False,
-        "vars": python,
+        "vars": variables,
         "tasks": tasks,
     }
     (tmp_path / "site.yml").write_text(yaml.safe_dump([play]))
     monkeypatch.setattr(run_ansible, "PLAYBOOKS", tmp_path)
     monkeypatch.chdir(tmp_path)
 
-    records = command._check("site", [str(ROOT / "inventory/example/controller.yml")])
+    records = command._check("site", [str(inventory)])
 
-    assert {one["task"]: one["objects"] for one in changes.changes(records)} == {
-        "Write": [str(conf), "work_mem"],
-        "Secret": [],
-        "Due": [],
-        "Loop": ["a"],
+    found = {
+        one["task"]: [tuple(each.values())[:4] for each in one["differences"]]
+        for one in changes.changes(records)
     }
-    assert (changes.facts(records), changes.notes(records)) == ({"plan_kept": 1}, ["Late. HINT: hurry."])
-    assert "hidden" not in json.dumps(records) + conf.read_text()
+    assert found.pop("Loop")[0][0] in ("a", f"{tmp_path}/a")
+    assert found == {
+        "Write": [
+            (str(conf), "work_mem", "4MB", "9MB"),
+            (str(conf), "app.retired", HIDDEN, None),
+            (str(conf), "application_name", None, HIDDEN),
+            (str(conf), "krb_realm", None, HIDDEN),
+            (str(conf), "log_line_prefix", None, HIDDEN),
+            (str(conf), "max_connections", None, HIDDEN),
+        ],
+        "Secret": [(str(tmp_path / "key"), "", None, None)],
+        "Due": [("unit failover-agent.service", "state", "outdated", "restarted")],
+        "Script": [("unit a", "state", "failed", "active")],
+    }
+    assert (changes.facts(records), changes.notes(records)) == (
+        {"plan_cluster": 1},
+        [f"Late. HINT: tell {HIDDEN}."],
+    )
+    assert not re.search("sesame|4711", json.dumps(records))
+    assert "9MB" not in conf.read_text()
+
+
+def write_inventory(place: Path) -> Path:
+    """Its settings come from an encrypted file, an encrypted value, a lookup, and plain text."""
+    (place / "password").write_text("open")
+    vault = VaultLib([("default", VaultSecret(b"open"))])
+    variables = place / "inventory/group_vars/all"
+    variables.mkdir(parents=True)
+    shutil.copy(ROOT / "inventory/example/controller.yml", place / "inventory")
+    (variables / "vault.yml").write_bytes(vault.encrypt("{vault_name: sesame-file, vault_count: 4711}"))
+    (variables / "cluster.yml").write_text(
+        "postgresql_settings:\n"
+        "  work_mem: 9MB\n"
+        "  application_name: '{{ vault_name | upper | lower }}'\n"
+        f"  krb_realm: !vault {json.dumps(vault.encrypt('sesame-inline').decode())}\n"
+        "  log_line_prefix: \"{{ lookup('env', 'FROM_OUTSIDE') }}\"\n"
+        "  max_connections: '{{ vault_count }}'\n"
+    )
+    return place / "inventory"

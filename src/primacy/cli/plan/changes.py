@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 Record = Mapping[str, Any]
@@ -15,15 +16,15 @@ EFFECTS = {
     "pooler": (True, "The poolers restart, one at a time, which ends the sessions through them."),
     "restart": (True, "site.yml does not restart PostgreSQL. update.yml does, which ends sessions, for: {}."),
 }
-# A role, a pattern for what one of its tasks changes, and the effects. A task with no_log names no objects,
-# so its name stands in. The poolers' handlers have the same paths.
+# A role, a pattern for one of its tasks or for what that changes, and the effects. The poolers' handlers have
+# the same paths.
 RULES = (
     ("provision", r"(db|read)\d+", "agent monitor reload"),  # a new member
     ("cluster_secrets", r"nodes/.*", "agent"),
     ("cluster_secrets", r"servers/.*", "agent reload"),
     ("cluster_secrets", r"monitors/.*", "monitor"),
     ("cluster_secrets", r"poolers/.*", "pgpool"),  # PgBouncer reloads its certificate
-    ("postgresql", r".*/(postgresql|pg_hba|pg_ident)\.conf", "reload"),
+    ("postgresql", r".*/(postgresql|sizing|pg_hba|pg_ident)\.conf|.*/tls/(ca|server)\..*", "reload"),
     ("failover_agent", r".*/current", "agent monitor"),
     ("failover_agent", r".*/(agent\.yml|failover-agent\.service)", "agent"),
     ("failover_agent", r"Install the agent's passwords, certificate and key", "agent"),
@@ -33,36 +34,58 @@ RULES = (
     ("pgpool", r".*/(pgpool\.conf|pcp\.conf|metadata\.nft|primacy-pgpool\.service|pgpool)", "pooler"),
     ("pgpool", r"Install the CA certificate, the host certificate and its key", "pooler"),
     ("pgbouncer", r".*/(primacy-pgbouncer\.service|userlist\.txt|metadata\.nft)", "pooler"),
-    ("pool_watch", r"Find the poolers that a real run would stop", "pooler"),
+    ("pool_watch", r"Stop poolers that are no longer configured on this host", "pooler"),
 )
 
 
 def changes(records: Sequence[Record]) -> list[dict[str, Any]]:
     """Return each change once, with the hosts that it applies to."""
-    hosts: dict[tuple[str, str, tuple[str, ...]], set[str]] = {}
-    for one in _of_kind(records, "change"):
-        key = (one["role"], one["task"], (*one["objects"], *one["settings"]))
-        hosts.setdefault(key, set()).add(one["host"])
-    return [
-        {"role": role, "task": task, "objects": list(objects), "hosts": sorted(names - {"localhost"})}
-        for (role, task, objects), names in hosts.items()
-    ]
+    needs_restart = _restart_settings(records, facts(records))
+
+    def shown(one: Record) -> dict[str, Any]:
+        pending = needs_restart.intersection(one["settings"])
+        return {
+            "role": one["role"],
+            "task": one["task"],
+            "objects": [*one["objects"], *one["settings"]],
+            "differences": [
+                each | {"needs_restart": each["attribute"] in pending} for each in one["differences"]
+            ],
+        }
+
+    return _with_hosts((one["host"], shown(one)) for one in _of_kind(records, "change"))
+
+
+def drift(records: Sequence[Record]) -> list[dict[str, Any]]:
+    """Return what differs from the inventory and would stay so, each once, with its hosts."""
+    return _with_hosts((one["host"], one["found"]) for one in _of_kind(records, "drift"))
+
+
+def _with_hosts(found: Iterable[tuple[str, Record]]) -> list[dict[str, Any]]:
+    hosts: dict[str, set[str]] = {}
+    for host, fields in found:
+        hosts.setdefault(json.dumps(fields), set()).add(host)
+    return [json.loads(key) | {"hosts": sorted(names - {"localhost"})} for key, names in hosts.items()]
+
+
+def _restart_settings(records: Sequence[Record], facts: Record) -> set[str]:
+    """Return the changed settings that need a restart. If no node has said which do, all may."""
+    settings = {name for one in _of_kind(records, "change") for name in one["settings"]}
+    return settings.intersection(facts.get("plan_restart_settings") or settings)
 
 
 def effects(records: Sequence[Record], facts: Record) -> list[dict[str, Any]]:
-    """Return what would restart or reload. If no node has said which settings need a restart, all may."""
+    """Return what would restart or reload."""
     found = {
         effect
         for one in _of_kind(records, "change")
         for role, pattern, caused in RULES
-        if role == one["role"]
-        and any(re.fullmatch(pattern, each) for each in one["objects"] or [one["task"]])
+        if role == one["role"] and any(re.fullmatch(pattern, each) for each in (*one["causes"], one["task"]))
         for effect in caused.split()
     }
     if "pgpool" in found and facts["plan_cluster"]["pooler"] == "pgpool":
         found.add("pooler")
-    settings = {name for one in _of_kind(records, "change") for name in one["settings"]}
-    if pending := sorted(settings.intersection(facts.get("plan_restart_settings", settings))):
+    if pending := sorted(_restart_settings(records, facts)):
         found.add("restart")
     return [
         {"name": name, "ends_sessions": ends, "text": text.format(", ".join(pending))}
@@ -73,9 +96,7 @@ def effects(records: Sequence[Record], facts: Record) -> list[dict[str, Any]]:
 
 def notes(records: Sequence[Record]) -> list[str]:
     """Return the playbooks' messages that ask something of the user."""
-    messages = (one["text"] for one in _of_kind(records, "note"))
-    texts = (str(text).strip() for each in messages for text in (each if isinstance(each, list) else [each]))
-    return list(dict.fromkeys(text for text in texts if "HINT: " in text))
+    return list(dict.fromkeys(one["text"] for one in _of_kind(records, "note")))
 
 
 def facts(records: Sequence[Record]) -> dict[str, Any]:

@@ -30,10 +30,7 @@ def plan(cluster: Cluster, *, as_json: bool, exit_code: bool) -> None:
     """
     from primacy.cli.plan import report  # imports boto3
 
-    records = _check("internal/plan", cluster.inventory)
-    if changes.facts(records)["plan_cluster"]["is_built"]:
-        records += _check("site", cluster.inventory)
-    made = report.build(records)
+    made = report.build(_check("internal/plan", cluster.inventory))
     click.echo(json.dumps(made, indent=2) if as_json else "\n".join(map(printable, report.lines(made))))
     if exit_code and made["has_changes"]:
         raise SystemExit(ENDS_SESSIONS if report.ends_sessions(made) else HAS_CHANGES)
@@ -51,7 +48,7 @@ def _check(playbook: str, sources: Sequence[str]) -> list[dict[str, Any]]:
             message = "site.yml would stop at '{task}' on {host}:\n{text}".format_map(failed[-1])
             raise Failure("PlaybookFailed", message.strip(), failure.hint) from None
         records = _read(file.name)
-    if {"kind": "end"} not in records or (playbook != "site" and not changes.facts(records)):
+    if {"kind": "end"} not in records or "plan_cluster" not in changes.facts(records):
         hint = "Name the cluster's inventory with -i, and install the collection of this command's version."
         raise Failure("PlaybookFailed", f"playbooks/{playbook}.yml described no cluster", hint)
     return records

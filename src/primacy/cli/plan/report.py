@@ -9,9 +9,15 @@ from primacy.cli.plan import changes, prices, resources
 from primacy.cli.plan.changes import Record
 
 Json = dict[str, Any]
-FIRST_RUN = {"role": "", "task": "Configure the hosts, and create the database", "objects": [], "hosts": []}
+FIRST_RUN = {
+    "role": "",
+    "task": "Configure the hosts, and create the database",
+    "objects": [],
+    "differences": [],
+    "hosts": [],
+}
 NOT_YET_SENT = ("new", "subscriptions")
-NOT_COMPARED = "the settings of buckets and load balancers, published logins, or the SSH endpoint"
+UNSET = "(none)"
 
 
 def build(records: Sequence[Record]) -> Json:
@@ -35,6 +41,7 @@ def build(records: Sequence[Record]) -> Json:
         },
         "changes": changed,
         "effects": changes.effects(records, facts) if state == "running" else [],
+        "drift": changes.drift(records),
         "notes": changes.notes(records),
         "unprotected": [gap for gap in cluster["unprotected"] if (state, gap["name"]) != NOT_YET_SENT],
     }
@@ -57,15 +64,33 @@ def lines(plan: Json) -> Iterator[str]:
     else:
         yield f"site.yml would change nothing in the cluster {where}."
     for one in plan["changes"]:
-        yield f"  {one['task']}" + (f" ({', '.join(one['hosts'])})" if one["hosts"] else "")
-        yield from (f"      {name}" for name in one["objects"])
+        yield f"  {one['task']}{_on(one['hosts'])}"
+        yield from (f"      {_difference(each)}" for each in one["differences"])
     effects = [one["text"] for one in plan["effects"]]
     if plan["state"] == "running" and plan["changes"] and not ends_sessions(plan):
         effects.append("No session would end.")
-    effects += [] if plan["state"] == "new" else [f"Check mode does not compare {NOT_COMPARED}."]
     gaps = [f"UNPROTECTED: {gap['risk']} HINT: {gap['remedy']}" for gap in plan["unprotected"]]
-    for paragraph in (effects, list(_cost(plan)), plan["notes"], gaps):
+    for paragraph in (effects, list(_drift(plan["drift"])), list(_cost(plan)), plan["notes"], gaps):
         yield from ("", *paragraph) if paragraph else ()
+
+
+def _on(hosts: Sequence[str]) -> str:
+    return f" ({', '.join(hosts)})" if hosts else ""
+
+
+def _difference(one: Json) -> str:
+    old, new = (UNSET if one[side] is None else one[side] or "''" for side in ("old", "new"))
+    values = "" if old == new == UNSET else f"{old} → {new}"
+    text = ": ".join(filter(None, (one["object"], one["attribute"], values)))
+    return f"{text} (needs a restart)" if one["needs_restart"] else text
+
+
+def _drift(found: Sequence[Json]) -> Iterator[str]:
+    if found:
+        yield "Not in the inventory, and site.yml would leave it:"
+    for one in found:
+        yield f"  {one['object']}: {one['attribute']}: {one['value']}{_on(one['hosts'])}"
+        yield f"      HINT: {one['remedy']}"
 
 
 def ends_sessions(plan: Json) -> bool:
