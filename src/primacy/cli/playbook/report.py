@@ -23,7 +23,7 @@ UNREACHABLE = (
 
 
 class Report:
-    """What is known of one run. Without a screen, it prints nothing."""
+    """The state of one run. Without a screen, it prints nothing."""
 
     def __init__(
         self,
