@@ -131,11 +131,11 @@ class PrimaryRouter:
         now = self._context.ports.clock.now()
         read_at = self.routes.read_due_at()  # past while a read runs
         due = [now + RECONCILE_S, read_at if read_at > now else now + RETRY_S]
-        tickle_at = self._context.connection_reset.due_at()
+        reset_at = self._context.connection_reset.due_at()
         if self._context.keeper.routing_epoch() and not self.is_routed():
             due.append(now + RETRY_S)
-        if tickle_at is not None:
-            due.append(tickle_at)
+        if reset_at is not None:
+            due.append(reset_at)
         return max(0.0, min(due) - now)
 
     def reaches_ec2(self) -> bool:

@@ -36,7 +36,7 @@ class Routes:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
         self._lock = threading.Lock()
-        self._known: dict[Target, str] = {}
+        self._targets: dict[Target, str] = {}
         self._changed: set[Target] = set()  # since the current read began
         self._throttled: dict[Target, tuple[int, float]] = {}  # changes: how often, and the next attempt
         self._read_at, self._retry_at, self._failures = NEVER, NEVER, 0
@@ -50,11 +50,11 @@ class Routes:
     def targets(self, vip: str) -> dict[str, str]:
         """Map each existing table to the interface that was last read, set or reported."""
         tables = (table for table in self._context.ports.routes.table_ids() if table not in self._deleted)
-        return {table: self._known.get((vip, table), NOT_KNOWN) for table in tables}
+        return {table: self._targets.get((vip, table), NOT_KNOWN) for table in tables}
 
     def assume(self, vip: str, targets: Mapping[str, str]) -> None:
         with self._lock:
-            self._known |= {(vip, table): interface for table, interface in targets.items()}
+            self._targets |= {(vip, table): interface for table, interface in targets.items()}
             self._changed |= {(vip, table) for table in targets}
 
     def expect_changes(self) -> None:
@@ -75,7 +75,7 @@ class Routes:
             if self.failure and self._repeat_at <= now < self._repeat_until:
                 self._repeats += 1
                 self._repeat_at = now + self._backoff_s(self._repeats + 3, IDLE_S)  # from 4 s
-                self._to_repeat = set(self._known)
+                self._to_repeat = set(self._targets)
             is_due = (vip, table) in self._to_repeat
             self._to_repeat.discard((vip, table))
         return is_due
@@ -132,7 +132,7 @@ class Routes:
             if to != NOT_KNOWN
         }
         with self._lock:
-            self._known |= {target: to for target, to in shown.items() if target not in self._changed}
+            self._targets |= {target: to for target, to in shown.items() if target not in self._changed}
             self._deleted = frozenset(t for t in configured for tables in found.values() if t not in tables)
         if self._failures:  # changes may have failed, too
             self.expect_changes()
@@ -172,7 +172,7 @@ class Routes:
             context.journal.problem(where, answer)
             return
         with self._lock:
-            self._known[target] = interface
+            self._targets[target] = interface
             self._changed.add(target)
         context.journal.resolved(where)
 

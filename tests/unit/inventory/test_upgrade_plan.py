@@ -134,7 +134,7 @@ def test_the_step_follows_from_the_nodes(nodes: Any, arguments: Any, step: str, 
         (following(has_room=False), STANDBY | {"check_only": True}, "NoRoomForClone"),
     ],
 )
-def test_what_cannot_work_is_refused(nodes: Any, arguments: Any, refusal: str) -> None:
+def test_an_upgrade_that_cannot_work_is_refused(nodes: Any, arguments: Any, refusal: str) -> None:
     assert [text.split(":")[0] for text in planned(nodes, **arguments)["problems"]] == [refusal]
 
 

@@ -62,7 +62,7 @@ class DiskProbe:
         self._ballast = data_dir.parent / BALLAST
         self._keeper: Child | None = None  # creates or removes the ballast
         self._writes = [_Write("data", data_dir.parent, has_wal=True)]
-        self._wal_looked_for = False
+        self._wal_checked = False
         self.free_bytes = -1
         self.full = False
         self.ballast = False
@@ -83,9 +83,9 @@ class DiskProbe:
 
     def _detect_wal_volume(self) -> None:
         """Detect a separate WAL volume, once the data directory exists. It does not move afterwards."""
-        if self._wal_looked_for or not (self._data_dir / "pg_wal").is_dir():
+        if self._wal_checked or not (self._data_dir / "pg_wal").is_dir():
             return
-        self._wal_looked_for = True
+        self._wal_checked = True
         wal = (self._data_dir / "pg_wal").resolve()
         if wal.stat().st_dev != self._data_dir.parent.stat().st_dev:
             # Avoid writing inside pg_wal if possible: that directory belongs to PostgreSQL.

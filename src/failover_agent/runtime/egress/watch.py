@@ -40,7 +40,7 @@ POLL_REPAIRED_S = 15.0  # the same while a table is rerouted
 POLL_CLOSED_S = 2.0  # the same when a node has lost egress; doubles while no repair is possible
 POLL_LONGEST_S = 30.0  # upper limit of that doubling
 FIRST_TRY_S = 10.0  # after the agent starts: loading the EC2 API model would delay its first renewals
-KNOWN = "nat-instances"  # state file that survives an agent restart
+STATE_FILE = "nat-instances"  # state file that survives an agent restart
 
 NOT_READ = Unknown("not read yet")
 
@@ -71,9 +71,9 @@ class EgressWatch:
         self._failed_in_contact = 0  # the latest of those, after which a peer still answered
         self._try_at = self._next_check_at = clock.now() + FIRST_TRY_S
         self._patience_s = POLL_CLOSED_S
-        self._known = self._recall()
+        self._nats = self._recall()
         self._open_since = clock.now()
-        self.seen = Seen(0.0, me, self._open_since, {me: NOT_READ}, NOT_READ, self._known, NOT_READ)
+        self.seen = Seen(0.0, me, self._open_since, {me: NOT_READ}, NOT_READ, self._nats, NOT_READ)
         self.shown: NatsSeen | Unknown = NOT_READ  # the last result, however old, for status output
 
     def pause_s(self) -> float:
@@ -148,7 +148,7 @@ class EgressWatch:
                 self._journal.problem(where, found if isinstance(found, Unknown) else repairs)
             return
         self._journal.resolved(where)
-        self.shown = found = with_the_gone(found, self._known)
+        self.shown = found = with_the_gone(found, self._nats)
         self.seen = replace(
             before,
             now=now,
@@ -205,13 +205,13 @@ class EgressWatch:
     # State that survives an agent restart
 
     def _recall(self) -> tuple[Nat, ...]:
-        saved = self._remembered.load(KNOWN) or {}
+        saved = self._remembered.load(STATE_FILE) or {}
         return tuple(Nat(str(name), interface) for interface, name in saved.items())
 
     def _remember(self, nats: tuple[Nat, ...]) -> None:
-        if {n.interface_id for n in nats} != {n.interface_id for n in self._known}:
-            self._remembered.save(KNOWN, {nat.interface_id: nat.name for nat in nats})
-        self._known = nats
+        if {n.interface_id for n in nats} != {n.interface_id for n in self._nats}:
+            self._remembered.save(STATE_FILE, {nat.interface_id: nat.name for nat in nats})
+        self._nats = nats
 
 
 def _closed(ways: Mapping[str, bool | Unknown]) -> frozenset[str]:

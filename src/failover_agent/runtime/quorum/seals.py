@@ -33,15 +33,15 @@ class Incarnation:
         self._state_files = state_files
         self._fresh = fresh
         self._lock = threading.Lock()
-        self._known = ""
+        self._id = ""
 
     def now(self) -> str:
         """Return the ID. Raises AgentError if it cannot be saved: a volatile ID would prove nothing."""
         with self._lock:
-            if not self._known:
+            if not self._id:
                 saved = self._state_files.load(INCARNATION) or {}
-                self._known = str(saved.get("id", "")) or self._make()
-            return self._known
+                self._id = str(saved.get("id", "")) or self._make()
+            return self._id
 
     def _make(self) -> str:
         made = self._fresh()
@@ -59,7 +59,7 @@ class Incarnation:
         """Discard the ID. Call before modifying the data directory, whatever the outcome may be."""
         with self._lock:
             self._state_files.forget(INCARNATION)
-            self._known = ""
+            self._id = ""
 
 
 class Sealer:

@@ -21,13 +21,13 @@ from primacy.common import files
 class SeenTimeline:
     def __init__(self, plan: PostgresPlan) -> None:
         self._path: Path = plan.state_dir / "seen-timeline"
-        self._known: tuple[str, int] | None = None  # system, timeline; None: not read yet
+        self._cached: tuple[str, int] | None = None  # system, timeline; None: not read yet
 
     def of(self, system_identifier: str) -> int:
         """Return the recorded timeline, or 0 if there is none or it cannot be read."""
-        if self._known is None:
-            self._known = self._read()
-        system, timeline = self._known
+        if self._cached is None:
+            self._cached = self._read()
+        system, timeline = self._cached
         return timeline if system == system_identifier else 0
 
     def save(self, system_identifier: str, timeline: int) -> None:
@@ -40,11 +40,11 @@ class SeenTimeline:
             )
         except OSError:
             return
-        self._known = (system_identifier, timeline)
+        self._cached = (system_identifier, timeline)
 
     def forget(self) -> None:
         """Clear the record before the data directory is replaced or rewound. Raises PostgresFailed."""
-        self._known = None
+        self._cached = None
         try:
             files.remove_durably(self._path)
         except OSError as error:

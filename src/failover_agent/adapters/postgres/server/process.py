@@ -62,21 +62,21 @@ class Postmaster:
         self._unit = unit
         self._postgres = postgres
         self._lock = threading.Lock()
-        self._known: tuple[int, int] | None = None  # its PID, and a pidfd, which is safe from PID reuse
+        self._process: tuple[int, int] | None = None  # its PID, and a pidfd, which is safe from PID reuse
 
     def pid(self) -> int | None:
         """Return the same as `postmaster`, from the cache if possible."""
         with self._lock:
-            if self._known is not None:
-                pid, handle = self._known
+            if self._process is not None:
+                pid, handle = self._process
                 if not _has_ended(handle, 0):
                     return pid
                 os.close(handle)
-                self._known = None
+                self._process = None
             found = postmaster(self._unit, self._postgres)
             if found is not None:
-                self._known = self._hold(found)
-            return self._known[0] if self._known else None
+                self._process = self._hold(found)
+            return self._process[0] if self._process else None
 
     def reload(self) -> None:
         """Reload like pg_reload_conf(), without a connection. Only a new connection shows the effect."""

@@ -20,7 +20,7 @@ from primacy.common.wait import poll
 
 SETTLE_S = 3.0  # for the sessions to end, and for the successor to flush the last WAL
 POLL_S = 0.005
-_KNOWN = "SELECT array_agg(pid) FROM pg_stat_activity"
+_SESSION_PIDS = "SELECT array_agg(pid) FROM pg_stat_activity"
 _END_SESSIONS = f"""
 SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
  WHERE datid IS NOT NULL AND usename IS DISTINCT FROM '{REPLICATOR}'
@@ -44,7 +44,7 @@ def shut_down(plan: PostgresPlan, unit: Unit, sql: LocalSql, postmaster: int, su
         if not any(_is_stopping(plan) for _ in poll(SETTLE_S, POLL_S)):
             return False
         # Sessions that were admitted a moment ago are not in pg_stat_activity yet.
-        arriving = process.forked(unit, postmaster) - set((ask(_KNOWN) or [()])[0])
+        arriving = process.forked(unit, postmaster) - set((ask(_SESSION_PIDS) or [()])[0])
         for pid in arriving:
             process.signals(pid, signal.SIGTERM)
         for _ in poll(SETTLE_S, POLL_S):
