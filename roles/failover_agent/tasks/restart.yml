@@ -19,6 +19,9 @@
     failover_agent__state: >-
       {{ failover_agent__was.members | default([]) | selectattr('name', 'equalto', failover_agent_node)
       | map(attribute='state') | first | default('') }}
+    failover_agent__job: >-
+      {{ failover_agent__was.members | default([]) | selectattr('name', 'equalto', failover_agent_node)
+      | map('primacy.primacy.job_of') | first | default('') }}
     failover_agent__standby: >-
       {{ failover_agent__was.members | default([]) | selectattr('state', 'equalto', 'streaming')
       | map(attribute='name') | first | default(inventory_hostname) }}
@@ -32,13 +35,13 @@
       ansible.builtin.include_tasks: await_copies.yml
       vars:
         failover_agent__awaited: ["{{ failover_agent_node }}"]
-      when: failover_agent__state is match('(clone|rewind)')
+      when: failover_agent__job in ['clone', 'rewind']
 
     - name: Wait until no clone, rewind or initdb is running
       primacy.primacy.host_program:
         name: wait_idle
         arguments: {node: "{{ failover_agent_node }}", timeout_s: 1200}
-      when: failover_agent__state is match('(clone|rewind|initdb)')
+      when: failover_agent__job in ['clone', 'rewind', 'initdb']
 
     # First, so that the pause cannot outlast a run that is interrupted or loses the primary.
     - name: Have a standby resume failover in five minutes # noqa: command-instead-of-module

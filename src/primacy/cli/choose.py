@@ -6,12 +6,14 @@ import json
 import queue
 import threading
 from dataclasses import dataclass
+from typing import cast
 
 from failover_agent.paths import CONTROL_SOCKET
 from primacy.cli import inventory
 from primacy.cli.connection import Cluster, Host, Result, none_answers
 from primacy.cli.errors import Failure
-from primacy.cli.remote import Json, answer_of
+from primacy.cli.remote import answer_of
+from primacy.common.cluster_status import ClusterStatus
 
 STATUS = ("failoverctl", "status", "--json")
 STATUS_TIMEOUT_S = 30.0
@@ -36,9 +38,9 @@ class Choice:
     why_not_primary: str = ""
 
 
-def status_on(cluster: Cluster, node: Host) -> Json:
+def status_on(cluster: Cluster, node: Host) -> ClusterStatus:
     """Return `failoverctl status` of one node. Raises Failure."""
-    return answer_of(cluster.run(node, STATUS, STATUS_TIMEOUT_S), "failoverctl")
+    return cast(ClusterStatus, answer_of(cluster.run(node, STATUS, STATUS_TIMEOUT_S), "failoverctl"))
 
 
 def choose(cluster: Cluster, patience_s: float = PATIENCE_S) -> Choice:
@@ -104,6 +106,7 @@ def require_primary(cluster: Cluster, hint: str, patience_s: float = PATIENCE_S)
 
 def _holder(result: Result) -> str | None:
     try:
-        return str(json.loads(result.stdout)["holder"] or "")
+        status: ClusterStatus = json.loads(result.stdout)
+        return status["holder"] or ""
     except (ValueError, KeyError):
         return None

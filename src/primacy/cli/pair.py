@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 import click
 
 from primacy.cli.choose import STATUS, STATUS_TIMEOUT_S, require_primary
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
+from primacy.common.cluster_status import ClusterStatus, pair_state
 from primacy.common.wait import poll
 
-Status = Mapping[str, Any]  # empty if no agent answers
 ORDER_S = 120.0
 SEE_STATUS = "See `primacy ctl status`, then run this again."
 
@@ -57,15 +56,16 @@ def _recorded(cluster: Cluster) -> tuple[str, str] | None:
     return (partner["cluster"], partner["region"]) if partner else None
 
 
-def status_of(cluster: Cluster) -> Status:
-    """Return the status of any node."""
+def status_of(cluster: Cluster) -> ClusterStatus | None:
+    """Return the status of any node, or None if its agent does not answer."""
     done = cluster.on_any_node(STATUS, STATUS_TIMEOUT_S)
-    return dict(json.loads(done.stdout)) if done.ok else {}
+    status: ClusterStatus | None = json.loads(done.stdout) if done.ok else None
+    return status
 
 
 def state_of(cluster: Cluster) -> str:
     """Return the cluster's part in the pair; empty if its agents are stopped."""
-    return str((status_of(cluster).get("partner") or {}).get("state", ""))
+    return pair_state(status_of(cluster))
 
 
 def writer_first(one: Cluster, other: Cluster) -> tuple[Cluster, Cluster]:

@@ -22,6 +22,7 @@ from primacy.cli.pair import SEE_STATUS
 from primacy.cli.run_ansible import play, playbook_argv
 from primacy.cli.text import printable
 from primacy.common import session_options
+from primacy.common.cluster_status import ClusterStatus, pair_state
 
 PLAYBOOK = "upgrade_postgresql"
 CHECK_ONLY = ("-e", "upgrade_check_only=true check_is_strict=true")
@@ -83,7 +84,7 @@ def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check
     try:
         run(writer)  # it detaches just before the version changes
         status = _status_of_primary(writer)
-        identifier, is_detached = _identifier(status), status["partner"]["state"] == "detached"
+        identifier, is_detached = _identifier(status), pair_state(status) == "detached"
         if not is_detached and _identifier(pair.status_of(standby)) not in ("", identifier):
             # It may have gone back without a primary.
             pair.order(writer, "detach", "--as-writer", "--yes", "--reason=primacy upgrade")
@@ -110,14 +111,19 @@ def _with_warning(failure: Failure, writer: Cluster) -> Failure:
     return failure
 
 
-def _status_of_primary(writer: Cluster) -> pair.Status:
+def _status_of_primary(writer: Cluster) -> ClusterStatus:
     """Return the primary's status. A node that is held back has other data, and any standby may lag."""
     done = writer.run(require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S), STATUS, STATUS_TIMEOUT_S)
-    if not done.ok or not _identifier(status := json.loads(done.stdout)):
+    status: ClusterStatus | None = json.loads(done.stdout) if done.ok else None
+    if status is None or not _identifier(status):
         raise Failure("PrimaryMissing", f"the primary of {writer.name} does not answer", SEE_STATUS)
-    return dict(status)
+    return status
 
 
-def _identifier(status: pair.Status) -> str:
+def _identifier(status: ClusterStatus | None) -> str:
     """Return the lease's system identifier, or a server's if the agent is too old to say; empty: unknown."""
-    return str((status.get("lease") or {}).get("system_identifier") or status.get("system_identifier", ""))
+    if status is None:
+        return ""
+    lease = status.get("lease")
+    of_lease = lease.get("system_identifier", "") if lease else ""
+    return of_lease or status.get("system_identifier", "")

@@ -8,7 +8,7 @@ are raised, and also passed as values (in `Unknown.cause`, in the results of `do
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import ClassVar, Self
+from typing import Any, ClassVar, Self
 
 CARRIED_OUT = "to be carried out"  # `expected` of a refused request that gives only a reason
 
@@ -84,7 +84,7 @@ class Failure(AgentError):
         return f"{self.name}: {self.message}" + (f" HINT: {self.hint}" if self.hint else "")
 
 
-def from_fields(fields: Mapping[str, str]) -> AgentError:
+def from_fields(fields: Mapping[str, Any]) -> AgentError:
     """Rebuild an error from its fields. An unknown class (from another version) becomes `AgentError`."""
     classes = {cls.__name__: cls for cls in every_error()}
     return classes.get(fields["error"], AgentError)(

@@ -10,31 +10,32 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
+from ..common.cluster_status import ClusterStatus, MemberStatus, job_of
 from ..common.errors import Failure
 from ..common.wait import poll
 from .system import agent_status
 
-Status = Mapping[str, Any]
 HEALTHY = ("running", "streaming", "delayed")  # states of a member
-Read = Callable[[float], Status | None]  # takes a timeout in seconds
+Read = Callable[[float], ClusterStatus | None]  # takes a timeout in seconds
 READ_S = 10.0
 STEP_S = 1800.0  # for one percent of a copy: 7 TB at 40 MB/s
 NO_ANSWER = "the agent does not answer"
 
 
-def is_parked(member: Status) -> bool:
+def is_parked(member: MemberStatus) -> bool:
     """True for a replica that does not answer. That is normal: it is powered off while it is not needed."""
     return bool(member.get("replica")) and member["state"] == "silent"
 
 
-def awaited(status: Status, nodes: Sequence[str] | None) -> Sequence[str]:
+def awaited(status: ClusterStatus, nodes: Sequence[str] | None) -> Sequence[str]:
     """Return `nodes`; for None, all members except the parked replicas."""
     return [m["name"] for m in status["members"] if not is_parked(m)] if nodes is None else nodes
 
 
-def _of_the_holder(status: Status, states: Mapping[str, str]) -> Iterator[str]:
+def _of_the_holder(status: ClusterStatus, states: Mapping[str, str]) -> Iterator[str]:
     primaries = list(states.values()).count("running")
-    if (status.get("partner") or {}).get("state") != "standby":
+    partner = status.get("partner")
+    if not partner or partner["state"] != "standby":
         if primaries != 1:
             yield f"{primaries or 'no'} running primaries"
         elif states.get(status["holder"]) != "running":
@@ -44,10 +45,10 @@ def _of_the_holder(status: Status, states: Mapping[str, str]) -> Iterator[str]:
     elif [member["name"] for member in status["members"] if member.get("leader")] != [status["holder"]]:
         yield "no standby leader"
     elif states[status["holder"]] != "streaming":
-        yield f"the standby leader does not stream from {status['partner']['cluster']}"
+        yield f"the standby leader does not stream from {partner['cluster']}"
 
 
-def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Iterator[str]:
+def problems(status: ClusterStatus, nodes: Sequence[str] | None, routed: bool) -> Iterator[str]:
     """Yield what is wrong with the primary or standby leader, the `awaited` nodes and the writer's route."""
     states = {member["name"]: member["state"] for member in status["members"]}
     yield from _of_the_holder(status, states)
@@ -61,7 +62,7 @@ def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Itera
 
 def wait(
     read: Read, nodes: Sequence[str] | None, routed: bool, timeout_s: float
-) -> tuple[Status | None, list[str]]:
+) -> tuple[ClusterStatus | None, list[str]]:
     """Poll until nothing is wrong or the time is up. Returns the last status and its problems."""
     for left_s in poll(timeout_s, 0.5):
         deadline = time.monotonic() + left_s
@@ -82,14 +83,14 @@ class Progress:
         self,
         read: Read,
         nodes: Sequence[str] | None,
-        record: Status,
+        record: Mapping[str, Any],
         now: Callable[[], float] = time.monotonic,
     ) -> None:
         self._read, self._nodes, self._now = read, nodes, now
         # JSON, so that the next call can continue from it.
         self.record: dict[str, Any] = {"at": now(), "states": {}, "lags": {}, "copies": False, **record}
 
-    def __call__(self, timeout_s: float) -> Status | None:
+    def __call__(self, timeout_s: float) -> ClusterStatus | None:
         if (status := self._read(timeout_s)) is None:
             return None
         self.record["copies"] = False
@@ -102,7 +103,8 @@ class Progress:
                 self.record["at"] = self._now()
             if lag is not None and lag < self.record["lags"].get(name, lag + 1):
                 self.record["lags"][name], self.record["at"] = lag, self._now()
-            self.record["copies"] |= state == states[-1] and state.startswith(("clone", "rewind", "start"))
+            takes_long = job_of(member) in ("clone", "rewind", "start") or state == "starting"
+            self.record["copies"] |= takes_long and state == states[-1]
         return status
 
     def has_stalled(self, stalled_s: float) -> bool:
@@ -114,7 +116,7 @@ def wait_healthy(
     nodes: Sequence[str] | None = None,
     routed: bool = False,
     stalled_s: float = 0,
-    progress: Status | None = None,
+    progress: Mapping[str, Any] | None = None,
 ) -> dict[str, Any]:
     """Wait. With `stalled_s`, the result has `progress` for another call, for as long as there is any."""
     read = Progress(lambda _timeout_s: agent_status(), nodes, progress or {})
@@ -123,21 +125,23 @@ def wait_healthy(
     return {"status": status, "problems": ", ".join(found), "progress": read.record if again else {}}
 
 
-def _state_of(node: str, status: Status) -> str:
+def _state_of(node: str, status: ClusterStatus) -> str:
     return next((member["state"] for member in status["members"] if member["name"] == node), "not a member")
 
 
 def wait_idle(node: str, timeout_s: float) -> None:
     """Wait until the agent runs no job that its restart would abort."""
     for _ in poll(timeout_s, 1):
-        state = _state_of(node, status) if (status := agent_status()) else ""
-        if not state.startswith(("clone", "rewind", "initdb")):
+        members = status["members"] if (status := agent_status()) else []
+        member = next((member for member in members if member["name"] == node), None)
+        if member is None or job_of(member) not in ("clone", "rewind", "initdb"):
             return
+        state = member["state"]
     hint = "run this playbook again when `failoverctl status` shows that it has finished."
     raise Failure("AgentStillBusy", f"{node} is still in the state {state}, so it was not restarted.", hint)
 
 
-def wait_restarted(node: str, state: str, epoch: int, paused: bool, timeout_s: float) -> Status:
+def wait_restarted(node: str, state: str, epoch: int, paused: bool, timeout_s: float) -> ClusterStatus:
     """Wait until a restarted agent answers, and a node that was running or streaming is so again.
 
     A primary that has lost the lease of `epoch` never will be, unless failover is paused. That ends the wait.

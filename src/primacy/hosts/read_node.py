@@ -8,6 +8,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+from ..common.cluster_status import pair_state
 from ..common.programs import TookTooLong
 from ..common.psql import psql
 from .system import agent_status
@@ -56,7 +57,7 @@ def read(root: Path | str, encodings: list[str]) -> dict[str, Any] | None:
 def _pair_state() -> str:
     """Return this cluster's state in its pair, or an empty string if the agent does not say."""
     try:
-        return str((agent_status(QUERY_TIMEOUT_S) or {})["partner"]["state"])
+        return pair_state(agent_status(QUERY_TIMEOUT_S))
     except (OSError, ValueError, KeyError, TypeError):
         return ""
 

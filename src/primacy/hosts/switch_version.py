@@ -26,6 +26,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from ..common.cluster_status import ClusterStatus
 from ..common.errors import Failure
 from ..common.files import sync_directory, write_durably
 from ..common.programs import Finished
@@ -59,7 +60,7 @@ class Node:
             "identifier": _identifier(self._at(live["data_dir"])),
             "has_room": _has_room(self._at(live["data_dir"])),
             "plan": plan,
-            "status": status,
+            "status": status or {},
             "busy": self._is_busy(status),
             "release": self._running_release(),
             "has_backups": os.path.lexists(timer),
@@ -210,21 +211,25 @@ class Node:
         paths = (str(path.relative_to(self._staged)) for path in self._staged.rglob("*") if path.is_file())
         return sorted(paths, key=lambda path: (path == AGENT_CONFIG, path))
 
-    def _is_busy(self, status: dict[str, Any]) -> bool:
+    def _is_busy(self, status: ClusterStatus | None) -> bool:
         """Return whether the agents are upgrading, or this node has yet to follow them."""
         prepared = self._read("prepared.json")
+        lease = status.get("lease") if status else None
+        upgrade = status.get("upgrade") if status else None
         must_follow = (
             bool(prepared)
             and not prepared["hold_back"]
-            and (status.get("lease") or {}).get("postgres_version") == prepared["to_version"]
+            and lease is not None
+            and lease.get("postgres_version") == prepared["to_version"]
             and not (self._folder / "switched").exists()
         )
-        is_under_way = (status.get("upgrade") or {}).get("under_way", False)
+        is_under_way = upgrade is not None and upgrade["under_way"]
         return must_follow or is_under_way or (self._folder / "switching").exists()
 
-    def _status(self) -> dict[str, Any]:
+    def _status(self) -> ClusterStatus | None:
         done = self._run("failoverctl", "status", "--json")
-        return dict(json.loads(done.out)) if done.ok else {}
+        status: ClusterStatus | None = json.loads(done.out) if done.ok else None
+        return status
 
     def _running_release(self) -> str:
         """Return the release whose libraries the agent has loaded, or an empty string."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable
-from typing import Any
 
 from ..common import programs
+from ..common.cluster_status import ClusterStatus
 from ..common.errors import Failure
 from ..common.programs import Finished
 
@@ -48,10 +48,11 @@ def nft(commands: str, timeout_s: float = TIMEOUT_S) -> Finished:
     return programs.run(("/usr/sbin/nft", "-f", "-"), stdin=commands + "\n", timeout_s=timeout_s)
 
 
-def agent_status(timeout_s: float = STATUS_S) -> dict[str, Any] | None:
+def agent_status(timeout_s: float = STATUS_S) -> ClusterStatus | None:
     """Return `failoverctl status`, which every release has, or None if the agent does not answer."""
     try:
         done = programs.run(("failoverctl", "status", "--json"), timeout_s=timeout_s)
     except programs.TookTooLong:
         return None
-    return dict(json.loads(done.out)) if done.ok else None
+    status: ClusterStatus | None = json.loads(done.out) if done.ok else None
+    return status

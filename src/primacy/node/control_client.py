@@ -9,10 +9,11 @@ from contextlib import closing, suppress
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from failover_agent.core.requests import PATH, OperatorRequest
 from failover_agent.errors import CARRIED_OUT, AgentError, NoAgent
+from primacy.common.cluster_status import ClusterStatus
 
 QUICK_S = 10.0
 ORDER_S = 110.0  # a switchover is the longest
@@ -65,12 +66,12 @@ class ControlClient:
     def __init__(self, socket: Path) -> None:
         self._socket = socket
 
-    def cluster(self, timeout_s: float = QUICK_S) -> dict[str, Any]:
+    def cluster(self, timeout_s: float = QUICK_S) -> ClusterStatus:
         """Return the cluster's status. Raises AgentError."""
         status, answer = self._request("/cluster", timeout_s)
         if status >= HTTPStatus.BAD_REQUEST:
             raise _refused(status, answer, "status of the cluster")
-        return answer
+        return cast(ClusterStatus, answer)
 
     def order(self, kind: str, **arguments: object) -> dict[str, Any]:
         """Run a command, on this node or on the responsible one, and return the result. Raises AgentError."""

@@ -12,6 +12,7 @@ from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure
 from primacy.cli.remote import Json
 from primacy.cli.text import note
+from primacy.common.cluster_status import ClusterStatus, pair_state
 from primacy.common.units import duration
 from primacy.hosts import healthy
 from primacy.hosts.update import pending
@@ -33,7 +34,7 @@ _POOLER_EXPIRY = re.compile(r"^primacy_pool_certificate_expiry_timestamp_seconds
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    status: Json  # of the primary or the standby leader
+    status: ClusterStatus  # of the primary or the standby leader
     backups: Json  # its monitor's answer to /backups
     updates: Mapping[str, str]  # what is pending, by host; empty for a host that is up to date
     renew_days: float = RENEW_DAYS
@@ -88,7 +89,7 @@ def _pending(cluster: Cluster, host: Host, refresh: bool) -> str:
 def steps(facts: Facts, record: Record, now: float) -> dict[str, str]:
     """Return the steps that are due, in their order, each with its reason. Pure."""
     members, tested = facts.status["members"], facts.backups.get("restore_test") or {}
-    is_standby_cluster = (facts.status.get("partner") or {}).get("state") == "standby"
+    is_standby_cluster = pair_state(facts.status) == "standby"
     has_standby = is_standby_cluster or sum(not member.get("replica") for member in members) > 1
     has_backup = facts.backups["enabled"] and facts.backups["last"] and not is_standby_cluster
     test_age = "the last one failed" if tested.get("failed") else _age(tested.get("ended"), now)

@@ -18,6 +18,7 @@ from typing import Any
 from primacy.cli.choose import STATUS
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, NoMonitor, Unreachable
+from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor import pair
 
 GROUPINGS = ("wait", "statement", "user", "host", "database", "application")
@@ -28,7 +29,6 @@ TIMEOUT_S = 10.0
 FRESH_S = 5.0  # a node whose status is older gives way to another
 STALE_S = 10.0  # how long an answer may be overdue
 KEEP_READING_S = 90.0  # a hidden tab polls once a minute
-Status = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +78,7 @@ class Contact:
     """The outcome of asking a node for its status."""
 
     at: float
-    status: Status | None = None
+    status: ClusterStatus | None = None
     reachable: bool = True
     monitor: bool = False
     why: str = ""  # there is no status; also empty if the agent was not asked
@@ -176,9 +176,11 @@ class Feed:
 
         def rank(name: str) -> tuple[object, ...]:
             contact = self._contacts[name]
-            status = contact.status or {"epoch": -1, "members": (), "holder": ""}
+            is_fresh = time.time() - contact.at < FRESH_S
+            if not (status := contact.status):
+                return is_fresh, -1, 0, False
             reachable = sum(member["state"] != "silent" for member in status["members"])
-            return time.time() - contact.at < FRESH_S, status["epoch"], reachable, status["holder"] == name
+            return is_fresh, status["epoch"], reachable, status["holder"] == name
 
         return max(sorted(name for name, c in self._contacts.items() if fits(c)), key=rank, default=None)
 
@@ -216,8 +218,8 @@ class Feed:
             if serving and last.node != node and time.time() - last.at < FRESH_S:
                 return Contact(time.time())
         result = self._cluster.run(node, STATUS, timeout_s=TIMEOUT_S)
-        status = json.loads(result.stdout) if result.stdout.startswith("{") else {}
-        if "members" not in status:
+        status: ClusterStatus | None = json.loads(result.stdout) if result.stdout.startswith("{") else None
+        if status is None or "members" not in status:
             return Contact(time.time(), why="neither its agent nor its monitor answers")
         return Contact(time.time(), status)
 

@@ -267,7 +267,8 @@ def _settings_of_primary(path: Path, arguments: str) -> Settings:
     control_socket = agent.run_dir / "control.sock"
     if why := archive.ask(str(control_socket), "/backup")[0]:
         cluster = ControlClient(control_socket).cluster()
-        writer = f"the primary of {cluster['partner']['cluster']}" if pair.is_standby_cluster(cluster) else ""
+        partner = cluster.get("partner") if pair.is_standby_cluster(cluster) else None
+        writer = f"the primary of {partner['cluster']}" if partner else ""
         raise _elsewhere(why, writer or str(cluster.get("holder") or ""), arguments)
     return replace(backup_settings, agent=str(control_socket))
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 from rich.console import Console
 from rich.markup import escape
@@ -15,6 +14,7 @@ from failover_agent.adapters.saved_decisions import load, plain_decision
 from failover_agent.core.rules import decide
 from failover_agent.errors import NameNotKnown, NoAgent
 from failover_agent.version import own_version
+from primacy.common.cluster_status import ClusterStatus, Problem
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.output import print_json, stdout_console
 from primacy.node.ctl.topics import Topic, about
@@ -82,7 +82,7 @@ def explain_snapshot(file: Path, as_json: bool) -> None:
     stdout_console(soft_wrap=True).print("\n".join(lines), markup=False, emoji=False)
 
 
-def _alarms(cluster: Mapping[str, Any], node: str) -> list[str]:
+def _alarms(cluster: ClusterStatus, node: str) -> list[str]:
     return [str(alarm) for m in cluster["members"] if m["name"] == node for alarm in m.get("alarms", ())]
 
 
@@ -94,7 +94,7 @@ def _exact_topics(name: str) -> list[Topic]:
         return []
 
 
-def _show(topics: Iterable[Topic], console: Console, problems: Iterable[Mapping[str, str]] = ()) -> None:
+def _show(topics: Iterable[Topic], console: Console, problems: Iterable[Problem] = ()) -> None:
     for topic in topics:
         console.print(f"[bold]{escape(topic.name)}[/] ({topic.kind})")
         for problem in problems:

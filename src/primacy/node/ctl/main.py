@@ -8,13 +8,14 @@ from __future__ import annotations
 import io
 import sys
 from pathlib import Path
-from typing import Any, get_args
+from typing import get_args
 
 import click
 
 from failover_agent import paths
 from failover_agent.core.model import Mode, Stack
 from failover_agent.version import own_version
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.lazy import LazyImports
 from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient
@@ -86,7 +87,7 @@ def config(path: Path, mode: str | None, as_json: bool) -> None:
     console.print(table.sync_line(cluster) if is_read else table.not_read_yet(cluster["mode"]))
 
 
-def _cluster_in(control: ControlClient, mode: str) -> dict[str, Any]:
+def _cluster_in(control: ControlClient, mode: str) -> ClusterStatus:
     """Return the cluster's status once this node has read the new mode, or after READ_S without it."""
     for _ in poll(READ_S, every_s=0.2):
         if (cluster := control.cluster())["mode"] == mode:

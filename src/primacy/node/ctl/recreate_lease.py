@@ -10,7 +10,6 @@ import time
 import uuid
 from collections.abc import Callable, Collection, Iterable, Mapping
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -20,12 +19,12 @@ from failover_agent.core.lease.lease_writes import may_claim_after, schema_versi
 from failover_agent.core.model import Absent, LeaseItem, Pairing, Unknown, Version, WriteAccepted
 from failover_agent.core.regions.terms import following, parity_of
 from failover_agent.ports import LeaseStore
+from primacy.common.cluster_status import ClusterStatus, MemberStatus, PartnerStatus
 from primacy.common.errors import Failure
 from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.ctl.output import confirm, node_command, respond, yes_option
 
-Json = Mapping[str, Any]
 EPOCH_MARGIN = 1000  # an agent forgets the epoch when it restarts, and a missing node may know a later one
 START_S = 300.0
 UNFINISHED = "recreate-lease"  # as the first lease's `agent`
@@ -71,7 +70,11 @@ def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: 
 
 
 def unclaimable(
-    status: Json, partition: str, ttl_s: float, without: Collection[str], recorded: Mapping[int, int] = {}
+    status: ClusterStatus,
+    partition: str,
+    ttl_s: float,
+    without: Collection[str],
+    recorded: Mapping[int, int] = {},
 ) -> LeaseItem:
     """Build the first lease from `failoverctl status` and each recorded epoch's timeline. Raises Failure."""
     nodes = _nodes(status)
@@ -95,7 +98,7 @@ def unclaimable(
         raise _refused(f"the system identifiers differ: {systems}", hint)
     mode, paused = status["mode"], time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     sealed = [node["data"]["sealed_epoch"] for node in having]
-    used = {epoch: node["data"]["promotion"][1] for epoch, node in _promoted(status, ()).items()}
+    used = {epoch: promotion.began.timeline for epoch, (_, promotion) in _promoted(status, ()).items()}
     return LeaseItem(
         partition,
         systems.popitem()[1],
@@ -113,7 +116,7 @@ def unclaimable(
     )
 
 
-def restore_promotions(store: LeaseStore, status: Json, without: Collection[str]) -> None:
+def restore_promotions(store: LeaseStore, status: ClusterStatus, without: Collection[str]) -> None:
     """Record the promotions that were lost with the table, or their nodes count as abandoned (N2).
 
     A promotion is known to be the cluster's if its node has since followed a later timeline, or if nothing
@@ -121,12 +124,12 @@ def restore_promotions(store: LeaseStore, status: Json, without: Collection[str]
     """
     promoted, recorded = _promoted(status, without), _recorded(store)
     last_timeline = max((node["timeline"] or 0 for node in _with_data(status, without)), default=0)
-    for epoch, node in promoted.items():
-        _, timeline, fork, digest = node["data"]["promotion"]
+    for epoch, (node, promotion) in promoted.items():
+        timeline = promotion.began.timeline
         is_latest = epoch == max({*promoted, *recorded}) and timeline >= last_timeline
         has_followed = (node["timeline"] or 0) > timeline
         if epoch not in recorded and (is_latest or has_followed):
-            note = to_record(Promotion(epoch, node["name"], TimelineStart(timeline, fork, digest)))
+            note = to_record(promotion)
             if isinstance(answer := store.put_record(f"{HISTORY}{epoch}", note), Unknown):
                 raise _refused(answer.why, AGAIN)
 
@@ -134,7 +137,7 @@ def restore_promotions(store: LeaseStore, status: Json, without: Collection[str]
 def finish(
     store: LeaseStore,
     first: LeaseItem,
-    read_status: Callable[[], Json],
+    read_status: Callable[[], ClusterStatus],
     without: Collection[str],
     attempts: Iterable[object],
 ) -> LeaseItem:
@@ -159,7 +162,7 @@ def finish(
 
 
 def paired(
-    item: LeaseItem, cluster: str, partner: str, term: int | None, seen: Json | None = None
+    item: LeaseItem, cluster: str, partner: str, term: int | None, seen: PartnerStatus | None = None
 ) -> LeaseItem:
     """Add the cluster's part in its pair, which follows from whose term it is (X1). Raises Failure.
 
@@ -177,18 +180,23 @@ def paired(
     return writer if term % 2 == parity else following(writer, term, parity)
 
 
-def _nodes(status: Json) -> dict[str, Json]:
+def _nodes(status: ClusterStatus) -> dict[str, MemberStatus]:
     return {member["name"]: member for member in status["members"] if not member.get("replica")}
 
 
-def _with_data(status: Json, without: Collection[str]) -> list[Json]:
+def _with_data(status: ClusterStatus, without: Collection[str]) -> list[MemberStatus]:
     nodes = (node for name, node in _nodes(status).items() if name not in without)
-    return [node for node in nodes if node.get("data", {}).get("system_identifier")]
+    return [node for node in nodes if "data" in node and node["data"]["system_identifier"]]
 
 
-def _promoted(status: Json, without: Collection[str]) -> dict[int, Json]:
-    """Return the nodes that report a promotion of their own, by its epoch."""
-    return {own[0]: node for node in _with_data(status, without) if (own := node["data"].get("promotion"))}
+def _promoted(status: ClusterStatus, without: Collection[str]) -> dict[int, tuple[MemberStatus, Promotion]]:
+    """Return the nodes that report a promotion of their own, with that promotion, by its epoch."""
+    promoted = {}
+    for node in _with_data(status, without):
+        if reported := node["data"].get("promotion"):
+            epoch, timeline, fork, digest = reported
+            promoted[epoch] = node, Promotion(epoch, node["name"], TimelineStart(timeline, fork, digest))
+    return promoted
 
 
 def _recorded(store: LeaseStore) -> dict[int, int]:
@@ -198,12 +206,12 @@ def _recorded(store: LeaseStore) -> dict[int, int]:
     return {epoch: promotion.began.timeline for epoch, promotion in history.items()}
 
 
-def _is_measured(node: Json) -> bool:
+def _is_measured(node: MemberStatus) -> bool:
     """True if the node has no data, or says where its WAL ends. A stopped server does not."""
     return bool(node["role"] == "absent" or (node["role"] == "standby" and node["data"]["received_lsn"]))
 
 
-def _hint_for_unmeasured(nodes: list[Json]) -> str:
+def _hint_for_unmeasured(nodes: list[MemberStatus]) -> str:
     latest = max((node["timeline"] or 0 for node in nodes if _is_measured(node)), default=0)
     waiting = {node["name"]: node["timeline"] or latest for node in nodes if not _is_measured(node)}
     if ahead := [name for name, timeline in waiting.items() if timeline >= latest]:

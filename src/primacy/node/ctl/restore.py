@@ -18,6 +18,7 @@ from failover_agent.core.backup.restoring import OVER, forward_command
 from failover_agent.core.replication import lsn
 from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
 from primacy.common import programs
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.wait import call_with_retry
 from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
@@ -115,7 +116,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     _finish(ended, summary, as_json)
 
 
-def _of_the_partner(cluster: Mapping[str, Any], summary: Mapping[str, Any]) -> list[str]:
+def _of_the_partner(cluster: ClusterStatus, summary: Mapping[str, Any]) -> list[str]:
     if not (partner := cluster.get("partner")) or partner["state"] != "writer":
         return []
     return [
@@ -125,13 +126,13 @@ def _of_the_partner(cluster: Mapping[str, Any], summary: Mapping[str, Any]) -> l
     ]
 
 
-def _unfinished(cluster: Mapping[str, Any]) -> Mapping[str, Any]:
+def _unfinished(cluster: ClusterStatus) -> Mapping[str, Any]:
     """Return the state of the last restore; empty if there was none, or it is over."""
     order = cluster.get("restore")
     return order if order and order["step"] not in OVER else {}
 
 
-def _delayed_standbys(control: ControlClient, cluster: Mapping[str, Any]) -> Iterator[DelayedStandby]:
+def _delayed_standbys(control: ControlClient, cluster: ClusterStatus) -> Iterator[DelayedStandby]:
     """Yield the delayed standbys. An unreachable one is skipped with a warning, since a backup works too."""
     from primacy.node.backup.restore.plan import DelayedStandby
 
@@ -218,7 +219,7 @@ def _finish(ended: Mapping[str, Any], summary: Mapping[str, Any], as_json: bool)
     click.echo(f"a full backup is starting. To undo this restore: {where}{forward}")
 
 
-def _settings(path: Path, cluster: Mapping[str, Any], arguments: str) -> Settings:
+def _settings(path: Path, cluster: ClusterStatus, arguments: str) -> Settings:
     """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
     from primacy.node.backup import settings as settings_file
 

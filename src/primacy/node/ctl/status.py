@@ -7,7 +7,7 @@ import json
 import shutil
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -16,6 +16,7 @@ import click
 from rich.console import Console
 
 from failover_agent.errors import AgentError, NoMonitor
+from primacy.common.cluster_status import ClusterStatus
 from primacy.node import schedule
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl import table
@@ -64,7 +65,7 @@ def status(path: Path, watch: bool, interval_s: float | None, as_json: bool) -> 
         table.show(full_status(control), stdout_console())
 
 
-def full_status(control: ControlClient) -> dict[str, Any]:
+def full_status(control: ControlClient) -> ClusterStatus:
     """Return the agent's status with the monitor's facts, which are None if unknown. Raises AgentError."""
     cluster, now = control.cluster(), time.time()
     paths = ("/replicas", "/database", "/backups", "/scheduled", "/updates")
@@ -76,7 +77,8 @@ def full_status(control: ControlClient) -> dict[str, Any]:
         expiry = member.get("certificates_expire_at", {})
         member["certificate_days_left"] = {kind: round((at - now) / 86400, 1) for kind, at in expiry.items()}
     planned = scheduled.get("switchover")
-    return cluster | {
+    return {
+        **cluster,
         "partner": pair.with_lag(cluster, database.get("nodes", {})),
         "replicas": replicas or None,
         "backups_enabled": backups.get("enabled"),
@@ -96,6 +98,7 @@ def _ask_monitor(*paths: str) -> Iterator[dict[str, Any]]:
 
 
 def _json_line(control: ControlClient) -> str:
+    found: Mapping[str, object]
     try:
         found = full_status(control)
     except AgentError as error:

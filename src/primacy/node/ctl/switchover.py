@@ -10,6 +10,7 @@ from typing import Any
 import click
 
 from failover_agent.errors import ScheduleRefused
+from primacy.common.cluster_status import MemberStatus
 from primacy.common.units import duration
 from primacy.node import schedule
 from primacy.node.backup.restore import times
@@ -97,7 +98,7 @@ def _now(control: ControlClient, target: str, reason: str, yes: bool) -> tuple[d
     return outcome, f"{outcome.get('from')} → {outcome.get('target')}{took}"
 
 
-def _warn_of_slots(members: list[dict[str, Any]], target: str) -> None:
+def _warn_of_slots(members: list[MemberStatus], target: str) -> None:
     for member in members:
         if (lost := member.get("lost_logical_slots")) and target in ("", member["name"]):
             click.echo(f"promoting {member['name']} loses the logical slots {', '.join(lost)}", err=True)

@@ -3,12 +3,23 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
+from primacy.common.cluster_status import (
+    ArchiveStatus,
+    ClusterStatus,
+    EgressZoneStatus,
+    EndpointStatus,
+    LeaseStatus,
+    MemberStatus,
+    PartnerStatus,
+    Problem,
+)
 from primacy.common.units import duration, size
 from primacy.hosts.healthy import HEALTHY, is_parked
 from primacy.node.ctl import replicas
@@ -20,7 +31,15 @@ LISTS_WARNING_S = 86400
 EGRESS = {"nat-gateway": "a NAT gateway", "endpoints": "interface endpoints"}  # AWS manages their failover
 
 
-def show(cluster: dict[str, Any], console: Console) -> None:
+def show(cluster: ClusterStatus, console: Console) -> None:
+    """Print the status: its summary, the tables of members and routes, and what needs attention."""
+    _show_summary(cluster, console)
+    _show_tables(cluster, console)
+    _show_upkeep(cluster, console)
+    _show_warnings(cluster, console)
+
+
+def _show_summary(cluster: ClusterStatus, console: Console) -> None:
     holder = cluster.get("holder") or "no node"
     console.print(
         f"cluster [bold]{cluster['cluster']}[/], mode {cluster['mode']}, epoch {cluster['epoch']},"
@@ -38,14 +57,23 @@ def show(cluster: dict[str, Any], console: Console) -> None:
         console.print(f"[{colour}]{escape(describe(scheduled))}[/]")
     if cluster.get("sync"):
         console.print(sync_line(cluster))
+
+
+def _show_tables(cluster: ClusterStatus, console: Console) -> None:
     console.print(_members(cluster["members"]))
-    for line in replicas.lines(cluster["replicas"], time.time()) if cluster.get("replicas") else ():
-        console.print(line)
+    if replica_plan := cluster.get("replicas"):
+        for line in replicas.lines(replica_plan, time.time()):
+            console.print(line)
     console.print(_endpoints(cluster["endpoints"], pair.is_standby_cluster(cluster)))
-    if zones := cluster.get("way_out", {}).get("zones"):
-        console.print(_egresses(zones))
-    elif kind := EGRESS.get(cluster.get("way_out", {}).get("kind", "")):
-        console.print(f"egress: {kind}, managed by AWS")
+
+    egress = cluster.get("way_out")
+    if egress and egress["zones"]:
+        console.print(_egresses(egress["zones"]))
+    elif egress and egress["kind"] in EGRESS:
+        console.print(f"egress: {EGRESS[egress['kind']]}, managed by AWS")
+
+
+def _show_upkeep(cluster: ClusterStatus, console: Console) -> None:
     if line := upkeep_line(cluster, time.time()):
         console.print(line)
     for member in cluster["members"]:
@@ -53,6 +81,9 @@ def show(cluster: dict[str, Any], console: Console) -> None:
             console.print(f"[yellow]{member['name']} needs a restart for {escape(', '.join(settings))}[/]")
         if line := updates_line(member, time.time()):
             console.print(line)
+
+
+def _show_warnings(cluster: ClusterStatus, console: Console) -> None:
     if (archive := cluster.get("archive")) and archive["failing"]:
         console.print(f"[red]{archive_line(archive)}[/]")
     for member in cluster["members"]:
@@ -65,7 +96,7 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     show_problems(cluster.get("problems", []), console)
 
 
-def generation_line(cluster: dict[str, Any]) -> str:
+def generation_line(cluster: ClusterStatus) -> str:
     """Say which generation this is and whether it has the clients; nothing for a first and only one."""
     number, other = cluster.get("generation", 1), cluster.get("other_generation")
     if not cluster.get("clients", True) and not cluster.get("partner"):
@@ -75,7 +106,7 @@ def generation_line(cluster: dict[str, Any]) -> str:
     return f"generation {number}" if number > 1 else ""
 
 
-def partner_lines(partner: dict[str, Any] | None) -> list[str]:
+def partner_lines(partner: PartnerStatus | None) -> list[str]:
     """Describe this cluster's part in its pair, the replication between the two, and the witness."""
     if not partner:
         return []
@@ -105,11 +136,12 @@ def partner_lines(partner: dict[str, Any] | None) -> list[str]:
     return [role, f"between the regions: {', '.join(parts)}"]
 
 
-def upkeep_line(cluster: dict[str, Any], now: float) -> str:
+def upkeep_line(cluster: ClusterStatus, now: float) -> str:
     """Describe the age of the last backup and the first certificate to expire, as far as they are known."""
     parts = []
-    if cluster.get("backups_enabled") and pair.is_standby_cluster(cluster):
-        parts.append(f"backups are taken in {cluster['partner']['cluster']}")
+    partner = cluster.get("partner")
+    if cluster.get("backups_enabled") and partner and pair.is_standby_cluster(cluster):
+        parts.append(f"backups are taken in {partner['cluster']}")
     elif ended := cluster.get("last_backup_at"):
         parts.append(f"last backup {duration(now - ended)} ago")
     elif cluster.get("backups_enabled"):
@@ -120,7 +152,7 @@ def upkeep_line(cluster: dict[str, Any], now: float) -> str:
     return "; ".join(parts)
 
 
-def updates_line(member: dict[str, Any], now: float) -> str:
+def updates_line(member: MemberStatus, now: float) -> str:
     """Describe what is due on a node; in yellow, unless these are only updates without security fixes."""
     if not (due := member.get("updates")):
         return ""
@@ -146,7 +178,7 @@ def _count(things: list[str], noun: str) -> str:
     return f"{len(things)} {noun}{'' if len(things) == 1 else 's'}"
 
 
-def certificate_lines(members: list[dict[str, Any]], now: float) -> list[str]:
+def certificate_lines(members: list[MemberStatus], now: float) -> list[str]:
     """Warn of certificates that expire soon, with one line for each kind."""
     soon: dict[str, dict[str, float]] = {}
     for member in members:
@@ -162,7 +194,7 @@ def certificate_lines(members: list[dict[str, Any]], now: float) -> list[str]:
     return lines
 
 
-def sync_line(cluster: dict[str, Any]) -> str:
+def sync_line(cluster: ClusterStatus) -> str:
     """Describe which standbys must acknowledge a commit, and whether that is in effect."""
     sync = cluster.get("sync")
     if pair.is_standby_cluster(cluster):
@@ -181,7 +213,7 @@ def sync_line(cluster: dict[str, Any]) -> str:
     return f"{line}[yellow]; waiting for {waiting_for}[/]" if waiting_for else line
 
 
-def archive_line(archive: dict[str, Any]) -> str:
+def archive_line(archive: ArchiveStatus) -> str:
     """Describe a WAL archive that is failing."""
     last = f"; the last archived file is {archive['last_wal']}" if archive["last_wal"] else ""
     return f"WAL has been waiting to be archived for {archive['waits_s']:.0f} s{last}"
@@ -212,14 +244,14 @@ def describe_pause(outcome: dict[str, Any]) -> str:
     return f"failover resumed; it had been paused since {before}" if changed else "failover was not paused"
 
 
-def show_problems(problems: list[dict[str, str]], console: Console) -> None:
+def show_problems(problems: Iterable[Problem | Mapping[str, str]], console: Console) -> None:
     """Print each problem with its remedy."""
     for problem in problems:
         console.print(f"\n[red]{problem['error']}[/]", escape(problem["message"]), soft_wrap=True)
         console.print("  →", escape(problem["remedy"]), soft_wrap=True)
 
 
-def _members(members: list[dict[str, Any]]) -> Table:
+def _members(members: list[MemberStatus]) -> Table:
     table = Table(box=None, pad_edge=False)
     for name in ("node", "az", "role", "state", "lag", "replay lag", "timeline", "agent"):
         table.add_column(name, overflow="fold")  # a narrow terminal wraps a cell, and cuts nothing off
@@ -240,22 +272,23 @@ def _members(members: list[dict[str, Any]]) -> Table:
     return table
 
 
-def _delay(member: dict[str, Any]) -> str:
+def _delay(member: MemberStatus) -> str:
     """Return the suffix that shows a delayed standby's apply delay."""
     minutes = member.get("replay_delay_min") if member.get("role") == "standby" else 0
     return f", {minutes} min delay" if minutes else ""
 
 
-def _marks(member: dict[str, Any]) -> str:
-    marks = {"drained": ", [yellow]drained[/]", "differs": ", [red]data differs[/]"}
-    return "".join(text for field, text in marks.items() if member.get(field))
+def _marks(member: MemberStatus) -> str:
+    drained = ", [yellow]drained[/]" if member.get("drained") else ""
+    differs = ", [red]data differs[/]" if member.get("differs") else ""
+    return drained + differs
 
 
-def _written_by(lease: dict[str, Any] | None) -> str:
+def _written_by(lease: LeaseStatus | None) -> str:
     return f", written by agent {lease['agent']}" if lease and lease.get("agent") else ""
 
 
-def _endpoints(endpoints: list[dict[str, Any]], follows: bool) -> Table:
+def _endpoints(endpoints: list[EndpointStatus], follows: bool) -> Table:
     """Build a table with one row per endpoint and route target, listing the zones routed there."""
     table = Table("endpoint", "vip", "port", "routed to", "from", "reason", box=None, pad_edge=False)
     for endpoint in endpoints:
@@ -279,10 +312,10 @@ def _endpoints(endpoints: list[dict[str, Any]], follows: bool) -> Table:
     return table
 
 
-def _egresses(zones: list[dict[str, Any]]) -> Table:
+def _egresses(zones: list[EgressZoneStatus]) -> Table:
     table = Table("egress of", "route table", "routed to", "working", "repaired", box=None, pad_edge=False)
     for zone in zones:
-        is_open = {True: "[green]yes[/]", False: "[red]no[/]"}.get(zone["open"], "-")
+        is_open = {True: "[green]yes[/]", False: "[red]no[/]", None: "-"}[zone["open"]]
         by = f"by {zone['repaired_by']}, {zone['repaired_at']}; normally {zone['belongs_to']}"
         repaired = by if zone["repaired_by"] else "-"
         table.add_row(_or_dash(zone["az"]), zone["table"], _or_dash(zone["leads_to"]), is_open, repaired)

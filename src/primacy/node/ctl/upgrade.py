@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,7 @@ import click
 
 from failover_agent import config
 from failover_agent.errors import AgentError, UpgradeFailed
+from primacy.common.cluster_status import ClusterStatus, UpgradeStatus
 from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, node_command, print_json, yes_option
@@ -19,7 +20,6 @@ from primacy.node.ctl.output import confirm, node_command, print_json, yes_optio
 POLL_S = 0.5
 PROPAGATION_S = 15.0  # by then every node knows of an order, unless the primary died with it
 LATE_S = 180.0  # beyond the limit: for the agents' restarts, or a failover after an undo
-Status = dict[str, Any]
 
 
 @click.command()
@@ -40,10 +40,12 @@ def upgrade(path: Path, yes: bool, no_wait: bool, undo_after: float, as_json: bo
     Run it again, on any node, to follow the progress. The exit status is 1 if it is refused or undone.
     """
     control = control_client(path)
-    last = control.cluster().get("upgrade")
+    known = control.cluster().get("upgrade")
+    last: Mapping[str, Any]  # an UpgradeStatus, or the answer to the request
     begun = False
-    if last and (last["under_way"] or (last["state"] == "done" and not _is_prepared(path))):
-        attempt = last["attempt"]
+    if known and (known["under_way"] or (known["state"] == "done" and not _is_prepared(path))):
+        last = known
+        attempt = known["attempt"]
     else:
         if not yes:
             plan = control.order("upgrade", limit_s=undo_after, check=True)
@@ -64,7 +66,7 @@ def _is_prepared(path: Path) -> bool:
     return bool(control_client(path).order("upgrade", node=config.load(path).node)["to_version"])
 
 
-def _describe(last: Status) -> str:
+def _describe(last: Mapping[str, Any]) -> str:
     if last["state"] != "done":
         return f"the upgrade to {last['to_version']} is in progress; `failoverctl upgrade` follows it"
     steps = ", ".join(f"{step} {seconds:.1f} s" for step, seconds in last["seconds"].items())
@@ -74,11 +76,11 @@ def _describe(last: Status) -> str:
 
 def follow(
     attempt: str,
-    read: Callable[[], Status],
+    read: Callable[[], ClusterStatus],
     turns: Iterable[object],
     limit_s: float,
     now: Callable[[], float] = time.monotonic,
-) -> Status:
+) -> UpgradeStatus:
     """Print the progress at each of `turns`, and return once the new version serves. Raises UpgradeFailed."""
     shown, began = "", now()
     for _turn in turns:
@@ -87,9 +89,9 @@ def follow(
         except AgentError:
             text = "no answer from the agent; still waiting"
         else:
-            last: Status = status.get("upgrade") or {}
+            last = status.get("upgrade")
             serves = any(member["state"] == "running" for member in status["members"])
-            if last.get("attempt") != attempt:
+            if last is None or last["attempt"] != attempt:
                 if serves and now() - began > PROPAGATION_S:
                     raise _undone("the primary failed before any standby took part")
                 text = "ordered"

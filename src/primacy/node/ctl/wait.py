@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from failover_agent.errors import AgentError, ClusterNotWhole
+from primacy.common.cluster_status import ClusterStatus
 from primacy.hosts import healthy as health
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import node_command, respond
@@ -37,7 +38,7 @@ def wait(
     control = control_client(path)
     errors: list[AgentError] = []
 
-    def read(timeout_s: float) -> health.Status | None:
+    def read(timeout_s: float) -> ClusterStatus | None:
         try:
             return control.cluster(timeout_s)
         except AgentError as error:  # the agent may be restarting

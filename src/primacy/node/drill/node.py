@@ -17,6 +17,7 @@ from failover_agent.config import Config
 from failover_agent.errors import DrillFailed, NoAgent
 from failover_agent.plans import postgres_plan
 from primacy.common import programs
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient
 from primacy.node.drill.items import Drill, DrillItems
@@ -29,7 +30,7 @@ SETTLE_S = 5.0
 LONGEST_S = 3600  # systemd ends a drill's processes after this time, and its login expires
 
 
-def settled(read: Callable[[], dict[str, Any]], within_s: float = SETTLE_S) -> dict[str, Any]:
+def settled(read: Callable[[], ClusterStatus], within_s: float = SETTLE_S) -> ClusterStatus:
     """Return the first healthy status, or the last one: during a lease renewal, no sync set is in place."""
     for _ in poll(within_s, every_s=0.3):
         status = read()
@@ -45,7 +46,7 @@ class Node:
         store = open_store(config.partition, **config.store.model_dump(), timeout_s=REQUEST_S)
         self.items = DrillItems(store, time.time)
 
-    def status(self) -> dict[str, Any] | None:
+    def status(self) -> ClusterStatus | None:
         try:
             return self.control.cluster(REQUEST_S)
         except NoAgent:

@@ -109,7 +109,8 @@ class Observer:
         assert config.partner is not None, "the plan requires one"
         addresses = {member.name: member.address for member in config.members}
         addresses |= {f"{config.partner.cluster}.{one.name}": one.address for one in config.partner.members}
-        holders = (status["holder"], status["partner"]["holder"]) if status else ("",)
+        partner = status.get("partner") if status else None
+        holders = (status["holder"], partner["holder"]) if status and partner else ("",)
         if all(holder in addresses for holder in holders):
             self._writer.addresses = [addresses[holder] for holder in holders]
 
@@ -126,7 +127,8 @@ class Observer:
         self._report.new_primary = status["holder"] or None
         if self._plan.kind == "region":
             self._follow_holders()
-            if not status["partner"]["streaming"]:
+            partner = status.get("partner")
+            if not partner or not partner["streaming"]:
                 return "the partner is not streaming"
         return "; ".join(unhealthy(status)) or self._no_write_since(time.monotonic() - 1)
 

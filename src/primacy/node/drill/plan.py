@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.errors import DrillRefused
+from primacy.common.cluster_status import ClusterStatus, MemberStatus
 from primacy.hosts.healthy import problems
 from primacy.node.monitor import pair
 from primacy.node.monitor.pair import Json
@@ -32,7 +33,7 @@ class Plan:
     lost_slots: list[str] = field(default_factory=list)  # the logical slots that the successor lacks
 
 
-def unhealthy(status: Json) -> Iterator[str]:
+def unhealthy(status: ClusterStatus) -> Iterator[str]:
     """Yield each reason why the cluster is not ready for a failure."""
     yield from problems(status, None, routed=True)
     yield from (problem["message"] for problem in status.get("problems", ()))
@@ -42,11 +43,11 @@ def unhealthy(status: Json) -> Iterator[str]:
         yield "no synchronous standby is in place"
 
 
-def plan(kind: str, status: Json, dry_run: Json, fencing: Fencing, ttl_s: float) -> Plan:
+def plan(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing, ttl_s: float) -> Plan:
     """Return the plan, given the output of `status` and `switchover --dry-run`. Raises DrillRefused."""
-    if pair.is_standby_cluster(status):
-        value, writer = f"{status['cluster']} is a standby cluster", status["partner"]["cluster"]
-        raise refused(kind, value, "the cluster that writes", f"Run the drill in {writer}.")
+    if (partner := status.get("partner")) and pair.is_standby_cluster(status):
+        value = f"{status['cluster']} is a standby cluster"
+        raise refused(kind, value, "the cluster that writes", f"Run the drill in {partner['cluster']}.")
     if not status.get("clients", True):
         value = f"generation {status['generation']} does not have the clients"
         raise refused(kind, value, "the generation that serves", "Run the drill in the other generation.")
@@ -92,12 +93,12 @@ def refused(kind: str, value: str, expected: str, hint: str) -> DrillRefused:
     )
 
 
-def _counting(status: Json) -> list[Json]:
+def _counting(status: ClusterStatus) -> list[MemberStatus]:
     """Return the members that take part. A replica may be powered off at any time."""
     return [member for member in status["members"] if not member.get("replica")]
 
 
-def _of_region(status: Json) -> Plan:
+def _of_region(status: ClusterStatus) -> Plan:
     partner, primary = status.get("partner"), status["holder"]
     if not partner or partner["state"] != "writer":
         value = f"the cluster is {partner['state']}" if partner else "the cluster has no partner"
@@ -116,7 +117,7 @@ def _of_region(status: Json) -> Plan:
     return Plan("region", primary, observer, primary, partner["holder"], epoch, mode, REGION_HOLD_S, notices)
 
 
-def _check_failure(kind: str, status: Json, dry_run: Json, fencing: Fencing) -> None:
+def _check_failure(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing) -> None:
     instead = "run `primacy drill switchover`."
     if fencing.method != "none" and fencing.undo != "automatic":
         value = f"fencing by {fencing.method} would keep {status['holder']} out until someone unfences it"
@@ -126,12 +127,13 @@ def _check_failure(kind: str, status: Json, dry_run: Json, fencing: Fencing) -> 
         value = "Pacemaker chooses the primary"
         raise refused(kind, value, "the agents to choose it", "Run `primacy drill power-loss` instead.")
     streaming = [member for member in _counting(status) if member["state"] == "streaming"]
-    if status["mode"] == "strict" and len(streaming) <= status["sync"]["k"]:
+    sync = status["sync"]
+    if status["mode"] == "strict" and sync and len(streaming) <= sync["k"]:
         value = f"in strict mode, {dry_run['target']} could not commit until {status['holder']} is back"
         raise refused(kind, value, "enough standbys for the new primary", f"Add a node, or {instead}")
 
 
-def _nat(status: Json) -> str:
+def _nat(status: ClusterStatus) -> str:
     """Return the NAT instance of the primary's zone. Raises DrillRefused unless another can replace it."""
     egress = status["way_out"]
     if egress["kind"] != "nat-instances":

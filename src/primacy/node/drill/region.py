@@ -6,10 +6,10 @@ import time
 from collections.abc import Callable
 
 from failover_agent.errors import DrillFailed
+from primacy.common.cluster_status import ClusterStatus, pair_state
 from primacy.common.wait import poll
 from primacy.node.drill.node import Node
 from primacy.node.drill.plan import Plan, unhealthy
-from primacy.node.monitor.pair import Json
 
 LEG_S = 300.0  # for the former writer to follow, and for each switchover
 AGAIN_S = 2.0
@@ -31,10 +31,10 @@ def _switch(node: Node, to: str, reason: str) -> str:
     return str(answer.get("message", ""))
 
 
-def _not_following(status: Json | None) -> str:
+def _not_following(status: ClusterStatus | None) -> str:
     if status is None:
         return "the agent does not answer"
-    state = status["partner"]["state"]
+    state = pair_state(status)
     return "; ".join(unhealthy(status)) if state == "standby" else f"this cluster's state is {state}"
 
 

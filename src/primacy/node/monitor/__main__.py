@@ -14,6 +14,7 @@ import click
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.systemd import NotifySupervisor
 from failover_agent.errors import AgentError
+from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor import config as configuration
 from primacy.node.monitor.api import Api
 from primacy.node.monitor.client import SOCKET
@@ -93,11 +94,11 @@ def start(monitor: Monitor) -> HttpServers:
     return listeners
 
 
-def _status(monitor: Monitor) -> dict[str, object] | None:
+def _status(monitor: Monitor) -> ClusterStatus | None:
     """Return the agent's status, with the partner's lag in seconds."""
     status = monitor.status()
     if status and status.get("partner"):
-        return status | {"partner": monitor.get("/partner") or status["partner"]}
+        return {**status, "partner": monitor.get("/partner") or status["partner"]}
     return status
 
 

@@ -23,6 +23,7 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.core.lease.turns import partition_key
 from failover_agent.journal import Journal
 from primacy.common.aws_clients import ClientFactory, by_service
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.errors import Failure
 from primacy.common.journal import Entry, Follower
 from primacy.node.control_client import read_socket
@@ -58,7 +59,7 @@ class Monitor:
         self.follower = Follower(config.state_dir / "journal-cursor")
         self._failing: dict[str, bool] = {}
         self._status_lock = threading.Lock()
-        self._status: tuple[float, dict[str, Any] | None] = (float("-inf"), None)
+        self._status: tuple[float, ClusterStatus | None] = (float("-inf"), None)
         self.credentials = functools.cache(aws.CredentialsAhead)  # shared, because a refresh costs CPU time
         self.store = functools.cache(self._open_store)
         self._peers = functools.cache(self._open_peers)
@@ -123,7 +124,7 @@ class Monitor:
         """Pass each new journal entry of `unit` to `on_entry`, at least once. Call it in `start`."""
         self.follower.add(unit, on_entry)
 
-    def status(self) -> dict[str, Any] | None:
+    def status(self) -> ClusterStatus | None:
         """Return the agent's status of the cluster, or None if the agent does not respond."""
         with self._status_lock:
             if time.monotonic() - self._status[0] > FRESH_S:

@@ -5,26 +5,29 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from primacy.common.cluster_status import ClusterStatus, PartnerStatus, pair_state
+
 Json = Mapping[str, Any]
 
 
-def is_standby_cluster(status: Json | None) -> bool:
-    return ((status or {}).get("partner") or {}).get("state") == "standby"
+def is_standby_cluster(status: ClusterStatus | None) -> bool:
+    return pair_state(status) == "standby"
 
 
-def standby_leader(status: Json | None) -> str:
+def standby_leader(status: ClusterStatus | None) -> str:
     """Return the standby leader's name; empty if there is none, or if this is no standby cluster."""
     members = status["members"] if status and is_standby_cluster(status) else ()
     return next((member["name"] for member in members if member.get("leader")), "")
 
 
-def head(status: Json | None) -> str:
+def head(status: ClusterStatus | None) -> str:
     """Return the node that the others follow: the serving primary, or the standby leader; else empty."""
-    running = (member["name"] for member in (status or {}).get("members", ()) if member["state"] == "running")
+    members = status.get("members", []) if status else []
+    running = (member["name"] for member in members if member["state"] == "running")
     return next(running, standby_leader(status))
 
 
-def with_lag(status: Json, facts: Mapping[str, Json | None]) -> Json | None:
+def with_lag(status: ClusterStatus, facts: Mapping[str, Json | None]) -> PartnerStatus | None:
     """Return the status's `partner` with `lag_s`, from each monitor's facts of its database."""
     if not (partner := status.get("partner")):
         return None

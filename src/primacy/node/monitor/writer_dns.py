@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
+from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor.config import WriterDns
 from primacy.node.monitor.context import Monitor
 from primacy.node.monitor.pair import Json
@@ -121,7 +122,7 @@ class WriterRecord:
         )
 
 
-def may_replace(status: Json | None, members: set[str], addresses: set[str]) -> bool:
+def may_replace(status: ClusterStatus | None, members: set[str], addresses: set[str]) -> bool:
     """True if this cluster may take the name from `addresses`. After a detach, the last term decides."""
     partner: Json = (status.get("partner") or {"state": "writer"}) if status else {"state": "unknown"}
     is_writer = partner["state"] in ("writer", "unattached") or partner.get("wrote_last") is True

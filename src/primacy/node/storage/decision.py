@@ -7,9 +7,10 @@ forecasts: while it is cloned, its usage rises as fast as the network allows, an
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+
+from primacy.common.cluster_status import ClusterStatus
 
 GIB, TIB = 1 << 30, 1 << 40
 LOW_FRACTION, LOW_FOR_S = 0.1, 300.0
@@ -42,15 +43,15 @@ class Growth:
     why: str
 
 
-def primary_of(status: Mapping[str, Any]) -> str:
+def primary_of(status: ClusterStatus) -> str:
     """Return the node that forecasts, or "". A standby leader also holds the lease while it is cloned."""
     may_copy = any(member.get("leader") and member["state"] != "streaming" for member in status["members"])
-    return "" if may_copy else str(status.get("holder") or "")
+    return "" if may_copy else status.get("holder") or ""
 
 
-def clone_needs_bytes(status: Mapping[str, Any], node: str) -> int:
+def clone_needs_bytes(status: ClusterStatus, node: str) -> int:
     """Return the free space that the node's clone waits for, or 0."""
-    return next((int(m.get("needs_bytes", 0)) for m in status["members"] if m["name"] == node), 0)
+    return next((m.get("needs_bytes", 0) for m in status["members"] if m["name"] == node), 0)
 
 
 def decide(

@@ -13,20 +13,20 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.config import Config
 from failover_agent.core.replication.lsn import show
 from failover_agent.errors import AgentError, VerifyRefused
+from primacy.common.cluster_status import ClusterStatus, MemberStatus
 from primacy.node.verify import findings, indexes
 from primacy.node.verify.comparison import MOST_DIFFERENCES, Comparison, Progress
 from primacy.node.verify.nodes import Nodes, Standby
 from primacy.node.verify.report import Node, Report
 from primacy.node.verify.server import Server, Unreadable
 
-Status = Mapping[str, Any]
 FOLLOWING = ("streaming", "delayed")
 
 
 class Agent(Protocol):
     """This node's agent; `ControlClient` implements it."""
 
-    def cluster(self) -> dict[str, Any]: ...
+    def cluster(self) -> ClusterStatus: ...
 
     def order(self, kind: str, **fields: object) -> dict[str, Any]: ...
 
@@ -76,7 +76,7 @@ def verify(plan: PostgresPlan, agent: Agent, request: Request, progress: Progres
     return report
 
 
-def _primary(status: Status, plan: PostgresPlan) -> str:
+def _primary(status: ClusterStatus, plan: PostgresPlan) -> str:
     """Return the primary. That of a standby cluster is the partner's node that its leader follows."""
     for member in status["members"]:
         if member["name"] == status["holder"] and member["role"] == "primary":
@@ -91,7 +91,7 @@ def _primary(status: Status, plan: PostgresPlan) -> str:
     )
 
 
-def _refuse(request: Request, plan: PostgresPlan, members: Mapping[str, Status], primary: str) -> None:
+def _refuse(request: Request, plan: PostgresPlan, members: Mapping[str, MemberStatus], primary: str) -> None:
     standbys = [name for name in members if name != primary]
     for name in request.nodes:
         if name not in standbys:
@@ -113,7 +113,7 @@ def _refuse(request: Request, plan: PostgresPlan, members: Mapping[str, Status],
         )
 
 
-def _why_not_following(member: Status, holder: str, primary: str) -> str:
+def _why_not_following(member: MemberStatus, holder: str, primary: str) -> str:
     """Only a node that follows the primary is sure to have its history."""
     if member["state"] == "silent":
         return "it is powered off or unreachable" if member.get("replica") else "its agent is unreachable"
@@ -123,7 +123,12 @@ def _why_not_following(member: Status, holder: str, primary: str) -> str:
 
 
 def _compare(
-    plan: PostgresPlan, agent: Agent, request: Request, report: Report, status: Status, progress: Progress
+    plan: PostgresPlan,
+    agent: Agent,
+    request: Request,
+    report: Report,
+    status: ClusterStatus,
+    progress: Progress,
 ) -> list[Standby]:
     """Return the standbys that could be connected to, with their results. Raises Unreadable."""
     rows = {node.name: node for node in report.standbys if not node.why}
@@ -153,7 +158,7 @@ def _compare(
     return targets
 
 
-def _require_same_primary(agent: Agent, before: Status, primary: str) -> None:
+def _require_same_primary(agent: Agent, before: ClusterStatus, primary: str) -> None:
     try:
         epoch = agent.cluster()["epoch"]
     except AgentError as error:
@@ -185,7 +190,7 @@ def _conclude(report: Report, compared: list[Standby], doubted: list[str]) -> No
             node.state, node.why, node.differences = "differs", f"{differences[0]}{more}", differences
 
 
-def _record(agent: Agent, report: Report, members: Mapping[str, Status]) -> None:
+def _record(agent: Agent, report: Report, members: Mapping[str, MemberStatus]) -> None:
     """Mark the nodes that differ. Only a full comparison clears a mark; the primary's, only one with all."""
     equal = {node.name for node in report.standbys if node.state == "equal"}
     others = {name for name, member in members.items() if not member.get("replica")} - {report.primary.name}

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
 
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.records import load
 from primacy.node.backup import checks
 from primacy.node.backup.record import STATE_FILE, BackupState
@@ -31,7 +32,9 @@ def read(directory: Path) -> Json | None:
         return None
 
 
-def summary(records: Mapping[str, Json | None], status: Json | None, now: float) -> dict[str, object]:
+def summary(
+    records: Mapping[str, Json | None], status: ClusterStatus | None, now: float
+) -> dict[str, object]:
     """Describe the backups from the newest record: a former primary keeps its own for some minutes. Pure."""
     kept = {node: record for node, record in records.items() if record}
     node = max(kept, key=lambda node: kept[node]["at"], default=None)
@@ -51,10 +54,11 @@ def summary(records: Mapping[str, Json | None], status: Json | None, now: float)
     }
 
 
-def _restorable(record: Json, status: Json | None, now: float) -> Json | None:
+def _restorable(record: Json, status: ClusterStatus | None, now: float) -> Json | None:
     """Estimate the range from the archiver's progress. `failoverctl backup status` reads the WAL itself."""
     if not record["earliest"]:
         return None
-    age_s = ((status or {}).get("archive") or {}).get("last_wal_age_s")
+    archive = status.get("archive") if status else None
+    age_s = archive["last_wal_age_s"] if archive else None
     archived = 0 if age_s is None or record["gap"] else now - age_s
     return {"earliest": record["earliest"], "latest": max(record["last"], archived)}

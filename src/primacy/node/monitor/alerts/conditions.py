@@ -11,6 +11,7 @@ from functools import wraps
 from typing import Any
 
 from failover_agent.core.replication.slots import PREFIX
+from primacy.common.cluster_status import ClusterStatus, MemberStatus, Problem
 from primacy.common.units import duration, size
 from primacy.node import schedule
 from primacy.node.monitor import pair
@@ -29,8 +30,8 @@ class Seen:
 
     now: float
     me: str
-    status: Json | None = None  # from this node's agent
-    cluster: Json | None = None  # the same, or from another node's agent while this one is silent
+    status: ClusterStatus | None = None  # from this node's agent
+    cluster: ClusterStatus | None = None  # the same, or from another node's agent while this one is silent
     # Whether each node's agent answers its own monitor; None if that monitor is silent.
     agents: Mapping[str, bool | None] = field(default_factory=dict)
     replicas: frozenset[str] = frozenset()
@@ -100,13 +101,13 @@ def no_primary(seen: Seen, _: float) -> Findings:
 
 
 @needs("cluster")
-def split_brain(_seen: Seen, cluster: Json, _: float) -> Findings:
+def split_brain(_seen: Seen, cluster: ClusterStatus, _: float) -> Findings:
     serving = [member["name"] for member in cluster["members"] if member["state"] == "running"]
     return [Finding("", f"{' and '.join(serving)} are serving")] if len(serving) > 1 else []
 
 
 @needs("cluster")
-def commits_hang(_seen: Seen, cluster: Json, limit_s: float) -> Findings:
+def commits_hang(_seen: Seen, cluster: ClusterStatus, limit_s: float) -> Findings:
     sync = cluster["sync"]
     if sync is None:
         return []
@@ -119,7 +120,7 @@ def commits_hang(_seen: Seen, cluster: Json, limit_s: float) -> Findings:
 
 
 @needs("cluster")
-def node_down(seen: Seen, cluster: Json, _: float) -> Findings:
+def node_down(seen: Seen, cluster: ClusterStatus, _: float) -> Findings:
     """A node whose own monitor reports its agent as down raises `agent-down`. A replica may be off."""
     return [
         Finding(m["name"], m.get("why") or f"{m['name']} does not answer")
@@ -137,7 +138,7 @@ def agent_down(seen: Seen, _: float) -> Findings:
 
 
 @needs("cluster")
-def monitor_down(seen: Seen, cluster: Json, _: float) -> Findings:
+def monitor_down(seen: Seen, cluster: ClusterStatus, _: float) -> Findings:
     return [
         Finding(m["name"], f"the agent of {m['name']} answers, but its monitor does not")
         for m in cluster["members"]
@@ -153,7 +154,7 @@ def monitor_cannot_query(seen: Seen, agent: Json, _: float) -> Findings:
 
 
 @needs("status")
-def standby_not_streaming(seen: Seen, status: Json, _: float) -> Findings:
+def standby_not_streaming(seen: Seen, status: ClusterStatus, _: float) -> Findings:
     state = _mine(seen, status)["state"]
     if state in ("running", "streaming", "delayed") or seen.me in seen.replicas:  # the autoscaler reports it
         return []
@@ -170,7 +171,7 @@ def replay_lag(seen: Seen, postgres: Json, limit_s: float) -> Findings:
 
 
 @needs("status")
-def receive_lag(seen: Seen, status: Json, limit_bytes: float) -> Findings:
+def receive_lag(seen: Seen, status: ClusterStatus, limit_bytes: float) -> Findings:
     mine = _mine(seen, status)
     if mine.get("replay_delay_min"):  # after a restart, it receives nothing for the length of its delay
         return []
@@ -182,14 +183,14 @@ def receive_lag(seen: Seen, status: Json, limit_bytes: float) -> Findings:
 
 
 @needs("status")
-def disk_full(seen: Seen, status: Json, _: float) -> Findings:
+def disk_full(seen: Seen, status: ClusterStatus, _: float) -> Findings:
     return on_this_node(
         seen, "disk-full" in _mine(seen, status)["alarms"], "the agent raised the alarm `disk-full`"
     )
 
 
 @needs("status")
-def node_alarm(seen: Seen, status: Json, _: float) -> Findings:
+def node_alarm(seen: Seen, status: ClusterStatus, _: float) -> Findings:
     alarms = (name for name in _mine(seen, status)["alarms"] if name != "disk-full")
     return [Finding(seen.me, f"the agent raised the alarm `{name}`", name) for name in alarms]
 
@@ -213,7 +214,7 @@ def disk_space_low(seen: Seen, volumes: Json, percent: float) -> Findings:
 
 
 @needs("cluster")
-def failover_paused(_seen: Seen, cluster: Json, _: float) -> Findings:
+def failover_paused(_seen: Seen, cluster: ClusterStatus, _: float) -> Findings:
     return [Finding("", f"paused since {cluster['paused_since']}")] if cluster["paused"] else []
 
 
@@ -237,7 +238,7 @@ def pool_clients_waiting(seen: Seen, pool: Json, limit: float) -> Findings:
 
 
 @needs("status")
-def certificate_expiring(seen: Seen, status: Json, days: float) -> Findings:
+def certificate_expiring(seen: Seen, status: ClusterStatus, days: float) -> Findings:
     ends = dict(_mine(seen, status)["certificates_expire_at"])
     if at := (seen.pool or {}).get("primacy_pool_certificate_expiry_timestamp_seconds"):
         ends["pooler"] = at
@@ -371,10 +372,9 @@ def on_this_node(seen: Seen, holds: bool, detail: str) -> Findings:
     return [Finding(seen.me, detail)] if holds else []
 
 
-def _mine(seen: Seen, status: Json) -> Json:
-    members: list[Json] = status["members"]
-    return next(member for member in members if member["name"] == seen.me)
+def _mine(seen: Seen, status: ClusterStatus) -> MemberStatus:
+    return next(member for member in status["members"] if member["name"] == seen.me)
 
 
-def problems_named(status: Json, *errors: str) -> list[Json]:
+def problems_named(status: ClusterStatus, *errors: str) -> list[Problem]:
     return [problem for problem in status["problems"] if problem["error"] in errors]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor.alerts.conditions import (
     Finding,
     Findings,
@@ -14,7 +15,7 @@ from primacy.node.monitor.alerts.conditions import (
 
 
 @needs("cluster")
-def nat_instance_dead(_seen: Seen, cluster: Json, _: float) -> Findings:
+def nat_instance_dead(_seen: Seen, cluster: ClusterStatus, _: float) -> Findings:
     dead, egress = problems_named(cluster, "NatInstanceDead"), cluster["way_out"]
     if not dead and egress["kind"] == "nat-instances" and not egress["zones"]:
         return None  # the agent has just started, and has not asked EC2 yet
@@ -30,13 +31,17 @@ def no_egress(seen: Seen, agent: Json, _: float) -> Findings:
 @needs("agent")
 def ec2_unreachable(seen: Seen, agent: Json, _: float) -> Findings:
     # A standby reads the tables so rarely that its problem lapses in between.
-    status = seen.status or {}
-    if status.get("holder") == seen.me and (missing := problems_named(status, "RouteTableMissing")):
+    status = seen.status
+    if (
+        status
+        and status.get("holder") == seen.me
+        and (missing := problems_named(status, "RouteTableMissing"))
+    ):
         return [Finding(seen.me, f"{missing[0]['object']}: {missing[0]['value']}")]
     return on_this_node(seen, not agent["primacy_reaches_ec2"], "the agent's calls to the EC2 API fail")
 
 
 @needs("status")
-def dynamodb_unreachable(seen: Seen, status: Json, _: float) -> Findings:
+def dynamodb_unreachable(seen: Seen, status: ClusterStatus, _: float) -> Findings:
     found = problems_named(status, "StoreUnreachable", "CarriedByPromises", "RenewedThroughPeer")
     return [Finding(seen.me, f"{p['object']}: {p['value']}") for p in found[:1]]

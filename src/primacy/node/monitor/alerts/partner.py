@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 
 from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily, Metric
 
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.units import duration, size
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Condition, Finding, Findings, Json, Seen, needs
@@ -95,7 +96,7 @@ def _reported(error: str) -> Condition:
     """Return a condition that holds while this node's agent reports the error."""
 
     @needs("status")
-    def condition(seen: Seen, status: Json, _: float) -> Findings:
+    def condition(seen: Seen, status: ClusterStatus, _: float) -> Findings:
         found = (problem for problem in status["problems"] if problem["error"] == error)
         return [Finding(seen.me, f"{p['object']}: {p['value']}", p["object"]) for p in found]
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from failover_agent.core.replication.reinit import SINGLE_COPY
+from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor.alerts.alert import Alert
-from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
+from primacy.node.monitor.alerts.conditions import Finding, Findings, Seen, needs
 
 
 @needs("status")
-def data_differs(seen: Seen, status: Json, _: float) -> Findings:
+def data_differs(seen: Seen, status: ClusterStatus, _: float) -> Findings:
     mine = next(member for member in status["members"] if member["name"] == seen.me)
     if not (why := mine.get("differs")):
         return []

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from primacy.common import records
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.files import write_durably
 from primacy.hosts.update import pending as updates
 from primacy.node.backup import settings as backup_settings
@@ -165,7 +166,7 @@ class Watcher:
     def database(self, query: Mapping[str, str]) -> Json:
         return {"nodes": {name: r and r["database"] for name, r in self._reports(query).items()}}
 
-    def partner(self, status: Json | None) -> Json | None:
+    def partner(self, status: ClusterStatus | None) -> Json | None:
         """Return the status's partner with its lag: empty without one, None without a status."""
         if status is None:
             return None

@@ -13,6 +13,7 @@ from botocore.exceptions import ClientError
 from prometheus_client.core import Metric
 
 from failover_agent.adapters.aws.client import code_of
+from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor import pair
 from primacy.node.monitor.cloudwatch import names
 from primacy.node.monitor.pair import Json
@@ -36,7 +37,7 @@ _COPIED = {
 Values = Mapping[str, float | None]  # None is unknown, and is not sent
 
 
-def serving(status: Json | None) -> bool:
+def serving(status: ClusterStatus | None) -> bool:
     """True if this node's agent sees a primary or standby leader, so that no one node's silence counts."""
     return bool(pair.head(status))
 

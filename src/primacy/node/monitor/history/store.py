@@ -15,12 +15,12 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 from failover_agent import json_values
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError
 from failover_agent.ports import LeaseStore
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.files import write_durably
 from primacy.node.monitor.history.changes import DEFAULT_LIMIT, Change, read_changes
 from primacy.node.monitor.history.records import Record, Records, key_of
@@ -53,7 +53,7 @@ class Recorder:
             with contextlib.suppress(OSError):  # `store` retries and reports it
                 self._save()
 
-    def learn_holder(self, status: Callable[[], Mapping[str, Any] | None], now: float) -> None:
+    def learn_holder(self, status: Callable[[], ClusterStatus | None], now: float) -> None:
         """Ask the agent once whether this node is primary: its promotion may predate the first monitor."""
         self._ask_at = now + REPLAY_S if self._ask_at is None else self._ask_at
         if now < self._ask_at or (cluster := status()) is None:

@@ -31,7 +31,7 @@ def start(monitor: Monitor) -> None:
             return
         status = monitor.status()
         recorder.is_standby_leader = pair.standby_leader(status) == config.node
-        if (primary := (status or {}).get("holder")) and primary != config.node:
+        if status and (primary := status.get("holder")) and primary != config.node:
             copier.copy(primary, time.time())
 
     monitor.route("/load", routes.load)

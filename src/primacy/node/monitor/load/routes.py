@@ -49,9 +49,13 @@ class Routes:
             "answered_by": self._me,
         }
 
+    def _holder(self) -> str:
+        status = self._monitor.status()
+        return status.get("holder", "") if status else ""
+
     def locks(self, query: Query) -> Any:
         period = self._period(query, HOURS * HOUR_S)
-        node = period.node or (self._monitor.status() or {}).get("holder") or self._me
+        node = period.node or self._holder() or self._me
         now = self._recorder.locks() if node == self._me else self._monitor.ask(node, "/locks/now")
         return {
             **(now or sample.unknown_locks(node)),

@@ -17,6 +17,7 @@ from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.core.replication import lsn
+from primacy.common.cluster_status import ClusterStatus, MemberStatus, job_of
 from primacy.common.records import from_json
 from primacy.node.items import Attributes
 from primacy.node.monitor import pair
@@ -92,8 +93,9 @@ class Autoscaler:
         elif not is_drained:
             file.write_text("")
 
-    def _lead(self, status: Json, members: Mapping[str, Json]) -> None:
+    def _lead(self, status: ClusterStatus, members: Mapping[str, MemberStatus]) -> None:
         before, nodes, lease = item.plan(self._item), tuple(self._nodes(members)), status["lease"]
+        assert lease is not None, "this node holds it"
         has_clients = status.get("clients", True) or pair.is_standby_cluster(status)
         position = lsn.parse(lease["lsn"]), lease["timeline"]
         seen = Seen(time.time(), nodes, item.orders(self._item), *position, has_clients)
@@ -103,7 +105,7 @@ class Autoscaler:
         is_news = replace(plan, at=before.at, load=before.load) != before
         if is_news or stops or not 0 <= seen.now - before.at < SAVE_EVERY_S:
             values = {"plan": item.as_text(plan)}
-            if seen.is_held and any(m["state"].startswith(("clone", "rewind")) for m in members.values()):
+            if seen.is_held and any(job_of(m) in ("clone", "rewind") for m in members.values()):
                 values["held_until"] = str(max(seen.orders.held_until, seen.now + HOLD_AFTER_COPY_S))
             if not (saved := item.change(self._monitor.store(), self._item, **values)):
                 return
@@ -123,21 +125,21 @@ class Autoscaler:
             if aws.code_of(error) not in ("IncorrectInstanceState", "RequestLimitExceeded"):
                 self._refusals[name] = aws.why(error, about=self._instances[name])
 
-    def _nodes(self, members: Mapping[str, Json]) -> Iterator[Node]:
+    def _nodes(self, members: Mapping[str, MemberStatus]) -> Iterator[Node]:
         monitor, states = self._monitor, self._instance_states()
         for member in monitor.config.members:
             if member.name == monitor.config.node:
                 continue
-            reported = members.get(member.name, {"state": "silent"})
-            answers = reported["state"] != "silent"
+            reported = members.get(member.name)
+            answers = reported is not None and reported["state"] != "silent"
             load = monitor.ask(member.name, "/replicas/load") if answers else None
             yield Node(
                 member.name,
                 member.az,
                 member.replica,
                 answers=answers,
-                streams=reported["state"] == "streaming" and not reported.get("replay_delay_min"),
-                drained=reported.get("drained", False),
+                streams=reported is not None and _streams_without_delay(reported),
+                drained=reported is not None and reported.get("drained", False),
                 load=from_json(Load, load) if load else None,
                 instance=states.get(member.instance_id, ""),
                 refusal=self._refusals.get(member.name, ""),
@@ -156,6 +158,10 @@ class Autoscaler:
         for name, one in plan.replicas.items():
             if name not in before.replicas or before.replicas[name].state != one.state:
                 journal.event(f"replica-{one.state}", node=name, why=one.why)
+
+
+def _streams_without_delay(member: MemberStatus) -> bool:
+    return member["state"] == "streaming" and not member.get("replay_delay_min")
 
 
 def _named(plan: Plan, nodes: tuple[Node, ...], state: str, instance: str) -> list[str]:
