@@ -35,10 +35,11 @@ def after(call: Call, backend: Any) -> None:
         backend.key_pairs = {
             n: k for n, k in backend.key_pairs.items() if k.id != call.params.get("KeyPairId")
         }
-    if call.action == "DeleteVpc":
-        backend.network_acls = {
-            i: acl for i, acl in backend.network_acls.items() if acl.vpc_id in backend.vpcs
-        }
+    _after_instance_call(call, backend)
+    _after_network_call(call, backend)
+
+
+def _after_instance_call(call: Call, backend: Any) -> None:
     if call.params.get("Attribute") == "disableApiTermination":  # moto keeps the text
         backend.get_instance(call.params["InstanceId"]).disable_api_termination = call.flag("Value")
     if call.action == "RunInstances":
@@ -49,6 +50,17 @@ def after(call: Call, backend: Any) -> None:
         for volume in backend.volumes.values():
             volume.snapshot_id = volume.snapshot_id or ""
         name_by_arn(backend)
+    if call.action == "TerminateInstances":
+        for eni in list(backend.enis.values()):
+            if eni.instance and eni.instance.state in ("terminated", "shutting-down"):
+                _let_go(eni)
+
+
+def _after_network_call(call: Call, backend: Any) -> None:
+    if call.action == "DeleteVpc":
+        backend.network_acls = {
+            i: acl for i, acl in backend.network_acls.items() if acl.vpc_id in backend.vpcs
+        }
     if "VpcEndpoint" in call.action:
         for endpoint in backend.vpc_end_points.values():
             endpoint.vpc_endpoint_type = endpoint.vpc_endpoint_type or "Gateway"
@@ -58,10 +70,6 @@ def after(call: Call, backend: Any) -> None:
             gone = [a.id for a in acl.associations if a.subnet_id == call.params["SubnetId"]]
             for association in gone:
                 del acl._associations[association]
-    if call.action == "TerminateInstances":
-        for eni in list(backend.enis.values()):
-            if eni.instance and eni.instance.state in ("terminated", "shutting-down"):
-                _let_go(eni)
 
 
 def _complete_new_instance(call: Call, instance: Any) -> None:

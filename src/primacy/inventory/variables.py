@@ -145,7 +145,12 @@ def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
     elif isinstance(value, list | tuple | Mapping):
         if kind not in ("raw", "any"):
             yield _refusal(name, value, "has several values", "write one value, without brackets or hyphens")
-    elif kind in ("int", "float") and not _is_number(value, kind):
+    else:
+        yield from _wrong_scalar(name, value, kind)
+
+
+def _wrong_scalar(name: str, value: Any, kind: str) -> Iterator[str]:
+    if kind in ("int", "float") and not _is_number(value, kind):
         yield _refusal(name, value, "is not a number", f"write {_digits(value)}")
     elif name.endswith("_port") and not re.fullmatch(r"0|[1-9]\d*", str(value)):  # written to files as it is
         yield _refusal(name, value, "is not a port number", f"write {_digits(value)}")

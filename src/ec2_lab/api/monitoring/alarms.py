@@ -214,13 +214,17 @@ def _check(asked: Json, region: str) -> None:
     if asked.get("TreatMissingData", "missing") not in TREATMENTS:
         raise _invalid(f"TreatMissingData must be one of {', '.join(TREATMENTS)}")
     for arn in _actions(asked):
-        parts = arn.split(":")
-        if len(parts) < 6 or parts[0] != "arn":
-            raise _invalid(f"Invalid arn syntax: {arn}")
-        if parts[2] != "sns":
-            raise NotImplementedError(f"the alarm action {arn}")
-        if parts[3] != region:
-            raise _invalid(f"Invalid region {parts[3]} specified. Only {region} is supported.")
+        _check_action(arn, region)
+
+
+def _check_action(arn: str, region: str) -> None:
+    parts = arn.split(":")
+    if len(parts) < 6 or parts[0] != "arn":
+        raise _invalid(f"Invalid arn syntax: {arn}")
+    if parts[2] != "sns":
+        raise NotImplementedError(f"the alarm action {arn}")
+    if parts[3] != region:
+        raise _invalid(f"Invalid region {parts[3]} specified. Only {region} is supported.")
 
 
 def _reason(alarm: Json, state: str, values: dict[int, float]) -> str:

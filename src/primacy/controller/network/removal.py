@@ -172,23 +172,13 @@ def _delete(ec2: EC2Client, part: Part) -> None:
     if part.kind == CONNECT:
         connect_endpoint.delete(ec2, part.id)
     elif part.kind == ENDPOINT and part.state != "deleting":
-        for failure in ec2.delete_vpc_endpoints(VpcEndpointIds=[part.id]).get("Unsuccessful", ()):
-            error = failure["Error"]
-            raise ClientError(
-                {"Error": {"Code": error["Code"], "Message": error["Message"]}}, "DeleteVpcEndpoints"
-            )
+        _delete_endpoint(ec2, part)
     elif part.kind == NAT and part.state not in ("deleting", "failed"):  # EC2 deletes a failed one
         ec2.delete_nat_gateway(NatGatewayId=part.id)
     elif part.kind == GATEWAY:
-        for link in part["Attachments"]:
-            detach = partial(ec2.detach_internet_gateway, InternetGatewayId=part.id, VpcId=link["VpcId"])
-            unless(detach, "Gateway.NotAttached")
-        ec2.delete_internet_gateway(InternetGatewayId=part.id)
+        _delete_gateway(ec2, part)
     elif part.kind == TABLE:
-        for link in part["Associations"]:
-            detach = partial(ec2.disassociate_route_table, AssociationId=link["RouteTableAssociationId"])
-            unless(detach, "InvalidAssociationID.NotFound")
-        ec2.delete_route_table(RouteTableId=part.id)
+        _delete_route_table(ec2, part)
     elif part.kind == INTERFACE:
         ec2.delete_network_interface(NetworkInterfaceId=part.id)
     elif part.kind == ADDRESS:
@@ -201,6 +191,28 @@ def _delete(ec2: EC2Client, part: Part) -> None:
         ec2.delete_security_group(GroupId=part.id)
     elif part.kind == VPC:
         ec2.delete_vpc(VpcId=part.id)
+
+
+def _delete_endpoint(ec2: EC2Client, part: Part) -> None:
+    for failure in ec2.delete_vpc_endpoints(VpcEndpointIds=[part.id]).get("Unsuccessful", ()):
+        error = failure["Error"]
+        raise ClientError(
+            {"Error": {"Code": error["Code"], "Message": error["Message"]}}, "DeleteVpcEndpoints"
+        )
+
+
+def _delete_gateway(ec2: EC2Client, part: Part) -> None:
+    for link in part["Attachments"]:
+        detach = partial(ec2.detach_internet_gateway, InternetGatewayId=part.id, VpcId=link["VpcId"])
+        unless(detach, "Gateway.NotAttached")
+    ec2.delete_internet_gateway(InternetGatewayId=part.id)
+
+
+def _delete_route_table(ec2: EC2Client, part: Part) -> None:
+    for link in part["Associations"]:
+        detach = partial(ec2.disassociate_route_table, AssociationId=link["RouteTableAssociationId"])
+        unless(detach, "InvalidAssociationID.NotFound")
+    ec2.delete_route_table(RouteTableId=part.id)
 
 
 def _await_deletion(ec2: EC2Client, parts: Iterable[Part]) -> None:

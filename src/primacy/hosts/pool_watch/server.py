@@ -72,16 +72,22 @@ class Connection:
                 return End.IN_ORDER
             except OSError:
                 return End.RESET
-            # Unbinding the address here breaks its connections without a reset. Binding it may not (R3).
-            is_here = _is_here(self.server.address)
-            if self._silent_s() > SILENT_S or (self._was_here and not is_here):
-                return End.SILENT
-            if is_here and not self._was_here:
-                return End.RESET
+            if (end := self._unsignalled_end()) is not None:
+                return end
             if self._host != self.server.address and time.monotonic() - looked_up > LOOK_UP_AFTER_S:
                 looked_up = time.monotonic()
                 if not self._is_still_named():
                     return End.RESET
+
+    def _unsignalled_end(self) -> End | None:
+        """Return how the connection has ended without a packet that says so; None if it has not."""
+        # Unbinding the address here breaks its connections without a reset. Binding it may not (R3).
+        is_here = _is_here(self.server.address)
+        if self._silent_s() > SILENT_S or (self._was_here and not is_here):
+            return End.SILENT
+        if is_here and not self._was_here:
+            return End.RESET
+        return None
 
     @property
     def hold_s(self) -> float:

@@ -275,8 +275,11 @@ def findings(source: Session, target: Session | None) -> Iterator[Finding]:
             "holds transaction IDs or WAL positions, which are unrelated on the target, and probably lower"
         )
         yield warning("transaction_ids", column + place, value, _IDS_HINT)
-    if target is None:
-        return
+    if target is not None:
+        yield from _findings_for_target(source, target, place)
+
+
+def _findings_for_target(source: Session, target: Session, place: str) -> Iterator[Finding]:
     if target.version < 16 or source.value(replication.FORCED_POLICIES):
         for table in source.column(_WITH_CODE):
             value = "has functions in constraints or indexes, which logical replication runs as a superuser"

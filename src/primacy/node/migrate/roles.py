@@ -121,11 +121,7 @@ def _statements(fact: Fact, value: str | None, version: int) -> Iterator[str]:
         case "label":
             yield f"SECURITY LABEL FOR {name(fact.name)} ON ROLE {role} IS {text}"
         case "membership":
-            if value is None or version < 16:
-                yield f"REVOKE {name(fact.name)} FROM {role}"
-            if value is not None:
-                admin = "WITH ADMIN OPTION" if "ADMIN true" in value else ""
-                yield f"GRANT {name(fact.name)} TO {role} {f'WITH {value}' if version >= 16 else admin}"
+            yield from _membership_statements(name(fact.name), role, value, version)
         case "privilege":
             privilege, on, parameter = fact.name.partition(" ON PARAMETER ")
             what = f"{privilege}{on}{name(*parameter.split('.'))}"
@@ -138,6 +134,15 @@ def _statements(fact: Fact, value: str | None, version: int) -> Iterator[str]:
             if value and fact.name in _LISTS:
                 text = ", ".join(map(literal, elements(value)))
             yield f"{scope} RESET {setting}" if value is None else f"{scope} SET {setting} = {text}"
+
+
+def _membership_statements(group: str, member: str, options: str | None, version: int) -> Iterator[str]:
+    """Yield the statements for two quoted role names. Without `options`, the membership is revoked."""
+    if options is None or version < 16:
+        yield f"REVOKE {group} FROM {member}"
+    if options is not None:
+        admin = "WITH ADMIN OPTION" if "ADMIN true" in options else ""
+        yield f"GRANT {group} TO {member} {f'WITH {options}' if version >= 16 else admin}"
 
 
 def elements(value: str) -> list[str]:
