@@ -381,6 +381,7 @@ def test_a_pause_is_ordered_through_the_socket_and_a_refusal_comes_back_with_its
     assert passed_on["pause"] is True
 
 
+@pytest.mark.needs("root")
 def test_an_order_to_take_over_with_a_loss_travels_with_its_word(doorway: Listener) -> None:
     control = ControlClient(doorway.place / "control.sock")
 
