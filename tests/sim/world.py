@@ -65,6 +65,11 @@ class Shared:
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
 
 
+def _deaf_node(dice: random.Random, names: list[str]) -> str:
+    """Return the node that receives no heartbeats, if this run has one."""
+    return dice.choice(names) if dice.random() < DEAF else ""
+
+
 class World:
     name = "c"  # of the cluster
 
@@ -82,8 +87,7 @@ class World:
         self.data_lost, self.heals = False, 0  # whether a volume has failed; how often faults were taken back
         sizes = _NODES_IN_A_PAIR if pair else upgrades.NODES if seed >= upgrades.FIRST_SEED else _NODES
         names = [f"db{i + 1}" for i in range(dice.choice(sizes))]
-        heartbeats = self.dice_for("pulses")
-        self.deaf_to_heartbeats = heartbeats.choice(names) if heartbeats.random() < DEAF else ""
+        self.deaf_to_heartbeats = _deaf_node(self.dice_for("pulses"), names)
         has_spare = len(names) == 1 or (len(names) < 7 and self.dice_for("spare").random() < 0.25)
         spare = [f"db{len(names) + 1}"] if has_spare else []
         self.mode: Mode = self.dice_for("mode").choice(_MODES if len(names) > 1 else _MODES[:2])
@@ -119,6 +123,9 @@ class World:
         self._fill(dice)
         self.pacemaker = pacemaker.SimPacemaker(self, stack) if has_pacemaker else None
         self.upgrades = upgrades.Upgrades(self) if not pair and upgrades.happen_at(seed) else None
+        self._start(dice)
+
+    def _start(self, dice: random.Random) -> None:
         self._clients(dice)
         for host in self.in_service():
             self.scheduler.after(dice.uniform(0, 1), self.starter(host))
