@@ -8,12 +8,13 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import cast
 
 import yaml
 
 from ec2_lab.image.recipe import PGDG, POSTGRES, release_of
 from failover_agent.paths import CONTROL_SOCKET
+from primacy.common.cluster_status import ClusterStatus
 from rehearsal import dead_ends
 from rehearsal.errors import BuildFailed, CommandFailed
 from rehearsal.lab import Lab
@@ -25,7 +26,6 @@ ROOT = Path(__file__).resolve().parents[2]
 AGENT_SOCKET = str(CONTROL_SOCKET)
 SPEEDUPS = ("ANSIBLE_ACTION_PLUGINS", "ANSIBLE_CONNECTION_PLUGINS")  # as `./run` sets them
 Say = Callable[[str], None]
-Status = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,18 +153,18 @@ class Cluster:
             raise BuildFailed(f"playbooks/{playbook} failed:\n{_last_failure(log)}", hint=f"See {log}.")
         return recap(log.read_text())
 
-    def status(self) -> Status | None:
+    def status(self) -> ClusterStatus | None:
         """Return the status from the first node that responds, or None."""
         nodes = filter(self._has, self.lab.running("db"))
         return next((seen for node in nodes if (seen := self.status_of(node))), None)
 
-    def status_of(self, node: str) -> Status | None:
+    def status_of(self, node: str) -> ClusterStatus | None:
         """Return `failoverctl status --json` of `node`, or None if its agent does not respond.
 
         Reads the socket directly, because starting a process for each poll would load the machine.
         """
         seen = self.lab.get(node, AGENT_SOCKET, "/cluster")
-        return seen if isinstance(seen, dict) and "members" in seen else None
+        return cast(ClusterStatus, seen) if isinstance(seen, dict) and "members" in seen else None
 
     def needs(self, agents: int = 1) -> Check:
         """Return the check for a wait that takes working agents on this many database nodes."""
@@ -221,16 +221,17 @@ class Cluster:
             status = self.status()
             if status is None:
                 return None
-            may_claim = (status["sync"] or {}).get("may_claim", ())  # empty in async mode: any node may
+            sync = status["sync"]
+            may_claim = sync["may_claim"] if sync else []  # empty in async mode: any node may
             streaming = (str(m["name"]) for m in status["members"] if m["state"] == "streaming")
             return next((name for name in streaming if not may_claim or name in may_claim), None)
 
         return wait_for("a standby that may take over", found, timeout_s=120, check=self.needs(2))
 
-    def wait_until_healthy(self, nodes: int, timeout_s: float = 240) -> Status:
+    def wait_until_healthy(self, nodes: int, timeout_s: float = 240) -> ClusterStatus:
         """Wait for one primary that has a successor and its endpoints, with all other nodes streaming."""
 
-        def healthy() -> Status | None:
+        def healthy() -> ClusterStatus | None:
             status = self.status()
             return status if status is not None and is_healthy(status, nodes) else None
 
@@ -308,7 +309,7 @@ def without_speedups(environment: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in environment.items() if name not in SPEEDUPS}
 
 
-def is_healthy(status: Status, nodes: int) -> bool:
+def is_healthy(status: ClusterStatus, nodes: int) -> bool:
     """True if one primary is running, its endpoints point to it, and all other nodes stream.
 
     In synchronous modes the sync set must not be empty, or only the holder could claim the lease. That can
@@ -334,12 +335,12 @@ def recap(output: str) -> dict[str, int]:
     return totals
 
 
-def _primary(status: Status | None) -> str | None:
+def _primary(status: ClusterStatus | None) -> str | None:
     members = status["members"] if status else []
     return next((str(m["name"]) for m in members if m["role"] == "primary" and m["state"] == "running"), None)
 
 
-def _state(status: Status | None, node: str) -> str | None:
+def _state(status: ClusterStatus | None, node: str) -> str | None:
     members = status["members"] if status else []
     return next((str(m["state"]) for m in members if m["name"] == node), None)
 

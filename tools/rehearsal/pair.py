@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from ec2_lab.model import REGIONS
+from primacy.common.cluster_status import ClusterStatus
 from rehearsal import dead_ends
-from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec, Say, Status, is_healthy
+from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec, Say, is_healthy
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
@@ -104,25 +105,31 @@ def region(cluster: Cluster, *words: str, check: bool = True) -> dict[str, Any]:
 
 def partner(cluster: Cluster) -> dict[str, Any]:
     """Return the `partner` of the cluster's status; empty while no agent responds."""
-    return (cluster.status() or {}).get("partner") or {}
+    status = cluster.status()
+    return dict(status.get("partner") or {}) if status else {}
 
 
 def holder(cluster: Cluster) -> str:
     """Return the primary or the standby leader, waiting for one if necessary."""
-    check = cluster.needs()
-    return str(wait_for("a holder", lambda: (cluster.status() or {}).get("holder"), SETTLE_S, check=check))
+
+    def found() -> str | None:
+        status = cluster.status()
+        return status["holder"] if status else None
+
+    return wait_for("a holder", found, SETTLE_S, check=cluster.needs())
 
 
-def follows(status: Status, nodes: int) -> bool:
+def follows(status: ClusterStatus, nodes: int) -> bool:
     """True if this is a standby cluster whose nodes all stream."""
     states = [member["state"] for member in status["members"] if not member.get("replica")]
     return _is(status, "standby") and states == ["streaming"] * nodes
 
 
-def _writes(status: Status, nodes: int) -> bool:
+def _writes(status: ClusterStatus, nodes: int) -> bool:
     return _is(status, "writer") and is_healthy(status, nodes)
 
 
-def _is(status: Status, state: str) -> bool:
-    seen = status.get("partner") or {}
-    return seen.get("state") == state and bool(seen["streaming"]) and seen["witness"] != "unreachable"
+def _is(status: ClusterStatus, state: str) -> bool:
+    if not (seen := status.get("partner")):
+        return False
+    return seen["state"] == state and bool(seen["streaming"]) and seen["witness"] != "unreachable"

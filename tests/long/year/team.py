@@ -14,8 +14,9 @@ from typing import Any
 import yaml
 
 from ec2_lab.model import REGIONS, LabPaths
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.files import write_durably
-from rehearsal.cluster import ROOT, Cluster, Status, is_healthy
+from rehearsal.cluster import ROOT, Cluster, is_healthy
 from rehearsal.everything import SETTINGS_FILE
 from rehearsal.lab import Lab
 from rehearsal.pair import follows, name_of
@@ -110,7 +111,7 @@ class Team:
             wait_for(f"{name_of(cluster)} to be healthy", partial(_is, test, cluster, nodes), HEALTHY_S, 2)
 
 
-def _is(test: Callable[[Status, int], bool], cluster: Cluster, nodes: int) -> bool:
+def _is(test: Callable[[ClusterStatus, int], bool], cluster: Cluster, nodes: int) -> bool:
     return bool((status := cluster.status()) and test(status, nodes))
 
 

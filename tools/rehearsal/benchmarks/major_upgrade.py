@@ -36,7 +36,9 @@ def measure(cluster: Cluster, spec: ClusterSpec, runs: int, say: Say) -> Iterato
                 cluster.settle()
                 gaps_s.append(_upgrade(cluster, spec, say))
                 yield Reading(f"{size:g} GB: longest write gap, s", gaps_s[-1])
-                steps = cluster.wait_until_healthy(spec.nodes)["upgrade"]["seconds"]
+                upgrade = cluster.wait_until_healthy(spec.nodes)["upgrade"]
+                assert upgrade is not None, "it has just ended"
+                steps = upgrade["seconds"]
                 say(json.dumps(steps))
                 yield Reading(f"{size:g} GB: pg_upgrade, s", steps["pg_upgrade"])
             small, large = SIZES_GB

@@ -85,7 +85,8 @@ def _expect(client: subprocess.Popen[str], *words: str) -> tuple[str, str]:
 
 def _target(cluster: Cluster, name: str) -> tuple[str, str] | None:
     """Return the address and the node that serves the application's zone, unless it is about to move."""
-    status = cluster.status() or {"endpoints": []}
+    if (status := cluster.status()) is None:
+        return None
     az = next(host["az"] for host in cluster.lab.hosts() if host["name"] == cluster.app)
     for endpoint in (one for one in status["endpoints"] if one["name"] == name):
         if endpoint["leads_to"] == "primary":

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
+from primacy.common.cluster_status import ClusterStatus
 from rehearsal.benchmarks.series import Reading
-from rehearsal.cluster import Cluster, Status
+from rehearsal.cluster import Cluster
 from rehearsal.errors import RehearsalError
 from rehearsal.scenarios.faults import POSTGRES_UNIT
 from rehearsal.waiting import wait_for
@@ -57,7 +58,7 @@ def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
     return old, killed_at
 
 
-def _acknowledging(status: Status | None) -> int:
+def _acknowledging(status: ClusterStatus | None) -> int:
     return len(status["sync"]["members"]) if status and status["sync"] else 0
 
 

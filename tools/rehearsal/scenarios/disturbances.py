@@ -7,12 +7,12 @@ writes for longer than GAP_ALLOWED_S.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
 
+from primacy.common.cluster_status import ClusterStatus
 from rehearsal.aws import nat_of
 from rehearsal.clients.controls import Controls, judge
 from rehearsal.clients.history import double, lost
@@ -106,7 +106,7 @@ def watch(run: TestRun, name: str, act: Callable[[str], None]) -> DisturbanceRes
 
 
 def _result(
-    name: str, run: TestRun, controls: Controls, before: Mapping[str, Any], began: float, ended: float
+    name: str, run: TestRun, controls: Controls, before: ClusterStatus, began: float, ended: float
 ) -> DisturbanceResult:
     after = wait_for("a node's status", run.cluster.status, timeout_s=60)
     present = run.recorder.present()
@@ -169,8 +169,8 @@ def _nats_dead(scene: Scene) -> Iterator[None]:
 
 def problems_told(cluster: Cluster) -> set[str]:
     """Return the error classes that the status reports."""
-    status = cluster.status() or {}
-    return {str(problem["error"]) for problem in status.get("problems", ())}
+    status = cluster.status()
+    return {problem["error"] for problem in status["problems"]} if status else set()
 
 
 @contextmanager
