@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.monitoring.health import WELL, Health
@@ -286,6 +286,15 @@ class EndpointRoutes:
     keep_sessions: tuple[str, ...] = ()  # nodes whose sessions go on when the routes move (R3)
 
 
+class ReportedPromotion(NamedTuple):
+    """A node's own last promotion. Peers and the status get it as a list, so the order is released."""
+
+    epoch: int
+    timeline: int  # the one that it began
+    fork: int  # the LSN at which that timeline began
+    digest: str  # tells it from another timeline with the same number
+
+
 @dataclass(frozen=True, slots=True)
 class NodeReport:
     """A node's report to its peers. Fields that an older agent omits take their defaults."""
@@ -343,8 +352,8 @@ class NodeReport:
     no_room: str = ""  # why its clone waits for space
     needs_bytes: int = 0  # the free space that this clone needs on its data volume
     differs: str | None = None  # how its data differs (S12); empty: not known to; None: older agent
-    # a former primary's last promotion: epoch, timeline, fork, digest
-    promotion: tuple[int, int, int, str] | None = None
+    promotion: ReportedPromotion | None = None  # only from a former primary
+    job: str | None = None  # the name of the job in `doing`; empty: none; None: older agent
 
     @property
     def accepts_writes(self) -> bool:

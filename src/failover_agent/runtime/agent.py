@@ -30,7 +30,6 @@ from failover_agent.core.model import (
 from failover_agent.core.monitoring.problems import problems
 from failover_agent.core.network import readers
 from failover_agent.core.requests import LocalOnly, OperatorRequest
-from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.runtime import archive, generations
@@ -43,8 +42,9 @@ from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.loop import Loop
 from failover_agent.runtime.observe import Observer
 from failover_agent.runtime.pacemaker.answers import answer
-from failover_agent.runtime.regions.answers import answer_partner, partner_status
+from failover_agent.runtime.regions.answers import answer_partner
 from failover_agent.runtime.status import cluster_status
+from primacy.common.cluster_status import ClusterStatus
 from primacy.common.threads import Threads, Workers
 
 __all__ = ["Agent", "Ports", "Settings"]
@@ -257,6 +257,7 @@ class Agent:
             epoch=self.observer.last_epoch,
             holds_lease=self.keeper.held_lease() is not None,
             doing=self.context.jobs.doing(),
+            job=self.context.jobs.running(),
             reaches_ec2=self.router.reaches_ec2(),
             reads_store=self.observer.reads_store(),
             nofailover=never or in_cooldown,
@@ -314,14 +315,12 @@ class Agent:
     def _is_abandoned(self) -> bool:
         return self.observer.promotion_status is PromotionStatus.ABANDONED
 
-    def cluster(self) -> dict[str, object]:
+    def cluster(self) -> ClusterStatus:
         """Return the output of `failoverctl status --json`."""
-        found = cluster_status(self.context, self.observer, self.router, own_report := self.report())
-        restoring = self.context.restores.request
-        found |= {"restore": restoring.plain() if restoring else None, "rule": self.loop.rule}
-        found["restart_ttl_s"] = RESTART_TTL_S  # playbooks protect an agent without it by a pause (L8)
-        found["partner"] = partner_status(self.context, self.observer.item, own_report)
-        return found | {"problems": [error.fields() for error in self.problems()]}
+        report = self.report()
+        return cluster_status(
+            self.context, self.observer, self.router, report, self.loop.rule, self.problems()
+        )
 
     def problems(self) -> tuple[AgentError, ...]:
         """Return this node's problems that need an operator's attention, without duplicates."""

@@ -35,6 +35,10 @@ class Jobs:
         self.permit_from = ""  # the holder that granted this node's rejoin permit (N5)
         self.awaits_holders_wal = False  # it is rewound, and starts as a standby of the lease holder
 
+    def running(self) -> str:
+        """Return the running job's name, or "" if idle."""
+        return self._name
+
     def doing(self) -> str:
         """Return the running job's name with any progress, such as `clone 42 %`, or "" if idle."""
         return self._progress if self._progress.startswith(self._name) else self._name

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import dataclasses
+from collections.abc import Iterable
+from typing import cast
 
 from failover_agent.core.model import (
     LeaseItem,
@@ -18,16 +20,35 @@ from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.replication.lsn import show
 from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method
 from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
+from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.core.upgrade.summary import summary
+from failover_agent.errors import AgentError
 from failover_agent.runtime.archive import has_clients
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.observe import Observer
+from failover_agent.runtime.regions.answers import partner_status
+from primacy.common.cluster_status import (
+    ArchiveStatus,
+    ClusterStatus,
+    EndpointStatus,
+    LeaseStatus,
+    MemberStatus,
+    Problem,
+    RouteStatus,
+    SyncStatus,
+)
 
 
 def cluster_status(
-    context: AgentContext, observer: Observer, router: PrimaryRouter, own_report: NodeReport
-) -> dict[str, object]:
+    context: AgentContext,
+    observer: Observer,
+    router: PrimaryRouter,
+    own_report: NodeReport,
+    rule: str,
+    problems: Iterable[AgentError],
+) -> ClusterStatus:
+    """Return the status. `rule` is the one that decided this node's last round."""
     peers = {**context.ports.peers.reports(), **context.replica_reports()}
     reports: dict[str, NodeReport | Unknown] = {context.me: own_report}
     for member in (*context.settings.others, *context.settings.replicas):
@@ -41,6 +62,8 @@ def cluster_status(
     kept = {m.name: r.kept for m in members if not m.replica and isinstance(r := reports[m.name], NodeReport)}
     primary = kept.get(holder, NOTHING_RETAINED)
     lost = {name: lost_by_promotion(primary, k) for name, k in kept.items() if name != holder}
+    restoring = context.restores.request
+
     return {
         "cluster": context.settings.cluster,
         "generation": context.settings.generation,
@@ -56,10 +79,7 @@ def cluster_status(
         "system_identifier": _system_identifier(reports),
         "version": context.settings.version,
         "lease": _lease(context, observer.item),
-        "members": [
-            _member(m, reports[m.name], followed) | {"lost_logical_slots": list(lost.get(m.name, ()))}
-            for m in members
-        ],
+        "members": [_member(m, reports[m.name], followed, lost.get(m.name, ())) for m in members],
         "endpoints": _endpoints(context, router, reports),
         "upgrade": summary(observer.item, (r for r in reports.values() if isinstance(r, NodeReport))),
         "way_out": context.egress_watch.status(),
@@ -70,10 +90,15 @@ def cluster_status(
             "waits_for": [holder.name for holder in context.fencer.waits_for(context.keeper.held_lease())],
             "fenced": sorted(context.unfencer.fenced),
         },
+        "restore": restoring.plain() if restoring else None,
+        "rule": rule,
+        "restart_ttl_s": RESTART_TTL_S,  # playbooks protect an agent without it by a pause (L8)
+        "partner": partner_status(context, observer.item, own_report),
+        "problems": [cast(Problem, error.fields()) for error in problems],
     }
 
 
-def _lease(context: AgentContext, item: LeaseItem | None) -> dict[str, object] | None:
+def _lease(context: AgentContext, item: LeaseItem | None) -> LeaseStatus | None:
     """Describe the lease item as last read or written and, if this node holds it, how it is renewed."""
     if item is None:
         return None
@@ -91,7 +116,7 @@ def _lease(context: AgentContext, item: LeaseItem | None) -> dict[str, object] |
     }
 
 
-def _sync(item: LeaseItem | None, reports: dict[str, NodeReport | Unknown]) -> dict[str, object] | None:
+def _sync(item: LeaseItem | None, reports: dict[str, NodeReport | Unknown]) -> SyncStatus | None:
     """Describe the sync set; None in async mode. `in_place` is None if the holder has not reported it."""
     if item is None or item.mode == "async":
         return None
@@ -110,7 +135,7 @@ def _sync(item: LeaseItem | None, reports: dict[str, NodeReport | Unknown]) -> d
     }
 
 
-def _archive(reports: dict[str, NodeReport | Unknown], holder: str) -> dict[str, object] | None:
+def _archive(reports: dict[str, NodeReport | Unknown], holder: str) -> ArchiveStatus | None:
     """Return the primary's archiver status, or None if it does not archive or has not reported."""
     primary = reports.get(holder)
     archiving = primary.archiving if isinstance(primary, NodeReport) else None
@@ -141,48 +166,79 @@ def _system_identifier(reports: dict[str, NodeReport | Unknown]) -> str:
     return next((s.system_identifier for s in servers if isinstance(s, Server) and s.system_identifier), "")
 
 
-def _member(member: Member, report: NodeReport | Unknown, primary: Server | None) -> dict[str, object]:
-    row: dict[str, object] = {"name": member.name, "az": member.az, "role": "unknown"}
-    row |= {"state": "silent", "lag_bytes": None, "replay_lag_bytes": None, "timeline": None, "version": ""}
-    row |= {"replica": True} if member.replica else {}
+def _member(
+    member: Member, report: NodeReport | Unknown, primary: Server | None, lost_slots: Iterable[str]
+) -> MemberStatus:
+    """Describe a member as far as its agent, and then its server, have answered."""
+    row: MemberStatus = {
+        "name": member.name,
+        "az": member.az,
+        "role": "unknown",
+        "state": "silent",
+        "lag_bytes": None,
+        "replay_lag_bytes": None,
+        "timeline": None,
+        "version": "",
+        "lost_logical_slots": list(lost_slots),
+    }
+    if member.replica:
+        row["replica"] = True
     if isinstance(report, Unknown):
-        return row | {"why": report.why}
-    row |= {"version": report.version, "certificates_expire_at": dict(report.certificates)} | _health(report)
-    row |= {"drained": report.drained, "differs": report.differs}
-    row |= {"leader": True} if report.leads else {}
-    row |= {"no_room": report.no_room, "needs_bytes": report.needs_bytes} if report.no_room else {}
-    server = report.server
-    if isinstance(server, Unknown):
-        return row | {"state": report.doing or "no answer from PostgreSQL", "why": server.why}
-    is_running = server.state in (ServerState.PRIMARY, ServerState.STANDBY)
-    end = primary.received_lsn if primary else None
-    lag = (
-        max(0, end - server.received_lsn) if is_running and end is not None and server.received_lsn else None
-    )
-    replay = (
-        max(0, end - server.replayed_lsn) if is_running and end is not None and server.replayed_lsn else None
-    )
-    return row | {
-        "role": server.state.value,
-        "state": state_of(report, server, primary),
-        "lag_bytes": 0 if server.state is ServerState.PRIMARY else lag,
-        "replay_lag_bytes": 0 if server.state is ServerState.PRIMARY else replay,
-        "timeline": server.timeline or None,
-        "upstream": server.upstream,
-        "reads_open": report.reads_open,
-        "replay_delay_min": report.replay_delay_min,
-        "data": {  # for `failoverctl recreate-lease`
-            "system_identifier": server.system_identifier,
-            "received_lsn": server.received_lsn,
-            "nofailover": report.nofailover,
-            "sealed_epoch": report.sealed[0],
-            "promotion": report.promotion,
-        },
+        row["why"] = report.why
+        return row
+
+    _add_agent(row, report)
+    if isinstance(report.server, Unknown):
+        row["state"] = report.doing or "no answer from PostgreSQL"
+        row["why"] = report.server.why
+    else:
+        _add_server(row, report, report.server, primary)
+
+    if report.job is not None:
+        shows_progress = row["state"] == report.doing
+        row["job"] = report.job if shows_progress else ""
+    return row
+
+
+def _add_agent(row: MemberStatus, report: NodeReport) -> None:
+    row["version"] = report.version
+    row["certificates_expire_at"] = dict(report.certificates)
+    row["alarms"] = sorted(report.health.alarms)
+    row["health"] = dataclasses.asdict(report.health)
+    row["drained"] = report.drained
+    row["differs"] = report.differs
+    if report.leads:
+        row["leader"] = True
+    if report.no_room:
+        row["no_room"] = report.no_room
+        row["needs_bytes"] = report.needs_bytes
+
+
+def _add_server(row: MemberStatus, report: NodeReport, server: Server, primary: Server | None) -> None:
+    row["role"] = server.state.value
+    row["state"] = state_of(report, server, primary)
+    row["lag_bytes"] = _lag_bytes(server, server.received_lsn, primary)
+    row["replay_lag_bytes"] = _lag_bytes(server, server.replayed_lsn, primary)
+    row["timeline"] = server.timeline or None
+    row["upstream"] = server.upstream
+    row["reads_open"] = report.reads_open
+    row["replay_delay_min"] = report.replay_delay_min
+    row["data"] = {
+        "system_identifier": server.system_identifier,
+        "received_lsn": server.received_lsn,
+        "nofailover": report.nofailover,
+        "sealed_epoch": report.sealed[0],
+        "promotion": report.promotion,
     }
 
 
-def _health(report: NodeReport) -> dict[str, object]:
-    return {"alarms": sorted(report.health.alarms), "health": dataclasses.asdict(report.health)}
+def _lag_bytes(server: Server, lsn: int, primary: Server | None) -> int | None:
+    """Return how far the server's position `lsn` is behind the primary; None if either is unknown."""
+    if server.state is ServerState.PRIMARY:
+        return 0
+    if server.state is not ServerState.STANDBY or primary is None or not lsn:
+        return None
+    return max(0, primary.received_lsn - lsn)
 
 
 def state_of(report: NodeReport, server: Server, primary: Server | None) -> str:
@@ -203,14 +259,14 @@ def state_of(report: NodeReport, server: Server, primary: Server | None) -> str:
 
 def _endpoints(
     context: AgentContext, router: PrimaryRouter, reports: dict[str, NodeReport | Unknown]
-) -> list[dict[str, object]]:
+) -> list[EndpointStatus]:
     """List the endpoints: the primary's routes as seen from here, the others as the holder reports."""
     peers = [r for r in reports.values() if isinstance(r, NodeReport)]
     names = {r.interface_id: r.name for r in peers if r.interface_id}
     holder = max((r for r in peers if r.holds_lease), key=lambda r: r.epoch, default=None)
     zones_by_vip = {one.vip: one.zones for one in holder.routes} if holder is not None else {}
     azs = {zone.table_id: zone.az for zones in zones_by_vip.values() for zone in zones}
-    rows: list[dict[str, object]] = []
+    rows: list[EndpointStatus] = []
     for endpoint in context.settings.endpoints:
         zones = zones_by_vip.get(endpoint.vip, ())
         if endpoint.leads_to == "primary":
@@ -227,7 +283,11 @@ def _endpoints(
                 "nodes": list(endpoint.nodes),
                 "target": targets.pop() if len(targets) == 1 else "",
                 "tables": {zone.table_id: zone.node for zone in zones},
-                "zones": [dataclasses.asdict(zone) for zone in zones],
+                "zones": [_route(zone) for zone in zones],
             }
         )
     return rows
+
+
+def _route(zone: ZoneRoute) -> RouteStatus:
+    return {"table_id": zone.table_id, "az": zone.az, "node": zone.node, "because": zone.because}

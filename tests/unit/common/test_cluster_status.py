@@ -1,8 +1,15 @@
-"""A member's job is read from its own field, and only for an older agent from its progress."""
+"""Readers of the status use only its fields, and parse a job's progress only for an older agent."""
+
+import re
+from typing import is_typeddict
 
 import pytest
+from tests.runner.features import ROOT
 
+from primacy.common import cluster_status
 from primacy.common.cluster_status import job_of
+
+OPTIONAL_READ = re.compile(r"""\b(?:status|cluster|member|m|partner|lease)\.get\(["'](\w+)""")
 
 
 @pytest.mark.parametrize(("job", "state"), [("clone", "42 % copied"), ("", "clone of a state")])
@@ -25,3 +32,16 @@ def test_the_field_decides_whatever_the_state_says(job: str, state: str) -> None
 )
 def test_an_older_agent_names_its_job_in_its_state(state: str, job: str) -> None:
     assert job_of({"state": state}) == job
+
+
+def test_every_key_that_is_read_with_get_is_a_field() -> None:
+    """mypy refuses `member["leadr"]`, but accepts `if member.get("leadr")`."""
+    types = filter(is_typeddict, vars(cluster_status).values())
+    fields = {name for one in types for name in one.__annotations__}
+    sources = {path: path.read_text() for path in (ROOT / "src/primacy").rglob("*.py")}
+    readers = {path: text for path, text in sources.items() if "common.cluster_status" in text}
+
+    read = {(path.name, key) for path, text in readers.items() for key in OPTIONAL_READ.findall(text)}
+
+    assert ("decision.py", "needs_bytes") in read
+    assert {(file, key) for file, key in read if key not in fields} == set()

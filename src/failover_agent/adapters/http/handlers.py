@@ -42,6 +42,7 @@ from failover_agent.core.model import (
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.json_values import NotUnderstood, decode, encode
+from primacy.common.cluster_status import ClusterStatus
 
 MOST_BODY_BYTES = 64 * 1024
 _FOR_POSTGRES = ("/archive", "/restore", "/backup")
@@ -69,7 +70,7 @@ class AgentApi(Protocol):
 
     def report_to_standby(self) -> NodeReport: ...
 
-    def cluster(self) -> dict[str, object]: ...
+    def cluster(self) -> ClusterStatus: ...
 
     def wake_for_peer(self) -> None: ...
 

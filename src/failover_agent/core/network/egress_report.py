@@ -8,13 +8,14 @@ from datetime import UTC, datetime
 from failover_agent.core.model import Unknown
 from failover_agent.core.network.nat import Nat, NatsSeen, Repair, Seen, is_dead, nat_at, nodes_behind
 from failover_agent.errors import AgentError, NatInstanceDead, NoWayOut
+from primacy.common.cluster_status import EgressZoneStatus
 
 
-def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
+def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[EgressZoneStatus]:
     """Return one row per private route table. `open` is None if no node behind it has reported."""
     if isinstance(shown, Unknown):
         return []
-    rows: list[dict[str, object]] = []
+    rows: list[EgressZoneStatus] = []
     for table in sorted(shown.tables, key=lambda t: (t.az, t.table_id)):
         egress_reports = [way for way in map(seen.ways.get, table.nodes) if isinstance(way, bool)]
         nat, repair = nat_at(shown, table.leads_to), _active_repairs(seen).get(table.table_id)

@@ -7,9 +7,10 @@ from itertools import pairwise
 
 from failover_agent.core.model import LeaseItem, NodeReport
 from failover_agent.core.upgrade.upgrading import LeaseUpgrade, Upgrading
+from primacy.common.cluster_status import UpgradeStatus
 
 
-def summary(item: LeaseItem | None, reports: Iterable[NodeReport]) -> dict[str, object] | None:
+def summary(item: LeaseItem | None, reports: Iterable[NodeReport]) -> UpgradeStatus | None:
     """Return the state of the last upgrade; None if no node knows of one."""
     parts_by_node = {report.name: report.upgrading for report in reports if report.upgrading is not None}
     plans = [part.plan for part in parts_by_node.values()] + ([item.upgrade] if item and item.upgrade else [])

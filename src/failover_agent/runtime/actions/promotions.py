@@ -15,7 +15,7 @@ from failover_agent.core.failover.promotion import (
     promotion_status,
     to_record,
 )
-from failover_agent.core.model import LeaseSeen, Server, ServerState, Unknown
+from failover_agent.core.model import LeaseSeen, ReportedPromotion, Server, ServerState, Unknown
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Postgres, StateFiles
 
@@ -44,7 +44,7 @@ class Promotions:
         self._next_try = 0.0
         self._history: tuple[int, dict[int, Promotion]] = (0, {})  # epoch of the last read, and its result
         self._incomplete_until = 0.0  # until then, a cached history that lacks its epoch is still used
-        self.reported: tuple[int, int, int, str] | None = None  # see NodeReport.promotion
+        self.reported: ReportedPromotion | None = None
 
     # On the node being promoted
 
@@ -88,7 +88,10 @@ class Promotions:
     def judge(self, server: Server | Unknown, lease: LeaseSeen | Unknown | None) -> PromotionStatus:
         own = self._own()
         began = own.began if own else None
-        self.reported = (own.epoch, began.timeline, began.fork, began.digest) if own and began else None
+        if own and began:
+            self.reported = ReportedPromotion(own.epoch, began.timeline, began.fork, began.digest)
+        else:
+            self.reported = None
         if own is None:
             return PromotionStatus.IN_LINE
         if not isinstance(lease, LeaseSeen) or not isinstance(server, Server):

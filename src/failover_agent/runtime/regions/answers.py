@@ -12,6 +12,7 @@ from failover_agent.core.regions.terms import wrote_last
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.json_values import encode
 from failover_agent.runtime.context import AgentContext
+from primacy.common.cluster_status import PartnerStatus
 
 
 def answer_partner(
@@ -48,7 +49,7 @@ def _partner_lease(item: LeaseItem) -> PartnerLease:
 
 def partner_status(
     context: AgentContext, item: LeaseItem | None, own_report: NodeReport
-) -> dict[str, object] | None:
+) -> PartnerStatus | None:
     if context.regions is None:
         return None
     view, own = context.regions.view(), item.pairing if item else None
@@ -69,7 +70,8 @@ def partner_status(
         "reachable": view.silent_s <= SILENT_S,
         "silent_s": None if math.isinf(view.silent_s) else round(view.silent_s, 1),
         "witness": _witness(view),
-        **_replication(leader, primary),
+        "streaming": _streams(leader),
+        "lag_bytes": _lag_bytes(leader, primary),
         "permission_s": round(left_s, 1) if writes else None,
         "ended": own is not None and view.shows_end(own.term),
         "wrote_last": own is not None and wrote_last(own, view),
@@ -96,14 +98,20 @@ def _witness(view: PartnerView) -> str:
     )
 
 
-def _replication(leader: NodeReport | None, primary: NodeReport | None) -> dict[str, object]:
-    """Describe the standby leader. One of the two reports is from the other region, and up to 5 s old."""
-    if leader is None or not leader.leads or not isinstance(leader.server, Server):
-        return {"streaming": None, "lag_bytes": None}
+def _streams(leader: NodeReport | None) -> bool | None:
+    """Return whether the standby leader streams from the partner; None if that is unknown."""
+    server = _leading_server(leader)
+    return None if server is None else server.streaming and is_qualified(server.upstream)
+
+
+def _lag_bytes(leader: NodeReport | None, primary: NodeReport | None) -> int | None:
+    """Return the standby leader's lag. One of the two reports is from the other region, and up to 5 s old."""
+    server = _leading_server(leader)
     end = primary.server.received_lsn if primary and isinstance(primary.server, Server) else 0
-    return {
-        "streaming": leader.server.streaming and is_qualified(leader.server.upstream),
-        "lag_bytes": max(0, max(end, leader.server.received_lsn) - leader.server.replayed_lsn)
-        if end
-        else None,
-    }
+    if server is None or not end:
+        return None
+    return max(0, max(end, server.received_lsn) - server.replayed_lsn)
+
+
+def _leading_server(report: NodeReport | None) -> Server | None:
+    return report.server if report and report.leads and isinstance(report.server, Server) else None
