@@ -121,7 +121,7 @@
       when: restore_cluster | default('') != '' and inventory_hostname == postgresql_adopt_host and not ansible_check_mode
 
     - name: Record that no node requires certificates for replication any longer
-      when: primacy_replicates_by_certificate and primacy_replication_auth != 'certificate' and groups['db'] is subset(groups['up'])
+      when: primacy_replicates_by_certificate and primacy_replication_auth != 'certificate' and groups['db'] is subset(ansible_play_hosts)
       block:
         - name: Delete the marker
           ansible.builtin.file:

@@ -3,12 +3,12 @@
 - name: Report that passwords stay in use
   ansible.builtin.debug:
     msg: >-
-      Replication keeps using passwords, because a stopped node would not be able to log in afterwards. HINT: start every node, and run
-      site.yml again.
-  when: groups['db'] is not subset(groups['up'])
+      Replication keeps using passwords, because a node that is stopped or outside --limit would not be able to log in afterwards. HINT:
+      start every node, and run site.yml for all of them.
+  when: groups['db'] is not subset(ansible_play_hosts)
 
 - name: Require certificates
-  when: groups['db'] is subset(groups['up'])
+  when: groups['db'] is subset(ansible_play_hosts)
   block:
     - name: Wait for clones and rewinds, which use passwords
       ansible.builtin.include_role:
