@@ -1,16 +1,15 @@
-"""From an installed package and an empty account to a production cluster that pages, with no file edited.
+"""From an installed package and an empty account to a production cluster that pages, and back.
 
-The lab adds only its own connection settings, as one more file in group_vars.
+It follows the first-cluster guide under the manual's IAM policies. The lab adds only its own connection
+settings, as one more file in group_vars. The tests run in order.
 """
 
 from __future__ import annotations
 
 import json
+import re
 import shutil
-import subprocess
 from collections.abc import Iterator
-from dataclasses import dataclass
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -22,58 +21,18 @@ from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
 from tests.contract.provisioning.account import Account
 from tests.contract.provisioning.newcomer import created, planned
-from tests.lab.labs import LAB, LOGS, fresh_lab
-from tests.support import installed
+from tests.lab.labs import LAB, fresh_lab
+from tests.lab.provisioning.laptop import Laptop
 from tests.support.installed import ROOT
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
-SOON_S, RUN_S = 300.0, 3600.0
-SITE = ("primacy", "apply", "-i", "inventory/shop")
+SOON_S = 300.0
+APPLY_LINES_MAX = 45
 
 
-@dataclass
-class Laptop:
-    """Has the package and the collection, and nothing of the checkout."""
-
-    lab: Lab
-    home: Path
-
-    def install(self) -> None:
-        repository = installed.repository(self.home.with_name("git"))
-        installed.collection(installed.tarball(repository, self.home), self.home / "collections")
-        installed.run("uv", "venv", "--quiet", "venv", cwd=self.home)
-        pinned = ("--python", "venv/bin/python", "--constraint", ROOT / "requirements.lock")
-        installed.run("uv", "pip", "install", "-q", *pinned, f"{repository}[controller,lab]", cwd=self.home)
-        shutil.rmtree(repository)
-
-    def run(self, program: str, *words: str, status: int = 0) -> str:
-        kept = {
-            name: value for name, value in self.lab.environment().items() if not name.startswith("ANSIBLE_")
-        }
-        own = {
-            "PATH": f"{self.home}/venv/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-            "ANSIBLE_COLLECTIONS_PATH": str(self.home / "collections"),
-            "XDG_STATE_HOME": str(self.home / "state"),
-            "XDG_CACHE_HOME": str(self.home / "cache"),
-        }
-        done = subprocess.run(
-            [self.home / "venv/bin" / program, *words],
-            cwd=self.home,
-            env=kept | own,
-            input="",
-            capture_output=True,
-            text=True,
-            timeout=RUN_S,
-        )
-        with (LOGS / "first-week.log").open("a") as log:
-            print(program, *words, done.stderr, done.stdout, sep="\n", file=log)
-        assert done.returncode == status, (words, done.stdout[-4000:], done.stderr[-4000:])
-        return done.stdout
-
-    def plan(self, status: int) -> dict[str, Any]:
-        words = ("-i", "inventory/shop", "plan", "--json", "--exit-code")
-        return dict(json.loads(self.run("primacy", *words, status=status)))
+def plan(laptop: Laptop, status: int) -> dict[str, Any]:
+    return dict(json.loads(laptop.primacy("plan", "--json", "--exit-code", status=status)))
 
 
 class Pager:
@@ -99,21 +58,27 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SimpleNamespace]
         laptop, pager = Laptop(lab, tmp_path_factory.mktemp("laptop")), Pager(lab)
         laptop.install()
         account = Account(SimpleNamespace(client=lambda service, region: client(Lab(LAB, region), service)))
-        before = account.snapshot()
-        small = ("--instance-type=t3.small", "--storage-gib=8")
+        small = ("--instance-type=t3.small", "--storage-gib=8GB")
         laptop.run("primacy", "init", "shop", f"--alerts={pager.arn}", *small)
         variables = laptop.home / "inventory/shop/group_vars/all"
         shutil.copyfile(ROOT / "inventory/lab/group_vars/all/connection.yml", variables / "lab.yml")
-        plan = laptop.plan(3)
-        output = laptop.run(*SITE)
+        laptop.assume_role_with_the_manuals_policies()
+
+        first_plan = plan(laptop, 3)
+        confirmed = ("-i", "inventory/shop", "-e", "verify_account_confirm=yes")
+        laptop.run("ansible-playbook", "primacy.primacy.verify_account", *confirmed)
+
+        before = account.snapshot()
+        laptop.primacy("apply")
         made = created(before, account.snapshot())
-        yield SimpleNamespace(lab=lab, laptop=laptop, pager=pager, plan=plan, output=output, made=made)
+        output = laptop.output[-1]
+        yield SimpleNamespace(lab=lab, laptop=laptop, pager=pager, plan=first_plan, output=output, made=made)
 
 
 def test_the_plan_lists_what_is_created_and_a_second_plan_is_empty(built: SimpleNamespace) -> None:
     assert planned(built.plan) == built.made
 
-    second = built.laptop.plan(0)
+    second = plan(built.laptop, 0)
 
     assert (second["state"], second["changes"], second["effects"]) == ("running", [], [])
 
@@ -130,10 +95,8 @@ def test_the_closing_message_has_a_connection_string_that_works(built: SimpleNam
     assert (answer.strip(), "UNPROTECTED" in closing) == ("app|f", False)
 
 
-def test_ansible_warns_of_nothing(built: SimpleNamespace) -> None:
-    (log,) = built.laptop.home.glob("state/primacy/site-*.log")
-
-    assert [line for line in log.read_text().splitlines() if "WARNING]" in line] == []
+def test_apply_fits_on_a_screen(built: SimpleNamespace) -> None:
+    assert len(built.output.splitlines()) <= APPLY_LINES_MAX
 
 
 def test_a_plan_tells_a_reload_from_a_restart(built: SimpleNamespace) -> None:
@@ -142,7 +105,7 @@ def test_a_plan_tells_a_reload_from_a_restart(built: SimpleNamespace) -> None:
         "postgresql_settings: {work_mem: 9MB, max_files_per_process: 900}\nprimacy_profile: fast\n"
     )
     try:
-        effects = {one["name"]: one["text"] for one in built.laptop.plan(4)["effects"]}
+        effects = {one["name"]: one["text"] for one in plan(built.laptop, 4)["effects"]}
     finally:
         file.unlink()
 
@@ -150,11 +113,46 @@ def test_a_plan_tells_a_reload_from_a_restart(built: SimpleNamespace) -> None:
     assert effects["restart"].endswith(": max_files_per_process.")
 
 
-def test_a_power_loss_pages_and_so_does_the_loss_of_all_nodes(built: SimpleNamespace) -> None:
+def test_a_power_loss_drill_loses_nothing_and_pages(built: SimpleNamespace) -> None:
     primary = Cluster(built.lab).primary()
 
-    built.lab.fault("crash", primary)
+    report = json.loads(built.laptop.primacy("drill", "power-loss", "--yes", "--json"))
+
+    assert (report["result"], report["lost_rows"], report["old_primary"]) == ("passed", 0, primary)
     built.pager.wait_for(state="primary-changed", old=primary)
-    for node in built.lab.running("db"):
+
+
+def test_the_loss_of_all_nodes_pages(built: SimpleNamespace) -> None:
+    nodes = built.lab.running("db")
+
+    for node in nodes:
         built.lab.fault("crash", node)
     built.pager.wait_for(AlarmName="primacy-shop-all-nodes-silent", NewStateValue="ALARM")
+
+    for node in nodes:
+        built.lab.fault("start", node)
+    Cluster(built.lab).wait_until_healthy(len(nodes))
+
+
+def test_teardown_deletes_the_instances_once_their_protection_is_lifted(built: SimpleNamespace) -> None:
+    built.laptop.primacy("teardown", "--confirm=shop", status=1)
+    assert len(built.lab.running("db")) == 3
+
+    settings = built.laptop.home / "inventory/shop/group_vars/all/cluster.yml"
+    settings.write_text(
+        settings.read_text().replace("deletion_protection: true", "deletion_protection: false")
+    )
+    built.laptop.primacy("apply")
+    built.laptop.primacy("teardown", "--confirm=shop")
+
+    reservations = client(built.lab).describe_instances()["Reservations"]
+    assert {one["State"]["Name"] for found in reservations for one in found["Instances"]} == {"terminated"}
+    assert "shop-db" not in {role["RoleName"] for role in client(built.lab, "iam").list_roles()["Roles"]}
+
+
+def test_ansible_has_warned_of_nothing(built: SimpleNamespace) -> None:
+    logs = [log.read_text() for log in built.laptop.home.glob("state/primacy/*.log")]
+    lines = "\n".join([*logs, *built.laptop.output]).splitlines()
+
+    assert logs
+    assert [line for line in lines if re.search(r"WARNING\]|DeprecationWarning|VersionsDiffer", line)] == []
