@@ -1,5 +1,5 @@
 ---
-# site.yml for `primacy plan`. plugins/callback/plan.py passes on the facts whose names start with plan_.
+# site.yml for `primacy plan`. plugins/callback/plan.py reads the controller's facts whose names start with plan_.
 - name: Check that nothing can change
   hosts: localhost
   any_errors_fatal: true
@@ -30,6 +30,10 @@
     - name: Describe the cluster's resources
       ansible.builtin.include_role: {name: provision, tasks_from: describe}
 
+    - name: Record the values that must not be shown
+      ansible.builtin.set_fact:
+        plan_secrets: "{{ hostvars | primacy.primacy.indirect_values }}"
+
 - name: Compare the hosts and the database with the inventory
   ansible.builtin.import_playbook: configure.yml
   when: &is_built hostvars['localhost'].plan_cluster.is_built
@@ -49,13 +53,11 @@
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Record what the nodes answered, and the values that must not be shown
+    - name: Record what the nodes answered
       ansible.builtin.set_fact:
         plan_restart_settings: "{{ plan_servers | map(attribute='restart_settings') | flatten | unique }}"
-        plan__typed_settings: "{{ plan_servers | map(attribute='typed_settings') | flatten | unique }}"
-        plan__sized_settings: "{{ dict(plan_nodes | zip(plan_servers | map(attribute='sized_settings'))) }}"
-        plan__changed_paths: "{{ hostvars | primacy.primacy.changed_paths }}"
-        plan__secrets: "{{ hostvars | primacy.primacy.indirect_values }}"
+        plan_typed_settings: "{{ plan_servers | map(attribute='typed_settings') | flatten | unique }}"
+        plan_sized_settings: "{{ dict(plan_nodes | zip(plan_servers | map(attribute='sized_settings'))) }}"
       vars:
         plan_nodes: >-
           {{ groups['db'] | default([]) | map('extract', hostvars) | selectattr('postgresql__planned.query_result', 'defined')

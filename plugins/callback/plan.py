@@ -12,7 +12,13 @@ from typing import Any
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.primacy.primacy.src.primacy.cli.plan import results
 from ansible_collections.primacy.primacy.src.primacy.cli.plan.differences import Difference
+from ansible_collections.primacy.primacy.src.primacy.cli.plan.masking import MASK, Masking
 from ansible_collections.primacy.primacy.src.primacy.cli.plan.secrecy import Censor
+
+try:
+    from ansible.module_utils.secrets import mask_secrets
+except ImportError:  # before ansible-core 2.22, nothing is masked
+    mask_secrets = str
 
 DOCUMENTATION = """
 name: plan
@@ -21,13 +27,16 @@ short_description: Records the changes of a run for `primacy plan`
 description:
   - Writes the file in C(PRIMACY_PLAN_FILE) when the run ends. It records no secret, and no file's contents.
 """
-FACTS = "plan_"  # the prefix of the facts that are recorded
-PRIVATE_FACTS = "plan__"  # these only serve this plugin
+RECORDED_FACTS = ("plan_cluster", "plan_restart_settings")
 SERVER_SETTINGS = ("/postgresql.conf", "/sizing.conf")
+Record = dict[str, Any]
 
 
 class CallbackModule(CallbackBase):
-    """Ansible's entry point for this plugin. The secrets are known only at the end, so it writes then."""
+    """Ansible's entry point for this plugin. The secrets are known only at the end, so it writes then.
+
+    The controller's facts are read as variables, because results may be masked.
+    """
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
@@ -36,44 +45,50 @@ class CallbackModule(CallbackBase):
 
     def __init__(self) -> None:
         super().__init__()
-        self._records: list[dict[str, Any]] = []
-        self._private: dict[str, Any] = {}
+        self._records: list[Record] = []
+        self._hosts: dict[str, Any] = {}
+        self._variable_manager: Any = None
+
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        self._variable_manager = play.get_variable_manager()
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        found = result.result
-        self._take_facts(result, found.get("ansible_facts", {}))
+        self._hosts[result.host.name] = result.host
+        if result.task.action.endswith(("assert", "set_fact")):
+            return
+
+        found = Masking(mask_secrets).readable(result.result)
         for one in results.drift(found):
             self._record("drift", result, found=one)
-        if results.is_change(found):
-            self._record_change(result)
+        if result.is_changed() or results.is_change(found):
+            self._record_change(result, found)
         elif result.task.action.endswith("debug"):
             for one in _items(found) or [found]:
                 self._record_notes(result, one.get("msg", ""))
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         if not ignore_errors:
-            failed = [one for one in _items(result.result) if one.get("failed")]
-            self._record("failure", result, text=[*failed, result.result][0].get("msg"))
+            found = Masking(mask_secrets).readable(result.result)
+            failed = [one for one in _items(found) if one.get("failed")]
+            self._record("failure", result, text=[*failed, found][0].get("msg"))
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         self.v2_runner_on_failed(result, result.task.ignore_unreachable)
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
-        censor = Censor(self._private.get("plan__secrets", ()), self._private.get("plan__typed_settings", ()))
-        records = [*(self._finished(record, censor) for record in self._records), {"kind": "end"}]
+        variables = {
+            name: self._variable_manager.get_vars(host=host, include_hostvars=False)
+            for name, host in self._hosts.items()
+        }
+        finishing = _Finishing(variables)
+        records = [*map(finishing.record, self._records), finishing.facts(), {"kind": "end"}]
         lines = (f"{json.dumps(record, default=str)}\n" for record in records)
         Path(os.environ["PRIMACY_PLAN_FILE"]).write_text("".join(lines))
 
-    def _take_facts(self, result: Any, facts: Mapping[str, Any]) -> None:
-        ours = {name: value for name, value in facts.items() if name.startswith(FACTS)}
-        self._private |= {name: value for name, value in ours.items() if name.startswith(PRIVATE_FACTS)}
-        if public := {name: value for name, value in ours.items() if name not in self._private}:
-            self._record("facts", result, values=public)
-
-    def _record_change(self, result: Any) -> None:
+    def _record_change(self, result: Any, found: Mapping[str, Any]) -> None:
         module = result.task.action.rpartition(".")[2]
         objects, differences = [], []
-        for one in filter(results.is_change, _items(result.result) or [result.result]):
+        for one in filter(results.is_change, _items(found) or [found]):
             label = self._label(one)
             objects += results.names(one) or ([label] if label else [])
             differences += results.differences(module, result.task.args, one, label)
@@ -95,34 +110,73 @@ class CallbackModule(CallbackBase):
         place = {"host": result.host.name, "role": role.rpartition(".")[2], "task": task}
         self._records.append({"kind": kind, **place, **fields})
 
-    def _finished(self, record: dict[str, Any], censor: Censor) -> dict[str, Any]:
+
+class _Finishing:
+    """Completes the records with the facts of playbooks/internal/plan.yml, and hides their secrets."""
+
+    def __init__(self, variables: Mapping[str, Mapping[str, Any]]) -> None:
+        self._variables = variables
+        self._facts = variables.get("localhost", {})
+        spelling = Masking(mask_secrets).spelling
+        self._restart_settings = {
+            spelling(name): name for name in self._facts.get("plan_restart_settings", ())
+        }
+        secrets = self._facts.get("plan_secrets", ())
+        spellings = [*secrets, *map(spelling, secrets), MASK]
+        self._censor = Censor(spellings, self._facts.get("plan_typed_settings", ()))
+
+    def facts(self) -> Record:
+        return {
+            "kind": "facts",
+            "values": {name: self._facts[name] for name in RECORDED_FACTS if name in self._facts},
+        }
+
+    def record(self, record: Record) -> Record:
         if record["kind"] == "change":
-            return self._finished_change(record, censor)
+            return self._change(record)
         if record["kind"] == "drift":
-            return record | {"found": _shown_drift(record["found"], censor)}
-        if record.get("text"):
-            return record | {"text": censor.text(str(record["text"]))}
-        return record
+            return record | {"found": self._drift(record["found"])}
+        return record | {"text": self._censor.text(str(record["text"] or ""))}
 
-    def _finished_change(self, record: dict[str, Any], censor: Censor) -> dict[str, Any]:
+    def _change(self, record: Record) -> Record:
         """`causes` are the objects as they are, from which the effects follow. They are never printed."""
-        host = record["host"]
-        # Ansible shows no callback the result of a task with no_log, but it does register it.
-        registered = self._private.get("plan__changed_paths", {}).get(host, {})
-        names = [record["register"]] if isinstance(record["register"], str) else record["register"] or ()
-        secret_paths = [path for name in names for path in registered.get(name, ())]
-        differences = record["differences"] or [Difference(path) for path in secret_paths]
-
-        settings = [one.attribute for one in differences if _is_setting(one)]
-        sized = self._private.get("plan__sized_settings", {}).get(host, {})
-        differences = [_as_running(one, sized) for one in differences]
+        found = record["differences"] or [Difference(path) for path in self._secret_paths(record)]
+        differences = [self._as_running(one, record["host"]) if _is_setting(one) else one for one in found]
         objects = record["objects"] or list(dict.fromkeys(one.object for one in differences))
         return {key: record[key] for key in ("kind", "host", "role", "task")} | {
             "causes": objects,
-            "objects": [censor.text(name) for name in objects],
-            "settings": sorted(settings),
-            "differences": [_fields(censor.difference(one)) for one in differences],
+            "objects": [self._censor.text(name) for name in objects],
+            "settings": sorted(self._setting_name(one.attribute) for one in differences if _is_setting(one)),
+            "differences": [self._shown(one) for one in differences],
         }
+
+    def _secret_paths(self, record: Record) -> list[str]:
+        """Ansible shows no callback the result of a task with no_log, but it does register it."""
+        names = [record["register"]] if isinstance(record["register"], str) else record["register"] or ()
+        registered = (self._variables[record["host"]].get(name, {}) for name in names)
+        return [path for result in registered for path in result.get("changed_paths", ())]
+
+    def _as_running(self, setting: Difference, host: str) -> Difference:
+        """sizing.conf overrides the defaults in postgresql.conf, so it has the old value."""
+        sized = self._facts.get("plan_sized_settings", {}).get(host, {})
+        return replace(setting, old=sized.get(setting.attribute, setting.old))
+
+    def _setting_name(self, name: str) -> str:
+        """The name of a setting that needs a restart is PostgreSQL's, and no secret."""
+        return self._restart_settings.get(name) or self._censor.text(name)
+
+    def _shown(self, one: Difference) -> dict[str, str | None]:
+        shown = self._censor.difference(one)
+        attribute = self._setting_name(one.attribute) if _is_setting(one) else shown.attribute
+        return {"object": shown.object, "attribute": attribute, "old": shown.old, "new": shown.new}
+
+    def _drift(self, found: Mapping[str, Any]) -> dict[str, str | None]:
+        one = Difference(
+            found["object"], found["attribute"], found["value"], None, bool(found.get("is_setting"))
+        )
+        shown = self._censor.difference(one)
+        remedy = self._censor.text(found["remedy"])
+        return {"object": shown.object, "attribute": shown.attribute, "value": shown.old, "remedy": remedy}
 
 
 def _items(found: Mapping[str, Any]) -> list[Mapping[str, Any]]:
@@ -131,22 +185,3 @@ def _items(found: Mapping[str, Any]) -> list[Mapping[str, Any]]:
 
 def _is_setting(one: Difference) -> bool:
     return one.is_from_file and one.object.endswith(SERVER_SETTINGS)
-
-
-def _as_running(one: Difference, sized: Mapping[str, str]) -> Difference:
-    """sizing.conf overrides the defaults in postgresql.conf, so it has the old value."""
-    is_overridden = _is_setting(one) and one.attribute in sized
-    return replace(one, old=sized[one.attribute]) if is_overridden else one
-
-
-def _fields(one: Difference) -> dict[str, str | None]:
-    return {"object": one.object, "attribute": one.attribute, "old": one.old, "new": one.new}
-
-
-def _shown_drift(found: Mapping[str, Any], censor: Censor) -> dict[str, str | None]:
-    is_setting = bool(found.get("is_setting"))
-    shown = censor.difference(
-        Difference(found["object"], found["attribute"], found["value"], None, is_setting)
-    )
-    remedy = censor.text(found["remedy"])
-    return {"object": shown.object, "attribute": shown.attribute, "value": shown.old, "remedy": remedy}

@@ -16,6 +16,7 @@ from tests.unit.roles.region import ROOT
 
 from primacy.cli import run_ansible
 from primacy.cli.plan import changes, command, prices, report
+from primacy.cli.plan.masking import MASK
 from primacy.cli.plan.secrecy import HIDDEN
 
 FACTS = {"plan_cluster": {"pooler": "pgpool"}, "plan_restart_settings": ["shared_buffers"]}
@@ -49,6 +50,7 @@ def effects(*records: dict[str, Any], facts: dict[str, Any] = FACTS) -> list[str
         (change("postgresql", "/etc/primacy/tls/server.crt"), ["reload"]),
         (change("pgpool", "/etc/primacy/pgpool/pool_hba.conf"), []),
         (change("pgpool", "/etc/primacy/pgpool/pgpool.conf"), ["pooler"]),
+        (change("pgpool", f"/etc/primacy/pgpool/pgpool.c{MASK}nf"), ["pooler"]),
         (change("pgbouncer", "/etc/primacy/pgbouncer/pgbouncer.ini"), []),
         (change("pgbouncer", "/etc/systemd/system/primacy-pgbouncer.service"), ["pooler"]),
         (change("cluster_secrets", "poolers/db1.crt"), ["pooler"]),
@@ -127,22 +129,19 @@ def test_a_setting_is_shown_with_its_values_and_its_restart() -> None:
     assert listed["objects"] == [CONF, "shared_buffers", "work_mem"]
 
 
-@pytest.mark.playbook
-def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def recorded_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_vault: str) -> list[dict[str, Any]]:
     conf = tmp_path / "postgresql.conf"
     conf.write_text("work_mem = 4MB\nport = 5432\napp.retired = 'sesame-old'\n")
-    inventory = write_inventory(tmp_path)
+    inventory = write_inventory(tmp_path, in_vault)
     monkeypatch.setenv("ANSIBLE_VAULT_PASSWORD_FILE", str(tmp_path / "password"))
     monkeypatch.setenv("FROM_OUTSIDE", "sesame-looked-up")
     text = "port = 5432\n{{ postgresql_settings.items() | map('join', ' = ') | join(newline) }}"
     key = {"entries": [{"path": str(tmp_path / "key"), "content": "sesame-key"}]}
     facts = {
-        "plan_cluster": 1,
+        "plan_cluster": {"pooler": "none"},
+        "plan_restart_settings": ["max_connections"],
         "other": "sesame",
-        "plan__secrets": "{{ hostvars | primacy.primacy.indirect_values }}",
-        "plan__changed_paths": "{{ hostvars | primacy.primacy.changed_paths }}",
+        "plan_secrets": "{{ hostvars | primacy.primacy.indirect_values }}",
     }
     reading = {"check_mode": False, "changed_when": False}
     tasks = [
@@ -171,7 +170,36 @@ def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
     monkeypatch.setattr(run_ansible, "PLAYBOOKS", tmp_path)
     monkeypatch.chdir(tmp_path)
 
-    records = command._check("site", [str(inventory)])
+    return command._check("site", [str(inventory)])
+
+
+@pytest.mark.playbook
+def test_a_short_value_in_the_vault_hides_no_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Since ansible-core 2.22, it is masked in every result, also in the keys."""
+    records = recorded_run(tmp_path, monkeypatch, in_vault="e")
+
+    listed = changes.changes(records)
+    differences = [each for one in listed for each in one["differences"]]
+    assert [one["task"] for one in listed if one["differences"]] == [
+        "Write",
+        "Secret",
+        "Due",
+        "Script",
+        "Loop",
+    ]
+    assert [each["attribute"] for each in differences if each["needs_restart"]] == ["max_connections"]
+    assert changes.facts(records)["plan_cluster"] == {"pooler": "none"}
+    assert len(changes.notes(records)) == 1
+    assert not re.search("sam|4711", json.dumps(records))
+
+
+@pytest.mark.playbook
+def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    conf = tmp_path / "postgresql.conf"
+
+    records = recorded_run(tmp_path, monkeypatch, in_vault="unused")
 
     found = {
         one["task"]: [tuple(each.values())[:4] for each in one["differences"]]
@@ -191,22 +219,20 @@ def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
         "Due": [("unit failover-agent.service", "state", "outdated", "restarted")],
         "Script": [("unit a", "state", "failed", "active")],
     }
-    assert (changes.facts(records), changes.notes(records)) == (
-        {"plan_cluster": 1},
-        [f"Late. HINT: tell {HIDDEN}."],
-    )
+    assert changes.notes(records) == [f"Late. HINT: tell {HIDDEN}."]
     assert not re.search("sesame|4711", json.dumps(records))
     assert "9MB" not in conf.read_text()
 
 
-def write_inventory(place: Path) -> Path:
+def write_inventory(place: Path, in_vault: str) -> Path:
     """Its settings come from an encrypted file, an encrypted value, a lookup, and plain text."""
     (place / "password").write_text("open")
     vault = VaultLib([("default", VaultSecret(b"open"))])
     variables = place / "inventory/group_vars/all"
     variables.mkdir(parents=True)
     shutil.copy(ROOT / "inventory/example/controller.yml", place / "inventory")
-    (variables / "vault.yml").write_bytes(vault.encrypt("{vault_name: sesame-file, vault_count: 4711}"))
+    encrypted = json.dumps({"vault_name": "sesame-file", "vault_count": 4711, "vault_more": in_vault})
+    (variables / "vault.yml").write_bytes(vault.encrypt(encrypted))
     (variables / "cluster.yml").write_text(
         "postgresql_settings:\n"
         "  work_mem: 9MB\n"

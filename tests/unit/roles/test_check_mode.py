@@ -226,7 +226,7 @@ def test_a_task_that_hides_its_files_registers_them_for_the_plan() -> None:
     def unregistered(tasks: list[Task]) -> Iterator[str]:
         for task in tasks:
             yield from unregistered(task.get("block", []))
-            if "file_set" in task and task.get("no_log") and "__" not in task.get("register", ""):
+            if "file_set" in task and task.get("no_log") and "register" not in task:
                 yield task["name"]
 
     files = [file for file in ROLES.glob("*/tasks/*.yml") if file.parts[-3] not in OF_OTHER_PLAYBOOKS]

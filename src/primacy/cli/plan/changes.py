@@ -7,6 +7,8 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from primacy.cli.plan.masking import MASK
+
 Record = Mapping[str, Any]
 # By name: whether it ends client sessions, and what happens.
 EFFECTS = {
@@ -80,7 +82,7 @@ def effects(records: Sequence[Record], facts: Record) -> list[dict[str, Any]]:
         effect
         for one in _of_kind(records, "change")
         for role, pattern, caused in RULES
-        if role == one["role"] and any(re.fullmatch(pattern, each) for each in (*one["causes"], one["task"]))
+        if role == one["role"] and _is_caused(pattern, one)
         for effect in caused.split()
     }
     if "pgpool" in found and facts["plan_cluster"]["pooler"] == "pgpool":
@@ -92,6 +94,11 @@ def effects(records: Sequence[Record], facts: Record) -> list[dict[str, Any]]:
         for name, (ends, text) in EFFECTS.items()
         if name in found
     ]
+
+
+def _is_caused(pattern: str, change: Record) -> bool:
+    """An object whose name Ansible has masked may be any."""
+    return any(MASK in name or re.fullmatch(pattern, name) for name in (*change["causes"], change["task"]))
 
 
 def notes(records: Sequence[Record]) -> list[str]:

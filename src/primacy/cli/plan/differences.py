@@ -18,7 +18,7 @@ ABSENT, PRESENT = "absent", "present"
 SETTING = re.compile(r"^[ \t]*-?([\w.*-]+)[ \t]*=[ \t]*(.*?)[ \t]*$", re.MULTILINE)
 OF_SETTINGS = (".conf", ".ini", ".service", ".timer", ".path", ".mount")
 OF_RULES = ("pg_hba.conf", "pg_ident.conf", "pool_hba.conf", "hba.conf")
-RULE_OPTIONS = re.compile(r"\s+\w+=.*")  # they may hold an LDAP or RADIUS secret
+RULE_OPTIONS = re.compile(r"\s+\S+=.*")  # they may hold an LDAP or RADIUS secret
 
 
 @dataclass(frozen=True, slots=True)

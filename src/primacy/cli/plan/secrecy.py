@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from .differences import ABSENT, Difference
+from .masking import MASK
 
 HIDDEN = "(hidden)"
 SECRET_NAME = re.compile(
@@ -44,6 +45,9 @@ class Censor:
         return shown
 
     def _may_be_secret(self, one: Difference, values: list[str]) -> bool:
+        if MASK in one.object + one.attribute:
+            return True
+
         # Applications keep their keys in settings of their own, such as app.stripe.
         is_postgresqls = re.search(r"/postgresql(\.auto)?\.conf$|^(role|database) ", one.object) is not None
         is_custom = is_postgresqls and "." in one.attribute and one.attribute not in self._typed_settings
