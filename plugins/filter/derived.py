@@ -25,6 +25,7 @@ class FilterModule:
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
+            "tag_texts": derived.tag_texts,
             "data_dir": defaults.data_dir,
             "bin_dir": defaults.bin_dir,
             "generation": _with_reader(derived.generation),

@@ -25,6 +25,7 @@ class FilterModule:
             "backup_copy_problem": preflight.backup_copy_problem,
             "differing_instance_types": preflight.differing_instance_types,
             "network_ids": preflight.network_ids,
+            "replay_delays": preflight.replay_delays,
             "differing_packages": results.differing_packages,
             "kept_network_lines": results.kept_network_lines,
             "own_system_identifiers": results.own_system_identifiers,

@@ -41,13 +41,7 @@ preflight_backup_copy_region: "{{ primacy_backup_copy_region }}"
 preflight_backup_copy_kms_key: "{{ primacy_backup_copy_kms_key }}"
 preflight_backup_kms_key: "{{ primacy_backup_kms_key }}"
 # A node that does not exist yet has only the group variables.
-preflight_replay_delays: >-
-  {%- set found = {} -%}
-  {%- for name in preflight__nodes -%}
-  {%- set host = hostvars[name] if name in hostvars else {} -%}
-  {%- set _ = found.update({name: host.postgresql_replay_delay_min | default(postgresql_replay_delay_min | default(0))}) -%}
-  {%- endfor -%}
-  {{ found }}
+preflight_replay_delays: "{{ preflight__nodes | primacy.primacy.replay_delays(hostvars, postgresql_replay_delay_min | default(0)) }}"
 preflight_never_primary: >-
   {%- set found = [] -%}
   {%- for name in groups['db'] | default([]) if hostvars[name].failover_agent_nofailover | default(false) | bool -%}

@@ -113,3 +113,10 @@ def partner_next_step(name: str, state: str, found: Item, attached: list[str], *
         return f"no agent of {name} answers, so it was not attached. Run {again}"
     behind = f"{name} has yet to apply the changes of this cluster. Run site.yml for {name}."
     return behind if found["is_behind"] else ""
+
+
+def tag_texts(tags: dict[Any, Any]) -> dict[str, str]:
+    """Return the tags as text, with booleans as YAML spells them."""
+    return {
+        str(key): str(value).lower() if isinstance(value, bool) else str(value) for key, value in tags.items()
+    }

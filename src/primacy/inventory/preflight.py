@@ -67,3 +67,13 @@ def differing_instance_types(
         if actual != wanted:
             phrases.append(f"{name} is {actual}, the inventory says {wanted}")
     return phrases
+
+
+def replay_delays(nodes: Sequence[str], hostvars: Mapping[str, Any], shared_min: object) -> dict[str, Any]:
+    """Return each node's replay delay: its own, or else the one that all nodes share."""
+    return {
+        node: hostvars[node].get("postgresql_replay_delay_min", shared_min)
+        if node in hostvars
+        else shared_min
+        for node in nodes
+    }

@@ -128,3 +128,7 @@ def test_an_endpoints_nodes_are_those_of_the_same_number_in_a_later_generation(g
         endpoints[0],
         endpoints[1] | {"nodes": nodes},
     ]
+
+
+def test_tags_become_text_and_booleans_keep_yamls_spelling() -> None:
+    assert derived.tag_texts({"pci": True, 7: 1, "team": "True"}) == {"pci": "true", "7": "1", "team": "True"}

@@ -61,3 +61,9 @@ def test_only_a_host_whose_role_has_another_type_is_reported() -> None:
     assert preflight.differing_instance_types(list(hostvars), hostvars, {"db": "m7i.large"}) == [
         "db2 is t3.small, the inventory says m7i.large"
     ]
+
+
+def test_a_node_without_its_own_replay_delay_has_the_shared_one() -> None:
+    hostvars = {"db1": {"postgresql_replay_delay_min": 0}, "db2": {}}
+
+    assert preflight.replay_delays(["db1", "db2", "db3"], hostvars, 5) == {"db1": 0, "db2": 5, "db3": 5}

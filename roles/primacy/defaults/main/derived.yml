@@ -4,12 +4,7 @@
 primacy_defaults: "{{ lookup('primacy.primacy.defaults') }}"
 primacy_has_secrets_manager: "{{ primacy_secrets | default(primacy_defaults.primacy_secrets) == 'secrets-manager' }}"
 # The tags of what is ours, and the environment of programs that create resources (src/primacy/common/ownership.py).
-primacy_custom_tags: >-
-  {%- set texts = {} -%}
-  {%- for key, value in (primacy_tags | default({}, true)).items() -%}
-  {{- texts.update({key | string: value | string | lower if value is boolean else value | string}) -}}
-  {%- endfor -%}
-  {{ texts }}
+primacy_custom_tags: "{{ primacy_tags | default({}, true) | primacy.primacy.tag_texts }}"
 primacy_own_tags: "{{ primacy_custom_tags | combine({'primacy:cluster': primacy_cluster, 'primacy:region': primacy_region}) }}"
 primacy_tag_environment: "{{ {'PRIMACY_TAGS': primacy_custom_tags | to_json} }}"
 primacy_has_pacemaker: "{{ ha_stack | default(primacy_defaults.ha_stack) == 'pacemaker' }}"
