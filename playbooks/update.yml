@@ -87,10 +87,7 @@
       when: primacy_window_has_closed
 
     - name: Update the extensions on the primary
-      ansible.builtin.include_role:
-        name: update
-        tasks_from: extensions
-        apply: {when: update_packages != 'none'} # there, the role's default is visible
+      ansible.builtin.include_role: {name: update, tasks_from: extensions}
       when: groups['db'] | difference(groups['update_nodes']) | length == 0 # a skipped node lacks their new libraries
 
     - name: Create the declared extensions, now that their libraries are loaded

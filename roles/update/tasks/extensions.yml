@@ -11,12 +11,12 @@
     argv: >-
       {{ ['/opt/failover-agent/current/venv/bin/python', '-m', 'failover_agent.upgrade', 'extensions', '--json']
       + (['--pinned', update__pinned | to_json] if update__pinned else [])
-      + (['--check'] if ansible_check_mode else []) }}
+      + (['--check'] if ansible_check_mode or update_packages == 'none' else []) }}
     expand_argument_vars: false
   vars:
     update__pinned: "{{ postgresql_extensions | default([], true) | selectattr('version', 'defined') | selectattr('version') | list }}"
   register: update__extensions
-  changed_when: update__extensions.rc == 0 and (update__extensions.stdout | from_json).extensions | length > 0
+  changed_when: update_packages != 'none' and update__extensions.rc == 0 and (update__extensions.stdout | from_json).extensions | length > 0
   failed_when: false
   check_mode: false
   when:
@@ -29,6 +29,7 @@
       ExtensionNotUpdated: {{ update__extensions.stdout }} {{ update__extensions.stderr }} All hosts are up to date. HINT: if a view or
       another object depends on the extension, drop it, run this playbook again, and create it again.
   when:
+    - update_packages != 'none'
     - update__extensions.rc | default(0) != 0
     - "update__extensions.stderr is not search('No module named failover_agent.upgrade|unrecognized arguments: --pinned')"
 
@@ -37,4 +38,16 @@
     msg: >-
       {{ (update__extensions.stdout | from_json).extensions if update__extensions.rc == 0 else
       'This release of the agent cannot update extensions. HINT: run upgrade_agent.yml, then this playbook again.' }}
-  when: update__extensions is changed or update__extensions.rc | default(0) != 0
+  when: update__extensions is changed or (update_packages != 'none' and update__extensions.rc | default(0) != 0)
+
+- name: Name the extensions that stay outdated
+  ansible.builtin.debug:
+    msg: >-
+      ExtensionsLeftBehind: update_packages=none updates no extension.
+      {% for one in update__outdated %}{{ one.name }} in {{ one.database }} is at {{ one.installed }}, not {{ one.available }}. {% endfor %}
+      HINT: run ALTER EXTENSION … UPDATE, or this playbook with update_packages=security or all.
+  vars:
+    update__outdated: "{{ (update__extensions.stdout | from_json).extensions }}"
+  when:
+    - update_packages == 'none' and update__extensions.rc | default(1) == 0
+    - update__outdated | length > 0
