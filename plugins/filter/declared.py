@@ -55,6 +55,7 @@ class FilterModule:
             "roles_declared": refusing(roles.declared),
             "roles_rotated": refusing(rotation.rotated),
             "hba_with_logins": refusing(hba.with_logins),
+            "roles_with_ending_rotation": rotation.with_ending,
             "roles_published": secret_store.published,
             "s3_statements": aws_s3.statements,
             "pg_size": sizes.size,

@@ -36,6 +36,7 @@ GIVEN = {
     "primacy_pair": {},
     "primacy_pooler_addresses": ["10.9.0.3"],
     "primacy_pool_watch_roles": [],
+    "primacy_declared_roles": "{{ postgresql_roles }}",
     "primacy_audit": False,
     "primacy_replication_auth": "password",
     "postgresql_archive_command": "test ! -f '/archive/%f' && cp %p /archive/%f",

@@ -56,7 +56,7 @@ postgresql__partner_method: >-
   {{ 'cert map=primacy_partner' if postgresql__requires_certificates and postgresql__partner.offers_certificates else 'scram-sha-256' }}
 # pg_hba.conf includes these, so they are written before it.
 postgresql__bind_files: "{{ postgresql_hba_entries | primacy.primacy.ldap_bind_files }}"
-postgresql__all_roles: "{{ postgresql_roles | default([], true) + postgresql_pool_watch_roles }}"
+postgresql__all_roles: "{{ primacy_declared_roles + postgresql_pool_watch_roles }}"
 postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales }}"
 postgresql__is_sized: "{{ primacy_is_sized | default(false) }}"
 # The dedicated variables that sizing.conf replaces, unless the inventory sets them. hostvars has no defaults of roles.

@@ -201,11 +201,10 @@ def test_a_kept_host_outlasts_the_nodes_rotation(first: Controller) -> None:
 def checked(controller: Controller, **keys: Any) -> bool | str:
     """Check `app` with these keys as roles/cluster_secrets does, and return the answer or the error."""
     declared = [{"name": "app", "password_file": "app", **keys}]
-    without_login = [role["name"] for role in rotation.rotated(declared) if not role["keeps_login"]]
-    ending = [role["name"] for role in roles.declared(declared) if role["rotate_days"] == 0]
+    without_login = [role["name"] for role in roles.declared(declared) if not role["flags"]["LOGIN"]]
     published = [applications.Role(**role) for role in secret_store.published(declared, [], "shop", [])]
     try:
-        return applications.check(Account(controller.session, "main"), published, without_login, ending)
+        return applications.check(Account(controller.session, "main"), published, without_login) == ["app"]
     except Failure as failure:
         return failure.name
 
@@ -218,7 +217,7 @@ def test_no_inventory_may_disable_the_login_in_the_secret(first: Controller) -> 
     assert [checked(first, **keys) for keys in inventories] == ["LoginInUse", False, False, False]
 
     rotate(first, "app_a")
-    assert [checked(first, **keys) for keys in inventories] == [False, True, "LoginInUse", "LoginInUse"]
+    assert [checked(first, **keys) for keys in inventories] == [False, True, True, "LoginInUse"]
 
     first.step("publish", APP)
     assert (first.login("app")["username"], checked(first)) == ("app", False)

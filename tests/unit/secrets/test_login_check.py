@@ -18,10 +18,18 @@ PLAYS = f"""
   gather_facts: false
   tasks:
     - assert: {{that: cluster_secrets__checked.result.ends_a_rotation}}
+    - add_host: {{name: launched_later, ansible_connection: local}}
+- hosts: launched_later
+  gather_facts: false
+  roles: [primacy]
+  vars_files: [{ROOT}/roles/postgresql/defaults/main.yml, {ROOT}/roles/postgresql/vars/main.yml]
+  tasks:
+    - assert:
+        that: (postgresql__all_roles | primacy.primacy.roles_declared)[0].logins == ['app_a', 'app_b']
 """
 
 
-def test_rotate_days_can_be_set_to_zero_but_not_removed(lab: Lab, first: Controller, tmp_path: Path) -> None:
+def test_rotate_days_that_is_removed_counts_as_zero(lab: Lab, first: Controller, tmp_path: Path) -> None:
     first.write({"system-identifier": "1\n"})
     first.step("store")
     first.step("publish", ROTATING)
@@ -31,6 +39,7 @@ def test_rotate_days_can_be_set_to_zero_but_not_removed(lab: Lab, first: Control
     settings: dict[str, Any] = {"primacy_cluster": "main", "primacy_secrets": "secrets-manager"}
     settings |= {"primacy_secrets_dir": str(first.root)}
 
+    assert "RotationEnding" in region.run(play, **settings, postgresql_roles=[role])
+    assert "RotationEnding" not in region.run(play, **settings, postgresql_roles=[role | {"rotate_days": 0}])
     with pytest.raises(PlayFailed, match="LoginInUse"):
-        region.run(play, **settings, postgresql_roles=[role])
-    region.run(play, **settings, postgresql_roles=[role | {"rotate_days": 0}])
+        region.run(play, **settings, postgresql_roles=[role | {"attributes": "NOLOGIN"}])

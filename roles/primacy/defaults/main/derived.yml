@@ -101,6 +101,10 @@ primacy_pool_watch_roles: >-
 primacy_password_files: >-
   {{ (postgresql_roles | default([], true) + primacy_pool_watch_roles) | selectattr('password_file', 'defined')
   | map(attribute='password_file') | select | list }}
+# postgresql_roles, with rotate_days: 0 where it was removed too early (roles/cluster_secrets/tasks/check_logins.yml).
+primacy_declared_roles: >-
+  {{ postgresql_roles
+  | primacy.primacy.roles_with_ending_rotation(hostvars['localhost'].cluster_secrets__checked.result.ending | default([])) }}
 primacy_rotated_roles: "{{ postgresql_roles | default([], true) | primacy.primacy.roles_rotated }}"
 # The partner as it was last described (src/primacy/controller/partner/pairing.py), or empty until it has nodes.
 primacy_pair_file: "{{ primacy_secrets_dir }}/pair.json"

@@ -89,8 +89,8 @@ def main(step: str, region: str, cluster: str, directory: str, **request: Any) -
         account = Account(aws.session(region), cluster)
         if step == "check":
             roles = [applications.Role(**role) for role in request["roles"]]
-            ends = applications.check(account, roles, request["without_login"], request["ending"])
-            return {"changed": False, "ends_a_rotation": ends}
+            ending = applications.check(account, roles, request["without_login"])
+            return {"changed": False, "ending": ending, "ends_a_rotation": bool(ending)}
         with opened(account, Path(directory)) as copy:
             result: dict[str, Any] = {"changed": run(step, copy, request)}
         if step == "publish" and _server(request).kept_host:

@@ -59,37 +59,39 @@ class Server:
     locked_out: Collection[str] = ()  # the roles that cannot log in
 
 
-def check(
-    account: Account, roles: list[Role], without_login: Collection[str], ending: Collection[str]
-) -> bool:
-    """Raise Refused if the inventory would disable the login that a secret names.
+def check(account: Account, roles: list[Role], without_login: Collection[str]) -> list[str]:
+    """Return the roles that no longer rotate, but whose secret still names one of their login roles.
 
-    `without_login` are the rotating roles with NOLOGIN, and `ending` those with rotate_days 0. Returns True
-    if the secret of one of the latter still names a login role.
+    `without_login` are the roles with NOLOGIN. Raises Refused if a secret would be left without a login.
     """
-    found = False
+    ending = []
     for role in roles:
-        if role.rotates and role.name not in without_login:
+        can_log_in = role.name not in without_login
+        if role.rotates and can_log_in:
             continue
+
         secret = account.secret(f"roles/{role.name}")
         current = secret.read()
         user = json.loads(current.value)["username"] if current else ""
-        if role.rotates and user == role.name:
-            what, hint = "has NOLOGIN", "remove NOLOGIN, and add it again after site.yml has rotated once."
-        elif role.rotates or user not in (f"{role.name}_a", f"{role.name}_b"):
-            continue
-        elif role.name in ending:
-            found = True
-            continue
-        else:
-            what, hint = "has no rotate_days", STOP_ROTATING
-        raise Refused(
-            "LoginInUse",
-            f"the role '{role.name}' {what}, which would lock out {user}, the login in the secret"
-            f" {secret.name}. Nothing was changed.",
-            hint,
-        )
-    return found
+        is_ending = not role.rotates and user in (f"{role.name}_a", f"{role.name}_b")
+        if is_ending and can_log_in:
+            ending.append(role.name)
+        elif is_ending:
+            hint = (
+                "remove NOLOGIN, so that the secret can name the role itself again (docs/how-to/rotation.md)."
+            )
+            raise _login_in_use(role, "has NOLOGIN and no rotate_days", user, secret, hint)
+        elif role.rotates and user == role.name:
+            hint = "remove NOLOGIN, and add it again after site.yml has rotated once."
+            raise _login_in_use(role, "has NOLOGIN", user, secret, hint)
+    return ending
+
+
+def _login_in_use(role: Role, what: str, user: str, secret: Secret, hint: str) -> Refused:
+    message = (
+        f"the role '{role.name}' {what}, which would lock out {user}, the login in the secret {secret.name}."
+    )
+    return Refused("LoginInUse", f"{message} Nothing was changed.", hint)
 
 
 def roles_keeping_the_vip(account: Account, roles: list[Role]) -> list[str]:
