@@ -1,0 +1,225 @@
+"""Whatever a release's manual told people to type still works. `record.py` wrote the records."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import click
+import pytest
+from ansible.cli.playbook import PlaybookCLI
+from ansible.parsing.splitter import parse_kv
+from tests.unit.released import interfaces
+
+from manual import alerts, metrics
+from primacy.node.ctl.topics import all_topics
+
+HERE = Path(__file__).parent
+ROOT = HERE.parents[2]
+RELEASES = ("a42a8e5", "24e36fc", "345bc99b", "c2989b77")
+RECORDS: dict[str, Any] = {name: json.loads((HERE / f"{name}-manual.json").read_text()) for name in RELEASES}
+# What an example's page asks for in prose, by a pattern in the example.
+PREREQUISITES: dict[str, dict[str, object]] = {
+    "rotate_days|primacy_secrets_parameters": {"primacy_secrets": "secrets-manager"},
+    "primacy_replicas": {"primacy_backup": True},
+}
+# The checks with which every playbook begins, for one host per example.
+CHECK_EXAMPLES = """
+- hosts: localhost
+  gather_facts: false
+  tasks:
+    - ansible.builtin.copy:
+        dest: "{{ inventory_dir }}/../findings.json"
+        content: "{{ {'problems': problems, 'unknown': unknown} | to_json }}"
+      vars:
+        problems: "{{ hostvars | primacy.primacy.inventory_problems(groups.examples) }}"
+        unknown: "{{ hostvars | primacy.primacy.unknown_settings(groups.examples) }}"
+"""
+
+each_release = pytest.mark.parametrize("release", RELEASES)
+
+
+@dataclass(frozen=True)
+class PlaybookRun:
+    """A command line of ansible-playbook, as Ansible's own parser understands it."""
+
+    playbook: Path
+    variables: dict[str, Any]
+    tags: tuple[str, ...]
+
+
+def playbook_run(line: str) -> PlaybookRun:
+    words = shlex.split(line)
+    cli = PlaybookCLI(words)
+    cli.init_parser()
+    options = cli.parser.parse_args(words[1:])
+
+    (named,) = options.args
+    path = re.sub(r"^primacy\.primacy\.(\w+)$", r"playbooks/\1.yml", named)
+    variables: dict[str, Any] = {}
+    for given in options.extra_vars:
+        variables |= json.loads(given) if given.startswith("{") else parse_kv(given)
+    return PlaybookRun(ROOT / path, variables, tuple(options.tags))
+
+
+def runs_of(release: str) -> list[PlaybookRun]:
+    return [playbook_run(line) for line in RECORDS[release]["playbook_runs"]]
+
+
+def ansible_playbook(*arguments: object) -> str:
+    command = [str(word) for word in (Path(sys.executable).parent / "ansible-playbook", *arguments)]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=1200)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def write_inventory(directory: Path, cluster: dict[str, Any], examples: dict[str, dict[str, Any]]) -> Path:
+    """Write an inventory in which each example is the variables of one host."""
+    local = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+    hosts = {"all": {"hosts": {"localhost": local}}, "examples": {"hosts": dict.fromkeys(examples)}}
+    files = {
+        "hosts.yml": hosts,
+        "group_vars/all.yml": cluster | {"primacy_secrets_dir": f"{directory}/.secrets"},
+    }
+    files |= {f"host_vars/{host}.yml": variables for host, variables in examples.items()}
+
+    inventory = directory / "inventory"
+    for name, content in files.items():
+        (inventory / name).parent.mkdir(parents=True, exist_ok=True)
+        (inventory / name).write_text(json.dumps(content))
+    return inventory
+
+
+def with_prerequisites(example: dict[str, Any]) -> dict[str, Any]:
+    found: dict[str, Any] = {}
+    for pattern, needed in PREREQUISITES.items():
+        if re.search(pattern, json.dumps(example)):
+            found |= needed
+    return found | example
+
+
+@pytest.fixture(scope="module")
+def parsers() -> dict[str, click.Command]:
+    return interfaces.programs(ROOT)
+
+
+@each_release
+def test_every_command_line_is_accepted(
+    release: str, parsers: dict[str, click.Command], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    interfaces.create_named_files(tmp_path)
+    monkeypatch.chdir(tmp_path)
+
+    refusals = {line: interfaces.refusal(parsers, shlex.split(line)) for line in RECORDS[release]["commands"]}
+
+    assert refusals
+    assert {line: why for line, why in refusals.items() if why} == {}
+
+
+@each_release
+def test_every_command_option_and_choice_exists(release: str, parsers: dict[str, click.Command]) -> None:
+    assert set(RECORDS[release]["options"]) - interfaces.options(parsers) == set()
+
+
+@pytest.mark.parametrize("line", ["failoverctl status --json", "primacy ctl --node db2 status --json"])
+def test_a_removed_option_is_noticed(
+    line: str, parsers: dict[str, click.Command], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    status = dict(interfaces.commands(parsers["failoverctl"], "failoverctl"))["failoverctl status"]
+    assert not interfaces.refusal(parsers, line.split())
+
+    monkeypatch.setattr(status, "params", [one for one in status.params if "--json" not in one.opts])
+
+    assert interfaces.refusal(parsers, line.split())
+    assert "failoverctl status --json" not in interfaces.options(parsers)
+
+
+@each_release
+def test_every_playbook_exists(release: str) -> None:
+    shipped = [ROOT / "playbooks" / name for name in RECORDS[release]["playbooks"]]
+    named = [run.playbook for run in runs_of(release)]
+
+    assert [path for path in {*shipped, *named} if not path.is_file()] == []
+
+
+def test_something_reads_every_extra_variable() -> None:
+    """The inventory's checks find unknown names only in files, and a role's default alone has no effect."""
+    readers = [*ROOT.glob("playbooks/*.yml"), *ROOT.glob("playbooks/internal/**/*.yml")]
+    readers += [
+        path
+        for part in ("tasks", "vars", "templates", "defaults")
+        for path in ROOT.glob(f"roles/*/{part}/**/*.*")
+    ]
+    readers += ROOT.glob("plugins/*/*.py")
+    text = "\n".join(re.sub(r"(?m)^\s*#.*|-e \w+=|^\w+:", "", path.read_text()) for path in readers)
+
+    given = {name for release in RELEASES for run in runs_of(release) for name in run.variables}
+
+    assert given - set(re.findall(r"\w+", text)) == set()
+
+
+@pytest.mark.playbook
+def test_every_example_of_variables_passes_the_inventorys_checks(tmp_path: Path) -> None:
+    in_files = [one for record in RECORDS.values() for one in (*record["inventory"], *record["variables"])]
+    arguments = [run.variables for release in RELEASES for run in runs_of(release)]
+    distinct = {json.dumps(one): with_prerequisites(one) for one in (*in_files, *arguments)}
+    examples = {f"example{number}": one for number, one in enumerate(distinct.values())}
+    inventory = write_inventory(tmp_path, RECORDS[RELEASES[-1]]["inventory"][0], examples)
+    (tmp_path / "check.yml").write_text(CHECK_EXAMPLES)
+
+    ansible_playbook("-i", inventory, tmp_path / "check.yml")
+
+    findings = json.loads((tmp_path / "findings.json").read_text())
+    assert findings["problems"] == []
+    # The manual gives this one only with -e, where it is not reported.
+    assert [warning for warning in findings["unknown"] if "verify_account_confirm" not in warning] == []
+
+
+@pytest.mark.playbook
+def test_every_tag_still_selects_tasks(tmp_path: Path) -> None:
+    inventory = write_inventory(tmp_path, RECORDS[RELEASES[-1]]["inventory"][0], {})
+    tagged = {(run.playbook, tag) for release in RELEASES for run in runs_of(release) for tag in run.tags}
+
+    assert tagged
+    for playbook, tag in tagged:
+        tasks = ansible_playbook("-i", inventory, playbook, "--list-tasks", "--tags", tag)
+        assert re.search(rf"TAGS: \[.*\b{tag}\b", tasks), (playbook, tag)
+
+
+@each_release
+def test_status_has_every_json_field_with_its_type(release: str, status_fields: set[str]) -> None:
+    assert set(RECORDS[release]["status"]) - status_fields == set()
+
+
+@pytest.fixture(scope="module")
+def status_fields() -> set[str]:
+    return interfaces.status_fields()
+
+
+@pytest.mark.parametrize(("kind", "page"), [("metrics", metrics.page), ("alerts", alerts.page)])
+def test_every_metric_and_alert_is_still_reported(kind: str, page: Any) -> None:
+    """The pages are built from the running code."""
+    reported = set(re.findall(r"^\| \[?`([\w-]+)`", page(), re.MULTILINE))
+
+    assert {name for record in RECORDS.values() for name in record[kind]} - reported == set()
+
+
+def test_explain_knows_every_error() -> None:
+    """The names that nothing reports any more belong in src/primacy/node/ctl/errors/retired.toml."""
+    explained = {topic.name for topic in all_topics()}
+
+    assert {name for record in RECORDS.values() for name in record["errors"]} - explained == set()
+
+
+def test_the_reference_has_every_setting() -> None:
+    documented = set(
+        re.findall(r"^\| `(\w+)`", (ROOT / "docs/reference/settings.md").read_text(), re.MULTILINE)
+    )
+
+    assert {name for record in RECORDS.values() for name in record["settings"]} - documented == set()
