@@ -22,7 +22,7 @@ def mismatch(site_packages: Path, collection: Path) -> str:
         return ""
 
     return (
-        f"VersionsDiffer: the Python package primacy ({_package_version(site_packages)}, in {site_packages})"
+        f"CollectionDiffers: the Python package primacy ({_package_version(site_packages)}, in {site_packages})"
         f" and the collection primacy.primacy ({_collection_version(collection)}, in {collection}) come from"
         " different commits. The collection decides what the hosts get. HINT: install both from one URL:"
         " pip install --force-reinstall 'primacy[controller] @ URL'"

@@ -155,4 +155,6 @@ def test_ansible_has_warned_of_nothing(built: SimpleNamespace) -> None:
     lines = "\n".join([*logs, *built.laptop.output]).splitlines()
 
     assert logs
-    assert [line for line in lines if re.search(r"WARNING\]|DeprecationWarning|VersionsDiffer", line)] == []
+    assert [
+        line for line in lines if re.search(r"WARNING\]|DeprecationWarning|CollectionDiffers", line)
+    ] == []

@@ -88,7 +88,7 @@ def test_the_command_and_the_playbooks_warn_only_after_the_collection_has_change
     def warnings():
         commands = ("primacy -i inventory status", "ansible-inventory -i inventory --list")
         script = "; ".join(
-            f"{Path(sys.executable).parent}/{one} 2>&1 | grep -c VersionsDiffer" for one in commands
+            f"{Path(sys.executable).parent}/{one} 2>&1 | grep -c CollectionDiffers" for one in commands
         )
         return installed.run("sh", "-c", f"{script}; true", cwd=tmp_path, **env).split()
 
