@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from tests.sim.life import Life
     from tests.sim.world import World
 
-DEAF = 0.2  # of the runs: one node answers none, as an agent of a42a8e5, or behind an older security group
+DEAF = 0.2  # of the runs: one node answers none, as an agent of 0.1.0, or behind an older security group
 NOTHING_TO_SAY_S = 0.3  # between two looks whether this node has the lease by now
 
 

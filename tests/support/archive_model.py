@@ -90,7 +90,7 @@ class Model:
         self._promote(self.timeline, fork, "no recovery target specified")
 
     def restore(self, timeline, record):
-        """In place, as release 24e36fc did: the history names `timeline` even if it was never reached."""
+        """In place, as release 0.1.1 did: the history names `timeline` even if it was never reached."""
         self.write()
         self.switch()
         self._promote(timeline, record.end_lsn, f"after LSN {lsn.show(record.lsn)}")

@@ -40,7 +40,7 @@ class Died(BaseException):
 
 
 class World:
-    older: Collection[str] = ()  # whose agents are of a42a8e5, which knows the writer's endpoint alone
+    older: Collection[str] = ()  # whose agents are of 0.1.0, which knows the writer's endpoint alone
     interfaces: Mapping[str, str] = MappingProxyType({})  # of machines that were replaced
     archive_accepts_repeats = False  # as the agents' setting of that name
     last_backup: LastBackup | None = None  # known to agents from their next life on
@@ -62,7 +62,7 @@ class World:
         endpoints: tuple[Endpoint, ...] = (),  # beside the writer's
     ) -> None:
         self.endpoints, self.lag_limit_bytes = (WRITER, *endpoints), lag_limit_bytes
-        self.heartbeats, self.deaf = heartbeats, set[str]()  # who answers none, as an agent of a42a8e5
+        self.heartbeats, self.deaf = heartbeats, set[str]()  # who answers none, as an agent of 0.1.0
         self.cloud, self.moments, self.carried = Cloud(), dict[str, Disk](), dict[str, object]()  # restores
         self.checked: set[str] = set()  # interfaces whose source/destination check is on
         self.failsafe, self.relay, self.timings, self.fencing = failsafe, relay, timings, fencing

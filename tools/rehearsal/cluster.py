@@ -317,7 +317,7 @@ def is_healthy(status: ClusterStatus, nodes: int) -> bool:
     """
     members = (member for member in status["members"] if not member.get("replica"))
     states = sorted(member["state"].replace("delayed", "streaming") for member in members)
-    # Release a42a8e5 has only writer endpoints, and no `leads_to`.
+    # Release 0.1.0 has only writer endpoints, and no `leads_to`.
     writers = [e for e in status["endpoints"] if e.get("leads_to", "primary") == "primary"]
     writers = writers if status.get("clients", True) else []  # another generation has them
     routed = all(endpoint["target"] == status["holder"] for endpoint in writers)

@@ -12,7 +12,9 @@ from rehearsal.cluster import ROOT, ClusterSpec, without_speedups
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 
-LAST = "345bc99b"
+# By commit, as in the changelog's table.
+VERSIONS = {"a42a8e5": "0.1.0", "24e36fc": "0.1.1", "345bc99b": "0.1.2", "c2989b77": "0.2.0"}
+LAST = "c2989b77"
 
 
 def unpack(commit: str, place: Path) -> None:

@@ -70,7 +70,7 @@ failover_agent__ec2:
   region: "{{ failover_agent_region }}"
   endpoint_url: "{{ failover_agent_endpoint_urls.ec2 | default('') }}"
   route_table_ids: "{{ failover_agent_route_table_ids | sort }}"
-# Like every key added after a42a8e5, leads_to is omitted at its default. An older agent rejects unknown keys, and a node may be rolled
+# Like every key added after 0.1.0, leads_to is omitted at its default. An older agent rejects unknown keys, and a node may be rolled
 # back to one.
 failover_agent__endpoints: >-
   {%- set found = [] -%}

@@ -1,5 +1,5 @@
 ---
-# For playbooks that upgrade only the agent. Up to release 24e36fc, PostgreSQL used the agent's key.
+# For playbooks that upgrade only the agent. Up to release 0.1.1, PostgreSQL used the agent's key.
 - name: Install PostgreSQL's certificate
   ansible.builtin.import_tasks: certificates.yml
 

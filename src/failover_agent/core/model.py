@@ -114,7 +114,7 @@ class LeaseItem:
     lsn: int  # the holder's WAL position when it wrote this
     sync: SyncSet = SyncSet()
     may_claim: tuple[str, ...] = ()
-    claim_needs: Literal["any"] = "any"  # required by agents of a42a8e5
+    claim_needs: Literal["any"] = "any"  # required by agents of 0.1.0
     offered_to: str = ""  # the only node that may claim a released lease within one ttl; empty: any node
     schema_version: int = 1
     history: tuple[Fork, ...] = ()  # the last lines of `timeline`'s history; empty: unknown (older agent)

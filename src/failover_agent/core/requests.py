@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from failover_agent.errors import AgentError
 
 PATH = "/orders"
-# Agents of release a42a8e5 accept each of these at its own path, with the same arguments.
+# Agents of release 0.1.0 accept each of these at its own path, with the same arguments.
 WITH_A_PATH = ("switchover", "failover", "mode", "pause", "unfence", "confirm-fenced")
 
 

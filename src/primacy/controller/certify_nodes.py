@@ -68,7 +68,7 @@ def has_key(certificate: x509.Certificate, path: Path) -> bool:
 
 
 def has_unit(certificate: x509.Certificate) -> bool:
-    """False up to release 24e36fc, in which PostgreSQL and the agent shared a certificate."""
+    """False up to release 0.1.1, in which PostgreSQL and the agent shared a certificate."""
     return bool(certificate.subject.get_attributes_for_oid(NameOID.ORGANIZATIONAL_UNIT_NAME))
 
 

@@ -21,12 +21,14 @@ def mismatch(site_packages: Path, collection: Path) -> str:
     if _sources(site_packages) == _sources(collection_source):
         return ""
 
+    package = f"{_package_version(site_packages)}, in {site_packages}"
+    installed = f"{_collection_version(collection)}, in {collection}"
     return (
-        f"CollectionDiffers: the Python package primacy ({_package_version(site_packages)}, in {site_packages})"
-        f" and the collection primacy.primacy ({_collection_version(collection)}, in {collection}) come from"
-        " different commits. The collection decides what the hosts get. HINT: install both from one URL:"
-        " pip install --force-reinstall 'primacy[controller] @ URL'"
-        " && ansible-galaxy collection install --no-deps --force URL"
+        f"CollectionDiffers: the Python package primacy ({package}) and the collection primacy.primacy"
+        f" ({installed}) come from different commits. The collection decides what the hosts get."
+        " HINT: install both from one commit:"
+        " pip install --force-reinstall 'primacy[controller] @ URL@COMMIT'"
+        " && ansible-galaxy collection install --no-deps --force URL,COMMIT"
     )
 
 

@@ -1,4 +1,4 @@
-"""A move that release 345bc99b has begun, and that compared dumps, can be finished."""
+"""A move that release 0.1.2 has begun, and that compared dumps, can be finished."""
 
 from __future__ import annotations
 

@@ -69,7 +69,7 @@ class Nodes:
             common = {"role": role, "state": state, "lag_bytes": 2048, "timeline": self.epoch}
             return {"name": name, "az": ZONES[name], **common}
 
-        # As release a42a8e5 reports an endpoint.
+        # As release 0.1.0 reports an endpoint.
         writer = {"name": "writer", "vip": "10.255.0.1", "port": 5432, "tables": {"rtb-1": self.primary}}
         return {
             "cluster": self.name,

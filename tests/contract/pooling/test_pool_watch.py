@@ -85,7 +85,7 @@ def test_two_servers_at_one_address_are_distinguished_by_their_certificates(
 def test_a_server_is_the_same_after_its_certificate_is_renewed(
     postgres: Postgres, authority: Authority
 ) -> None:
-    """The first certificate is like those of release 24e36fc, whose subject has no organizational unit."""
+    """The first certificate is like those of release 0.1.1, whose subject has no organizational unit."""
     before = server.Connection(HOST, postgres.port).server
     postgres.stop()
     authority.store_key()

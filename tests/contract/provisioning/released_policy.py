@@ -1,4 +1,4 @@
-"""The controller's policy of 345bc99b. That release printed none: its manual has tables of the actions."""
+"""The controller's policy of 0.1.2. That release printed none: its manual has tables of the actions."""
 
 from __future__ import annotations
 

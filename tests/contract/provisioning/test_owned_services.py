@@ -394,7 +394,7 @@ def test_released_log_groups_and_alarms_get_their_tags(shop):
 
 @pytest.fixture
 def released(lab, shop, monkeypatch):
-    """The cluster `shop`, without primacy_tags, as a controller with the policy of 345bc99b sees it."""
+    """The cluster `shop`, without primacy_tags, as a controller with the policy of 0.1.2 sees it."""
     monkeypatch.delenv("PRIMACY_TAGS")
     key = credentials_for(shop("iam"), shop("sts"), released_actions())["AccessKeyId"]
     session = boto3.session.Session(aws_access_key_id=key, aws_secret_access_key="x")

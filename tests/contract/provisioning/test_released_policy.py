@@ -1,4 +1,4 @@
-"""Today's playbooks work under the controller's policy of 345bc99b, for its clusters and for new ones.
+"""Today's playbooks work under the controller's policy of 0.1.2, for its clusters and for new ones.
 
 Method: the real playbooks without hosts, with every feature of that release, and IAM enforced. Until the
 teardown, the operator lacks the rows of the policy that site.yml did not need.

@@ -226,7 +226,7 @@ def test_a_standby_rewinds_with_wal_from_the_archive_or_makes_room_for_a_clone(c
     cluster.follow()
 
 
-def test_a_restore_that_ends_early_never_starts_and_one_that_release_24e36fc_ordered_is_finished(cluster):
+def test_a_restore_that_ends_early_never_starts_and_one_that_release_0_1_1_ordered_is_finished(cluster):
     db1, target = cluster.db1, cluster.now()
     db1.sql("INSERT INTO rows VALUES ('3 thrown away')")
     db1.postgres.archive_all(60)

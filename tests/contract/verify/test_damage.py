@@ -286,7 +286,7 @@ def test_a_failover_in_the_middle_verifies_nothing_and_marks_no_node() -> None:
 
 
 def test_a_rewind_through_the_hard_links_of_an_upgrade_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    """pg_rewind runs on the tablespace's entire location, as it did in release 345bc99b."""
+    """pg_rewind runs on the tablespace's entire location, as it did in release 0.1.2."""
     with upgraded.with_tablespace() as linked, node(17, 18) as held:
         let_rewinder_read(linked)
         upgraded.upgrade_holding_back(linked, held)

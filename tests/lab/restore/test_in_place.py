@@ -128,7 +128,7 @@ def test_a_restore_that_fails_its_verification_ends_with_the_old_data(cluster: C
     assert (after["holder"] != primary, bool(after["paused"])) == (True, False)
 
 
-def test_a_named_backup_of_release_24e36fc_is_listed_and_restored(cluster: Cluster) -> None:
+def test_a_named_backup_of_release_0_1_1_is_listed_and_restored(cluster: Cluster) -> None:
     """That release's own code takes it, on a node."""
     primary = cluster.wait_until_healthy(SPEC.nodes, RESTORE_S)["holder"]
     cluster.change("create table if not exists history (what text); truncate history")

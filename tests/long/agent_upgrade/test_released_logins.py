@@ -1,4 +1,4 @@
-"""A cluster of 24e36fc moves to Secrets Manager, rotation and every kind of login, without a failover.
+"""A cluster of 0.1.1 moves to Secrets Manager, rotation and every kind of login, without a failover.
 
 It is built in this version's lab, because the released one has neither STS tokens nor a KDC's packages.
 """

@@ -1,4 +1,4 @@
-"""Today's site.yml takes over a running cluster of 345bc99b, under that release's controller policy.
+"""Today's site.yml takes over a running cluster of 0.1.2, under that release's controller policy.
 
 The cluster has pgpool-II, CloudWatch and Secrets Manager. Runs with --limit and --start-at-task follow.
 """

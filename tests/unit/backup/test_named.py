@@ -122,7 +122,7 @@ def test_a_bucket_that_is_not_there_is_named_with_the_remedy(place: Path) -> Non
 
 
 def test_clusters_that_share_a_bucket_have_names_of_their_own(s3: S3Lab, place: Path) -> None:
-    """Also beside one that release 24e36fc stored without the cluster's name in its path."""
+    """Also beside one that release 0.1.1 stored without the cluster's name in its path."""
     put = s3.controller().put_object
     for key in BACKUP | INFOS:
         put(Bucket=BUCKET, Key=f"primacy/manual/old/{key}", Body=b"")

@@ -13,7 +13,7 @@ from failover_agent.core.timings import DRIFT_PPM, GATE_LATENCY_S, OSCILLATOR_PP
 from primacy.node.ctl.doctor.clock_rate import CHRONY, TimeSync, limits, unbound
 
 WRITTEN = (Path(__file__).parents[3] / "roles/host_base/files/chrony.conf").read_text()
-LEFT_ALONE = "driftfile /var/lib/chrony/chrony.drift\nmakestep 1 3\n"  # what a42a8e5 left on a node
+LEFT_ALONE = "driftfile /var/lib/chrony/chrony.drift\nmakestep 1 3\n"  # what 0.1.0 left on a node
 ITEM = LeaseItem("c", "s1", Holder("db1", "i-1", "n"), 7, "t", 6, 1, 500)
 
 # A margin as small as L5 lets it be, over a long ttl: here a clock's rate weighs most.

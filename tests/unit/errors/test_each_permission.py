@@ -42,7 +42,7 @@ OF_THE_CLOUD = (
     "storage",
     "replicas",
 )
-# What the agent of a42a8e5 calls: it works on with the new policy.
+# What the agent of 0.1.0 calls: it works on with the new policy.
 RELEASED = {
     "ec2:DescribeInstances",
     "ec2:DescribeNetworkAcls",

@@ -1,4 +1,4 @@
-"""What agents of release a42a8e5 wrote is read, and what an agent does not know whole it never writes again.
+"""What agents of release 0.1.0 wrote is read, and what an agent does not know whole it never writes again.
 
 `a42a8e5.json` was written by that release: reports, seals, promises, notes, and writes to be carried.
 """

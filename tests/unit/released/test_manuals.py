@@ -19,10 +19,11 @@ from tests.unit.released import interfaces
 
 from manual import alerts, metrics
 from primacy.node.ctl.topics import all_topics
+from rehearsal.release import VERSIONS
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
-RELEASES = ("a42a8e5", "24e36fc", "345bc99b", "c2989b77")
+RELEASES = tuple(VERSIONS)
 RECORDS: dict[str, Any] = {name: json.loads((HERE / f"{name}-manual.json").read_text()) for name in RELEASES}
 # What an example's page asks for in prose, by a pattern in the example.
 PREREQUISITES: dict[str, dict[str, object]] = {

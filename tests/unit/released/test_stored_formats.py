@@ -1,4 +1,4 @@
-"""The agent reads what release c2989b77 stored and sent, and writes it under the same names.
+"""The agent reads what release 0.2.0 stored and sent, and writes it under the same names.
 
 That release wrote `c2989b77.json`, mostly in simulated runs. A field renamed in Python needs an alias.
 """

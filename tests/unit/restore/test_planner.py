@@ -152,7 +152,7 @@ def test_a_restore_to_before_a_switchover_leaves_no_gap(model):
     archived(model)
     assert model.plan(at(kept)).recovery_timeline == "current", "not the timeline that it never reaches"
 
-    model.restore(2, kept)  # as release 24e36fc did
+    model.restore(2, kept)  # as release 0.1.1 did
     last = archived(model)
 
     assert model.catalog().line == TimelineHistory(3, ((1, kept.end_lsn), (2, kept.end_lsn)))

@@ -286,7 +286,7 @@ def test_a_slow_api_delays_a_move_and_does_not_prevent_it() -> None:
     world.run_until(lambda: set(led(world).values()) == {"db3"}, limit_s=25)
 
 
-def test_an_agent_of_a42a8e5_as_standby_gets_no_readers_and_as_holder_moves_none() -> None:
+def test_an_agent_of_0_1_0_as_standby_gets_no_readers_and_as_holder_moves_none() -> None:
     world = World("db1", "db2", "db3", heartbeats=True, endpoints=(READER,))
     world.older = {"db2"}
     world.bring_up()

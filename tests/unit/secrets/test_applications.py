@@ -161,7 +161,7 @@ def test_the_host_is_the_writers_load_balancer_unless_it_has_a_dns_name(lab: Lab
 
 
 def as_released(controller: Controller, role: str, host: str) -> None:
-    """Rewrite a secret as 345bc99b and c2989b77 wrote it."""
+    """Rewrite a secret as 0.1.2 and 0.2.0 wrote it."""
     login = controller.login(role) | {"host": host}
     del login["dns_name"]
     controller.manager.put_secret_value(SecretId=f"primacy/main/roles/{role}", SecretString=json.dumps(login))

@@ -14,6 +14,7 @@ from typing import Any
 from rehearsal.benchmarks.figures import label, spread, table
 from rehearsal.benchmarks.machine import BUSY_CORES
 from rehearsal.demos.svg import STYLE
+from rehearsal.release import VERSIONS
 
 Report = dict[str, Any]
 
@@ -116,7 +117,10 @@ def _systems(runs: Report) -> dict[str, dict[str, Any]]:
 
 
 def _system(one: dict[str, Any]) -> str:
-    return "Patroni" if one["stack"] == "patroni" else str(one.get("release") or "Primacy")
+    if one["stack"] == "patroni":
+        return "Patroni"
+    commit = one.get("release")
+    return f"Primacy {VERSIONS[commit]}" if commit else "Primacy"
 
 
 def _compared(runs: Report) -> Iterator[tuple[str, str, str]]:

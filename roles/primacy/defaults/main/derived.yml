@@ -48,7 +48,7 @@ primacy_stanza: "{{ primacy_cluster }}{{ '' if primacy_generation == 1 else '-g'
 primacy_identifier_file: >-
   {{ primacy_secrets_dir if primacy_generation == 1 else primacy_generations_dir ~ '/' ~ primacy_generation }}/system-identifier
 primacy_replica_policy: "{{ primacy_replicas | default({}) | primacy.primacy.replica_policy }}"
-# Numbered as the nodes are. Release 345bc99b began with read1 in every generation.
+# Numbered as the nodes are. Release 0.1.2 began with read1 in every generation.
 primacy_first_replica_number: >-
   {{ 1 if primacy_replica_hosts | select('match', 'read[0-9]{1,2}$') | list else primacy_first_node_number | default(1) }}
 primacy_replica_names: >-

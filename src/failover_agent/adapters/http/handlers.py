@@ -4,7 +4,7 @@ GET  /archive?file= /restore?file=&segment_bytes= /backup, for PostgreSQL's user
 GET  /status?holds=EPOCH, for a member that claims to hold the lease
 GET  /status /cluster /primary /replica /reader /health /metrics
 GET, members only: /upgrade/bundle
-POST /orders {"order", arguments}: operator commands; those of release a42a8e5 also have their own paths
+POST /orders {"order", arguments}: operator commands; those of release 0.1.0 also have their own paths
      PostgreSQL's user and the other generation's agents may send only the command `turn`
      the partner's agents only the command `region`, and they may ask for /passwords
 POST /pacemaker/…, for Pacemaker on this node (`http.pacemaker`)

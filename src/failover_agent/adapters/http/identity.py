@@ -1,6 +1,6 @@
 """Tells an agent's certificate from the others that the cluster's CA issues for the same host.
 
-The organizational unit names the program that holds the key. Up to release 24e36fc, certificates had none,
+The organizational unit names the program that holds the key. Up to release 0.1.1, certificates had none,
 and PostgreSQL shared the agent's key. Such a certificate is accepted for a member only until that member's
 agent has answered with its own, so each node can be upgraded at any time, with one restart.
 """

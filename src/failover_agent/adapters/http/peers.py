@@ -234,7 +234,7 @@ class HttpPeers:
         answer = self._post(name, requests.PATH, request.plain(), within_s, again=again)
         own = request.path_of_its_own()
         if own and not isinstance(answer, Unknown) and answer.get("why") == f"no POST {requests.PATH}":
-            return self._post(name, own, request.words, within_s, again=again)  # an agent of a42a8e5
+            return self._post(name, own, request.words, within_s, again=again)  # an agent of 0.1.0
         return answer
 
     def stream(self, name: str, path: str, silent_s: float) -> BaseHTTPResponse:

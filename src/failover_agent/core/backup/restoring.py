@@ -56,7 +56,7 @@ class Restoring:
     ordered_at: float = 0.0  # Unix time; identifies the request between two nodes
     by: str = ""  # the delayed standby that restores; empty: the primary, from a backup
     whole_before: str = ""  # WAL segments with lower names are complete on its disk
-    # The plan (`restore.plan.Plan`). A request of release 24e36fc has none, and recovers up to `until`.
+    # The plan (`restore.plan.Plan`). A request of release 0.1.1 has none, and recovers up to `until`.
     recovery_timeline: str = ""
     wal: str = ""  # the segments to fetch: FIRST-LAST,…
     last_lsn: int = 0  # the LSN of the last record to replay

@@ -30,7 +30,7 @@ Nodes may have different timings. The holder writes its `suspect_after` into the
 the greater of that and their own. A lower value binds the holder before it is written, a higher one counts
 once accepted, and no member is relied on for longer than its own answer says.
 
-A released agent (a42a8e5, 24e36fc) collects promises before its restart, where later ones extend the lease
+A released agent (0.1.0, 0.1.1) collects promises before its restart, where later ones extend the lease
 (L8). Its successor honours them, never beyond the lease. They were saved only if they arrived while the bound
 above still proved that no node had claimed. Each of k such members was unsealed when it promised, and neither
 seals nor claims for longer than the holder counts, even if its agent restarts (P1). That again leaves

@@ -131,7 +131,7 @@ class Promotions:
             return None
         whole = {key: int(str(saved[key])) for key in ("epoch", "from_timeline", "timeline", "fork")}
         began = TimelineStart(whole["timeline"], whole["fork"], str(saved["digest"]))
-        # Releases up to 345bc99b erase the digest, here and in the history, once its WAL is recycled.
+        # Releases up to 0.1.2 erase the digest, here and in the history, once its WAL is recycled.
         is_complete = began.digest or began.timeline > 1
         return OwnPromotion(whole["epoch"], whole["from_timeline"], began if is_complete else None)
 

@@ -1,7 +1,7 @@
 """Named backups: copies of one full backup inside the bucket, which retention never expires.
 
 pgBackRest cannot keep one backup longer than the others, so each copy is a repository of its own, at
-`named/CLUSTER/NAME`. Release 24e36fc stored them at `manual/NAME`, for all clusters of a bucket together.
+`named/CLUSTER/NAME`. Release 0.1.1 stored them at `manual/NAME`, for all clusters of a bucket together.
 """
 
 from __future__ import annotations

@@ -177,7 +177,7 @@ class BackupRunner:
 def label_zone(earlier: Sequence[Backup], now: float) -> str:
     """The value of TZ for the next backup's label: UTC, unless the last label is ahead of it.
 
-    Release 24e36fc labelled in the node's time zone, and pgBackRest refuses a label before the last one.
+    Release 0.1.1 labelled in the node's time zone, and pgBackRest refuses a label before the last one.
     """
     labels = (datetime.strptime(backup.label[-16:-1], "%Y%m%d-%H%M%S") for backup in earlier)
     ahead_s = max((label.replace(tzinfo=UTC).timestamp() - now for label in labels), default=0)

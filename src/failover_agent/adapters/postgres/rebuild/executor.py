@@ -126,7 +126,7 @@ class Executor:
             self.fetch(f"{timeline:08X}.history", may_be_missing=True)
 
     def recovery_settings(self) -> dict[str, str]:
-        """Return the recovery settings. A request from release 24e36fc has a time and no LSN."""
+        """Return the recovery settings. A request from release 0.1.1 has a time and no LSN."""
         request = self.request
         fetch = (*FETCH, request.wal if request.end_lsn else "all")
         ours = shlex.join((*fetch, request.whole_before, str(FETCH_TRIES))).replace("%", "%%")
