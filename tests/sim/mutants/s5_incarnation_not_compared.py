@@ -8,5 +8,5 @@ MUTANT = Mutant(
     function=seals.counted,
     text="a.seal.incarnation == incarnations.get(a.name, a.seal.incarnation)",
     instead="incarnations is not None",
-    also=Mutant("S5", "", SyncSetManager._fits, "report.incarnation != incarnations", "False"),
+    also=Mutant("S5", "", SyncSetManager._fits, "report.incarnation != incarnation", "False"),
 )
