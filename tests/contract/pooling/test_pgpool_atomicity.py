@@ -14,7 +14,7 @@ import pytest
 
 from .pgpool_server import PRIMARY, STANDBY, Servers, primary_and_standby
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.lab
 
 FAILS, WRITES = "SELECT 1 / (id - 1) FROM items", "INSERT INTO notes VALUES (1)"
 WHERE = "SELECT host(inet_server_addr())"
