@@ -230,20 +230,26 @@ class ApiFrontend:
         if call.service == balancers.SERVICE:
             return balancers.answer(call, self.engine, partial(self._ask_moto, environ)), []
         if call.service != "ec2":
-            if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
-                return simulator.simulate(call, self.iam.organization), []
-            if call.service == "iam":
-                roles.check(call)
-            if not self.faults.value(INSTANT_KEYS):
-                self.new_keys.check(call)
-            own = web_identity.answer(call) or self.quotas.answer(call) or secrets.answer(call)
-            answer = own or self._ask_moto(environ)
-            self.new_keys.note(call, answer)
-            if call.service == "route53" and not call.action.startswith(("Get", "List")):
-                self.engine.apply()  # for the VPCs' resolver
-            # CloudFormation and Auto Scaling also change EC2 state, though rarely.
-            changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
-            return answer, self.engine.follow(call) if changes else []
+            return self._other_service(call, environ)
+        return self._ec2(call, environ)
+
+    def _other_service(self, call: Call, environ: dict[str, Any]) -> tuple[Answer, list[Future[Any]]]:
+        if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
+            return simulator.simulate(call, self.iam.organization), []
+        if call.service == "iam":
+            roles.check(call)
+        if not self.faults.value(INSTANT_KEYS):
+            self.new_keys.check(call)
+        own = web_identity.answer(call) or self.quotas.answer(call) or secrets.answer(call)
+        answer = own or self._ask_moto(environ)
+        self.new_keys.note(call, answer)
+        if call.service == "route53" and not call.action.startswith(("Get", "List")):
+            self.engine.apply()  # for the VPCs' resolver
+        # CloudFormation and Auto Scaling also change EC2 state, though rarely.
+        changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
+        return answer, self.engine.follow(call) if changes else []
+
+    def _ec2(self, call: Call, environ: dict[str, Any]) -> tuple[Answer, list[Future[Any]]]:
         if call.action in (*_INSTANCE_STATE, "StartInstances"):
             self.engine.notice_shutdowns()
         if call.action.startswith(_READS):
