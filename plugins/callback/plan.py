@@ -63,8 +63,8 @@ class CallbackModule(CallbackBase):
         if result.is_changed() or results.is_change(found):
             self._record_change(result, found)
         elif result.task.action.endswith("debug"):
-            for one in _items(found) or [found]:
-                self._record_notes(result, one.get("msg", ""))
+            for item in _items(found) or [found]:
+                self._record_notes(result, item.get("msg", ""))
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         if not ignore_errors:

@@ -17,7 +17,8 @@ def _with_reader(function: Callable[..., Any]) -> Callable[..., Any]:
     def call(context: Any, *args: Any, **kwargs: Any) -> Any:
         return function(*args, **kwargs, read=partial(context["lookup"], "ansible.builtin.file"))
 
-    return pass_context(accept_args_markers(call))
+    marked: Callable[..., Any] = accept_args_markers(call)
+    return pass_context(marked)
 
 
 class FilterModule:

@@ -153,7 +153,7 @@ def _of_another_cluster(by_host: Mapping[str, Variables]) -> list[str]:
 
 def _unread(scopes: list[Variables]) -> list[str]:
     given: set[str] = set()
-    found = []
+    found: list[str] = []
     for variables in scopes:
         of_instance = unread.OF_INSTANCES if "primacy_instance" in variables else ()
         given |= {str(name) for name in variables if name not in of_instance}

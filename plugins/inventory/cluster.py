@@ -29,7 +29,7 @@ try:
     from botocore.config import Config
     from botocore.exceptions import BotoCoreError, ClientError
 except ImportError:
-    boto3 = None
+    boto3 = None  # type: ignore[assignment]
 
 DOCUMENTATION = """
 name: cluster
@@ -174,7 +174,7 @@ def _check_endpoints(session: Session, networks: Sequence[str], path: str) -> No
 def _endpoints(session: Session) -> Iterator[str]:
     """Yield the endpoints that the environment and the AWS configuration file select. Sends no request."""
     # A client that signs would fetch credentials, for example from the instance metadata service.
-    offline = Config(signature_version=UNSIGNED, defaults_mode="legacy")
+    offline = Config(signature_version=UNSIGNED, defaults_mode="legacy")  # type: ignore[arg-type]  # not a bool
     yield session.client("sts", config=offline).meta.endpoint_url
     yield session.client("ec2", config=offline).meta.endpoint_url
     for name, url in os.environ.items():

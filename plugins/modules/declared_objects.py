@@ -7,10 +7,10 @@ import hashlib
 import hmac
 import re
 import unicodedata
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from ansible.module_utils.basic import AnsibleModule  # type: ignore[import-untyped]  # Ansible ships no types
+from ansible.module_utils.basic import AnsibleModule
 
 try:
     import psycopg
@@ -134,7 +134,7 @@ class Objects:
         values: Values = {} if current else {"state": ("absent", "present")}
         for flag, wanted in declared["flags"].items():
             if current.get(flag) is not wanted:
-                options.append(SQL(flag if wanted else f"NO{flag}"))  # type: ignore[arg-type]  # of COLUMNS
+                options.append(SQL(flag if wanted else f"NO{flag}"))  # a name of COLUMNS
                 values |= {flag: (current.get(flag), wanted)} if current or wanted else {}
         if declared["connection_limit"] not in (None, current.get("limit")):
             options.append(SQL("CONNECTION LIMIT {}").format(Literal(declared["connection_limit"])))
@@ -299,7 +299,7 @@ def settle(objects: Objects, declared: dict[str, Any]) -> tuple[str, Exception] 
     passwords = declared["passwords"]
     logins = [login for role in declared["roles"] for login in role["logins"]]
     iam_roles = declared.get("iam_roles")
-    steps = [
+    steps: list[tuple[str, dict[str, Any], Callable[..., object]]] = [
         *(("role", r, lambda r=r: objects.role(r, passwords.get(r["name"]))) for r in declared["roles"]),
         *(("role", r, lambda r=r: objects.membership(r)) for r in declared["roles"]),
         ("key", {"name": "password_file"}, lambda: objects.other_passwords(declared["roles"], iam_roles)),

@@ -26,7 +26,7 @@ _IN_SECONDS = {
 }
 
 
-class Quantity(click.ParamType):
+class Quantity(click.ParamType):  # type: ignore[type-arg]  # not generic in Click 8.1
     """A number in the option's own unit, or followed by another."""
 
     def __init__(self, name: str, units: Mapping[str, float], unit: str, low: float, high: float) -> None:
@@ -60,7 +60,7 @@ class Quantity(click.ParamType):
         return int(number)
 
 
-class Spelled(click.ParamType):
+class Spelled(click.ParamType):  # type: ignore[type-arg]  # not generic in Click 8.1
     """One of several words, in any case."""
 
     name = "choice"
@@ -106,7 +106,7 @@ class MainGroup(SectionedGroup):
             except Canceled as canceled:
                 raise canceled.failure from None
             except click.ClickException as error:  # Click prints it after this context has ended
-                error.message = hints.addressed(error.message)
+                error.message = hints.addressed(error.message)  # type: ignore[misc]  # final only to mypy
                 if isinstance(error, Failure):
                     error.hint = hints.addressed(error.hint)
                 raise

@@ -60,7 +60,7 @@ class Canceled(KeyboardInterrupt):
     def __init__(self, message: str, hint: str) -> None:
         super().__init__(message)
         self.failure = Failure("Canceled", message, hint)
-        self.failure.exit_code = 128 + signal.SIGINT
+        self.failure.exit_code = 128 + signal.SIGINT  # type: ignore[misc]  # Click reads the instance
 
 
 @contextlib.contextmanager

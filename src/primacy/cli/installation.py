@@ -19,7 +19,7 @@ INSTALL_ANSIBLE = f"{sys.executable} -m pip install --upgrade 'ansible>=12,<16' 
 def find_collection() -> Path | None:
     """Return the directory of the collection that Ansible would load, or None."""
     try:
-        from ansible import constants  # type: ignore[import-untyped]  # Ansible ships no types
+        from ansible import constants
     except Exception:  # Ansible is in another environment, or is broken, which running it will report
         return None
 

@@ -81,7 +81,9 @@ COMMANDS = {
     help="Show the version and exit.",
 )
 @click.pass_context
-def main(context: click.Context, inventory: tuple[Path, ...], next_generation: bool, **of_vault: Any) -> None:
+def main(
+    context: click.Context, /, inventory: tuple[Path, ...], next_generation: bool, **of_vault: Any
+) -> None:
     """Operate a cluster from the controller, over SSH with the inventory's settings and host keys.
 
     These options may also follow the command.
