@@ -75,7 +75,7 @@
     msg: "package {{ item }}: hold: no -> yes"
   loop: "{{ postgresql__held | difference(primacy__found_held) | sort }}"
   changed_when: true
-  when: ansible_check_mode
+  when: ansible_check_mode and primacy__found_paths is truthy # the role host_base has looked
 
 - name: Install the extension aws_s3
   ansible.builtin.include_tasks: aws_s3.yml

@@ -170,7 +170,7 @@ def test_a_plan_shows_no_secret(changed: SimpleNamespace, cluster: Cluster) -> N
     assert ("db1,db2,db3", CONF, "application_name", None, "(hidden)") in changed.planned.differences()
 
 
-def test_after_site_yml_only_the_drift_that_the_plan_named_is_left(
+def test_site_yml_leaves_only_the_drift_that_the_plan_named_and_the_restart(
     changed: SimpleNamespace, cluster: Cluster
 ) -> None:
     drift = {
@@ -181,5 +181,6 @@ def test_after_site_yml_only_the_drift_that_the_plan_named_is_left(
     run_site(cluster)
     afterwards = plan(cluster.lab)
 
-    assert changed.planned.drift() == afterwards.drift() == drift
+    assert changed.planned.drift() == drift
+    assert afterwards.drift() == drift | {("db1,db2,db3", "running server", "max_connections", "200")}
     assert (afterwards.status, afterwards.plan["changes"]) == (0, [])
