@@ -106,7 +106,7 @@ def state(cluster: Cluster) -> SimpleNamespace:
     resources = {key: one for key, one in account.snapshot().items() if key.kind != "item"}  # the lease lives
     hosts = {node: lab.execute(node, "sh", "-c", HOST_STATE) for node in lab.running("db")}
     secrets = {file: file.read_bytes() for file in lab.secrets.rglob("*") if file.is_file()}
-    catalogs = cluster.ask(cluster.primary(), CATALOGS)
+    catalogs = cluster.query(cluster.primary(), CATALOGS)
     assert catalogs
     return SimpleNamespace(resources=resources, others=(hosts, secrets, catalogs))
 
