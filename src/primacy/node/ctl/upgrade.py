@@ -40,12 +40,12 @@ def upgrade(path: Path, yes: bool, no_wait: bool, undo_after: float, as_json: bo
     Run it again, on any node, to follow the progress. The exit status is 1 if it is refused or undone.
     """
     control = control_client(path)
-    known = control.cluster().get("upgrade")
+    previous = control.cluster().get("upgrade")
     last: Mapping[str, Any]  # an UpgradeStatus, or the answer to the request
     begun = False
-    if known and (known["under_way"] or (known["state"] == "done" and not _is_prepared(path))):
-        last = known
-        attempt = known["attempt"]
+    if previous and (previous["under_way"] or (previous["state"] == "done" and not _is_prepared(path))):
+        last = previous
+        attempt = previous["attempt"]
     else:
         if not yes:
             plan = control.order("upgrade", limit_s=undo_after, check=True)
