@@ -39,6 +39,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--fail-unmet", action="store_true", help="fail the tests that this machine cannot run")
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    """Leave the expensive unit tests out of a run that selects nothing itself."""
+    has_paths = config.args_source is not pytest.Config.ArgsSource.TESTPATHS
+    if not (has_paths or config.option.markexpr or config.option.keyword):
+        config.option.markexpr = "not slow and not playbook"
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Skip a test whose marks require something that this machine lacks."""
