@@ -28,7 +28,8 @@ from primacy.controller.cloudwatch_layout import alarms, dashboard
 from primacy.controller.forget_cluster import forget
 from primacy.controller.ownership import keys, services
 from primacy.controller.ownership.guard import Taken, complete_tags, is_foreign
-from primacy.controller.preflight import controller_policy
+from primacy.controller.preflight import caller, controller_policy, permissions
+from primacy.controller.preflight.findings import Problem
 from primacy.controller.reader_balancer import name_of
 from primacy.controller.secret_store import Refused, applications
 from primacy.controller.secret_store.account import Account
@@ -442,6 +443,16 @@ def test_a_policy_is_created_without_tags_only_if_the_next_run_will_recognize_it
     assert released.publish() == ["app"]
     assert released.publish() == []
     assert shop.foreign(**ROLES) == []
+
+
+@pytest.mark.parametrize(("tags", "refused"), [({}, set()), (TEAM, set(permissions.TO_TAG))])
+def test_preflight_asks_for_new_permissions_only_with_primacy_tags(released, tags, refused):
+    request = {"region": HERE, "cluster": released.name, "table": "primacy", "network": {}, "tags": tags}
+    request["iam_path"] = "/"
+
+    found = caller.rights(released, request, [*permissions.ALWAYS, *permissions.for_secrets(parameters=True)])
+
+    assert {one.object for one in found if isinstance(one, Problem)} == refused
 
 
 @pytest.mark.parametrize("has_table", [True, False])
