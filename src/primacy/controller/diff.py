@@ -15,6 +15,12 @@ if TYPE_CHECKING:  # some programs do not use AWS
 
 ABSENT, PRESENT = "absent", "present"
 READING = ("Describe", "Get", "List", "Head")  # the prefixes of AWS's operations
+OF_CREDENTIALS = (
+    "signin",
+    "sso",
+    "sso-oidc",
+    "sts",
+)  # botocore calls these services through the same session
 
 _changes: list[dict[str, object]] = []
 _drift: list[dict[str, str]] = []
@@ -59,7 +65,8 @@ def until_first_change(name: str, *hooks: BaseEventHooks) -> Iterator[list[str]]
     """
 
     def refuse(model: OperationModel, **_: object) -> None:
-        if not model.name.startswith(READING):
+        gets_credentials = model.service_model.service_name in OF_CREDENTIALS
+        if not (model.name.startswith(READING) or gets_credentials):
             raise _WouldChange(model.name)
 
     for events in hooks:

@@ -35,6 +35,10 @@ source_profile = keys
 role_arn = arn:aws:iam::123456789012:role/dba
 source_profile = admin
 
+[profile role]
+role_arn = arn:aws:iam::123456789012:role/dba
+source_profile = keys
+
 [profile process]
 credential_process = echo '{{"Version": 1, "AccessKeyId": "AKIACONTROLLER", "SecretAccessKey": "unused"}}'
 """
@@ -43,6 +47,16 @@ TAKE_THE_LOCK = """
   gather_facts: false
   tasks:
     - primacy.primacy.playbook_lock: {state: held, region: eu-central-1, table: primacy, cluster: shop}
+"""
+PREVIEW = """
+import json
+from primacy.controller import aws, diff
+
+with diff.until_first_change("VPC", aws.default_session().events):
+    ec2 = aws.client("ec2", "eu-central-1")
+    ec2.describe_vpcs()
+    ec2.create_vpc(CidrBlock="10.9.0.0/16")
+print(json.dumps(diff.take()))
 """
 
 
@@ -134,3 +148,23 @@ def test_a_playbook_names_the_profile_and_does_not_advise_to_skip_the_lock(lapto
         laptop.run(laptop.place / "lock.yml")
 
     assert "check_lock_is_optional" not in str(failed.value)
+
+
+def policy_of(statement: object) -> str:
+    return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+
+
+def test_a_preview_does_not_take_assuming_the_profiles_role_for_a_change(laptop: Laptop) -> None:
+    iam = laptop.lab.client("iam")
+    trust = {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "123456789012"}}
+    iam.create_role(RoleName="dba", AssumeRolePolicyDocument=policy_of(trust))
+    allowed = {"Effect": "Allow", "Action": "ec2:*", "Resource": "*"}
+    iam.put_role_policy(RoleName="dba", PolicyName="ec2", PolicyDocument=policy_of(allowed))
+    laptop.selected = {"AWS_PROFILE": "role"}
+    before = laptop.asked("CreateVpc")
+
+    printed = subprocess.check_output([sys.executable, "-c", PREVIEW], env=laptop.environment())
+
+    (change,) = json.loads(printed)["diff"]
+    assert change["after"]["state"].endswith("CreateVpc")
+    assert laptop.asked("CreateVpc") == before
