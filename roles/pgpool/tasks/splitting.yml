@@ -17,6 +17,7 @@
       loop: "{{ pgpool__peers }}"
       delegate_to: "{{ item }}"
       ignore_unreachable: true
+      any_errors_fatal: false # it would override ignore_unreachable
       register: pgpool__installed_elsewhere
       changed_when: false
       check_mode: false

@@ -179,3 +179,19 @@ def test_a_host_that_a_task_adds_finds_the_inventorys_secrets() -> None:
     hosts = [host for path in files for host in added(yaml.safe_load(path.read_text()))]
 
     assert {host.get("inventory_dir") for host in hosts} == {"{{ inventory_dir }}"}
+
+
+def test_a_roles_task_that_passes_over_an_unreachable_host_does_not_end_its_play() -> None:
+    """A play's any_errors_fatal overrides ignore_unreachable."""
+
+    def fatal(tasks: Any, is_fatal: bool) -> Iterator[str]:
+        for task in tasks or []:
+            ends_play = task.get("any_errors_fatal", is_fatal)
+            if task.get("ignore_unreachable") and ends_play:
+                yield task["name"]
+            for section in ("block", "rescue", "always"):
+                yield from fatal(task.get(section), ends_play)
+
+    files = DIRECTORY.parent.glob("roles/*/tasks/*.yml")
+
+    assert [name for path in files for name in fatal(read(path), is_fatal=True)] == []
