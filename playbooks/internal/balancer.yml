@@ -29,6 +29,8 @@
   any_errors_fatal: true
   become: true
   gather_facts: false
+  roles:
+    - role: primacy # for its settings
   tasks:
     # A new balancer's name can take minutes to resolve.
     - name: Read through the load balancer

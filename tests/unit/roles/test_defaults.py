@@ -131,6 +131,30 @@ def test_every_role_that_reads_a_shared_default_depends_on_the_role_that_has_it(
         assert {"role": "primacy"} in meta["dependencies"], role
 
 
+def expressions_outside_roles(tasks: list[dict[str, Any]]) -> Iterator[str]:
+    """Yield the conditions and templates that are evaluated without an included role's defaults."""
+    for task in tasks:
+        yield str(task.get("when", ""))
+        yield str(task.get("loop", ""))
+        if "block" in task:
+            yield from expressions_outside_roles(task["block"] + task.get("rescue", []))
+        elif "ansible.builtin.include_role" not in task:
+            yield from re.findall("{{.*?}}", str(task))
+
+
+def test_a_play_that_reads_a_shared_default_has_a_role() -> None:
+    without_fallback = re.compile(rf"(?<![\w.'])({'|'.join(SHARED)})\b(?![\w.]* \| default\()")
+    found = []
+    for path in (*ROOT.glob("playbooks/*.yml"), *ROOT.glob("playbooks/internal/*.yml")):
+        for play in yaml.load(path.read_text(), yaml.CSafeLoader):
+            tasks = play.get("pre_tasks", []) + play.get("tasks", [])
+            if "roles" not in play and "import_role" not in str(tasks):
+                names = without_fallback.findall(" ".join(expressions_outside_roles(tasks)))
+                found += [(path.name, play["name"], name) for name in names]
+
+    assert found == []
+
+
 DATA_DIRS = {
     "adopt": "adopt_place",
     "backup": "backup_data_dir",
