@@ -8,6 +8,7 @@ import click
 
 from primacy.cli import inventory, pair
 from primacy.cli.connection import Cluster
+from primacy.cli.errors import Failure
 from primacy.cli.run_ansible import play
 from primacy.cli.text import progress, say
 
@@ -33,6 +34,13 @@ def apply(cluster: Cluster, /, extra: Sequence[str], verbose: int, **passed_on: 
         outcome = play("site", cluster.inventory, *extra, *options, is_verbose=verbose > 0, say=say)
     finally:
         inventory.forget(cluster.inventory)  # instances may have been launched
+
+    first_task = passed_on["start_at_task"]
+    if first_task and not outcome.tasks:  # Ansible exits with 0
+        hint = (
+            "Omit --start-at-task; a whole run repeats nothing. Ansible cannot start inside an include_role."
+        )
+        raise Failure("BadArgument", f"site.yml has no task '{first_task}' to start at, so nothing ran", hint)
 
     changes = {0: "no changes", 1: "1 change"}.get(outcome.changes, f"{outcome.changes} changes")
     progress(f"Done in {outcome.elapsed}, with {changes}.")

@@ -53,6 +53,7 @@ class Outcome:
 
     changes: int  # tasks that changed something, once for each host
     elapsed: str
+    tasks: int  # those that were started
 
 
 def render(
@@ -129,7 +130,7 @@ def play(
         say(hints.addressed(line, sources))
     if not keeps_log:
         log.unlink()
-    return Outcome(report.changes, screen.elapsed)
+    return Outcome(report.changes, screen.elapsed, report.tasks)
 
 
 def _follow(

@@ -122,6 +122,16 @@ def test_the_error_is_the_first_that_the_playbook_did_not_handle(tmp_path: Path)
 
 
 @pytest.mark.playbook
+@pytest.mark.parametrize(("task", "expected"), [("Write", 0), ("Wirte", 1)])
+def test_starting_at_a_task_that_does_not_exist_is_an_error(tmp_path: Path, task: str, expected: int) -> None:
+    site(tmp_path, {FIRST: [{"name": "Write", "debug": {"msg": "written"}}]})
+
+    status, _, err = apply(tmp_path, "--start-at-task", task)
+
+    assert (status, "BadArgument" in err) == (expected, bool(expected))
+
+
+@pytest.mark.playbook
 @pytest.mark.parametrize(("words", "works"), [(["--ask-vault-pass"], True), ([], False)])
 def test_a_vault_password_is_asked_for_and_written_nowhere(
     tmp_path: Path, words: list[str], works: bool

@@ -36,6 +36,7 @@ class Report:
     ) -> None:
         """`say` prints the playbook's messages. Without it, they and the warnings are left out."""
         self.changes = 0
+        self.tasks = 0
         self.summary: list[str] = []
         self.keeper = ""  # the process that renews the playbook lock
         self._playbook = playbook
@@ -77,6 +78,7 @@ class Report:
             case "play":
                 self._next_phase = phases.begun_by(event["name"], self._playbook)
             case "task":
+                self.tasks += 1
                 self._task = event["name"]
             case "ok":
                 self.changes += event["is_change"]
