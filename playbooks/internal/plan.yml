@@ -33,6 +33,7 @@
     - name: Record the values that must not be shown
       ansible.builtin.set_fact:
         plan_secrets: "{{ hostvars | primacy.primacy.indirect_values }}"
+      no_log: true # or a verbose Ansible would write them to the log
 
 - name: Compare the hosts and the database with the inventory
   ansible.builtin.import_playbook: configure.yml
