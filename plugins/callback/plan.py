@@ -47,6 +47,7 @@ class CallbackModule(CallbackBase):
         super().__init__()
         self._records: list[Record] = []
         self._hosts: dict[str, Any] = {}
+        self._of_failed_item: dict[str, object] = {}  # by host: why the first item of its running loop failed
         self._variable_manager: Any = None
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
@@ -54,6 +55,7 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_ok(self, result: Any) -> None:
         self._hosts[result.host.name] = result.host
+        self._of_failed_item.pop(result.host.name, None)
         if result.task.action.endswith(("assert", "set_fact")):
             return
 
@@ -67,10 +69,13 @@ class CallbackModule(CallbackBase):
                 self._record_notes(result, item.get("msg", ""))
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
+        text = self._of_failed_item.pop(result.host.name, None) or _message(result)
         if not ignore_errors:
-            found = Masking(mask_secrets).readable(result.result)
-            failed = [one for one in _items(found) if one.get("failed")]
-            self._record("failure", result, text=[*failed, found][0].get("msg"))
+            self._record("failure", result, text=text)
+
+    def v2_runner_item_on_failed(self, result: Any) -> None:
+        """Since ansible-core 2.22, a loop's result does not say which of its items failed."""
+        self._of_failed_item.setdefault(result.host.name, _message(result))
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         self.v2_runner_on_failed(result, result.task.ignore_unreachable)
@@ -177,6 +182,10 @@ class _Finishing:
         shown = self._censor.difference(one)
         remedy = self._censor.text(found["remedy"])
         return {"object": shown.object, "attribute": shown.attribute, "value": shown.old, "remedy": remedy}
+
+
+def _message(result: Any) -> object:
+    return Masking(mask_secrets).readable(result.result).get("msg")
 
 
 def _items(found: Mapping[str, Any]) -> list[Mapping[str, Any]]:

@@ -15,6 +15,7 @@ from ansible.parsing.vault import VaultLib, VaultSecret
 from tests.unit.roles.region import ROOT
 
 from primacy.cli import run_ansible
+from primacy.cli.errors import Failure
 from primacy.cli.plan import changes, command, prices, report
 from primacy.cli.plan.masking import MASK
 from primacy.cli.plan.secrecy import HIDDEN
@@ -222,6 +223,21 @@ def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
     assert changes.notes(records) == [f"Late. HINT: tell {HIDDEN}."]
     assert not re.search("sesame|4711", json.dumps(records))
     assert "9MB" not in conf.read_text()
+
+
+@pytest.mark.playbook
+def test_a_plan_that_fails_in_a_loop_gives_the_first_failed_items_reason(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    refusal = {"assert": {"that": "item < 2", "fail_msg": "TooLarge: {{ item }}"}, "loop": [1, 2, 3]}
+    play = {"hosts": "localhost", "gather_facts": False, "tasks": [refusal]}
+    (tmp_path / "site.yml").write_text(yaml.safe_dump([play]))
+    monkeypatch.setattr(run_ansible, "PLAYBOOKS", tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+
+    with pytest.raises(Failure, match="TooLarge: 2"):
+        command._check("site", ["localhost,"])
 
 
 def write_inventory(place: Path, in_vault: str) -> Path:
