@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from primacy.common.ownership import REGION, Owner, Resource, tag_list, tags_from
 from primacy.controller import diff
 from primacy.controller.aws import unless
+from primacy.controller.delete_iam_roles import delete_role
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 
 if TYPE_CHECKING:
@@ -85,11 +86,7 @@ def delete(iam: IAMClient, owner: Owner, name: str) -> Iterator[str]:
     """Delete the role if it is ours."""
     if not is_ours(find(iam, name), owner):
         return
-    for policy in iam.list_role_policies(RoleName=name)["PolicyNames"]:
-        iam.delete_role_policy(RoleName=name, PolicyName=policy)
-    for attached in iam.list_attached_role_policies(RoleName=name)["AttachedPolicies"]:
-        iam.detach_role_policy(RoleName=name, PolicyArn=attached["PolicyArn"])
-    iam.delete_role(RoleName=name)
+    delete_role(iam, name)
     yield "role deleted"
 
 

@@ -20,10 +20,10 @@ MISSING = "NoSuchEntity"
 
 def delete_role(iam: IAMClient, name: str) -> None:
     """Delete a role and its inline policies. Managed policies and instance profiles only lose the role."""
+    # IAM is eventually consistent, and may still list what was just removed.
     profile_pages = iam.get_paginator("list_instance_profiles_for_role").paginate(RoleName=name)
     for profile in aws.items(profile_pages, lambda page: page.get("InstanceProfiles")):
         profile_name = profile["InstanceProfileName"]
-        # IAM may still list a profile that was just deleted.
         aws.unless(
             partial(iam.remove_role_from_instance_profile, InstanceProfileName=profile_name, RoleName=name),
             MISSING,
@@ -31,13 +31,12 @@ def delete_role(iam: IAMClient, name: str) -> None:
 
     inline_pages = iam.get_paginator("list_role_policies").paginate(RoleName=name)
     for policy_name in aws.items(inline_pages, lambda page: page.get("PolicyNames")):
-        iam.delete_role_policy(RoleName=name, PolicyName=policy_name)
+        aws.unless(partial(iam.delete_role_policy, RoleName=name, PolicyName=policy_name), MISSING)
 
     attached_pages = iam.get_paginator("list_attached_role_policies").paginate(RoleName=name)
     for attached in aws.items(attached_pages, lambda page: page.get("AttachedPolicies")):
-        iam.detach_role_policy(RoleName=name, PolicyArn=attached["PolicyArn"])
+        aws.unless(partial(iam.detach_role_policy, RoleName=name, PolicyArn=attached["PolicyArn"]), MISSING)
 
-    # IAM is eventually consistent, and may still see what was just removed.
     call_with_retry(partial(iam.delete_role, RoleName=name), _is_conflict, aws.VISIBLE_WITHIN_S, aws.STEP_S)
 
 

@@ -17,6 +17,7 @@ from primacy.common.ownership import Tags, tag_list, tags_from
 from primacy.common.wait import call_with_retry
 from primacy.controller import aws
 from primacy.controller.aws import Client, code_of, once_visible, unless
+from primacy.controller.delete_iam_roles import delete_role
 from primacy.controller.iam_issuers import ENABLE, own_issuer
 from primacy.controller.verify_account import names
 from primacy.controller.verify_account.results import Result
@@ -150,9 +151,7 @@ def _clear(iam: IAMClient) -> bool:
     if tags.get(names.TAG) != names.VALUE:
         return False
     with contextlib.suppress(iam.exceptions.NoSuchEntityException):
-        iam.delete_role_policy(RoleName=NAME, PolicyName=NAME)
-    with contextlib.suppress(iam.exceptions.NoSuchEntityException):
-        iam.delete_role(RoleName=NAME)
+        delete_role(iam, NAME)
     return True
 
 
