@@ -76,13 +76,13 @@ class Waiting:
 
     def __init__(self, heading: str, quiet_s: float = 0) -> None:
         self._heading = heading
-        self._told: list[str] = []
+        self._printed: list[str] = []
         self._next_at = time.monotonic() + quiet_s
 
     def tell(self, awaited: list[str]) -> None:
-        if awaited != self._told and time.monotonic() >= self._next_at:
+        if awaited != self._printed and time.monotonic() >= self._next_at:
             progress(f"{self._heading}: {', '.join(awaited)}")
-            self._told = awaited
+            self._printed = awaited
             self._next_at = time.monotonic() + REPEAT_S
 
 

@@ -50,9 +50,9 @@ def added(ec2: EC2Client, cluster: str) -> list[Route]:
 def remember(directory: Path, routes: Sequence[Route]) -> None:
     """Add to those of an interrupted refresh."""
     if routes:
-        known = [*routes, *(one for one in _remembered(directory) if one not in routes)]
+        all_routes = [*routes, *(one for one in _remembered(directory) if one not in routes)]
         directory.mkdir(mode=0o700, exist_ok=True)
-        write_durably(directory / FILE, json.dumps([asdict(one) for one in known]))
+        write_durably(directory / FILE, json.dumps([asdict(one) for one in all_routes]))
 
 
 def restore(ec2: EC2Client, cluster: str, directory: Path) -> list[str]:
