@@ -6,10 +6,14 @@ The file is a pickle of moto's own objects, so only the same version of moto and
 
 from __future__ import annotations
 
+import copy
 import io
 import pickle
 import sys
 import threading
+from collections import defaultdict
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +27,13 @@ class _Pickler(pickle.Pickler):
         """Handle what pickle rejects (KMS keys, the locks of SQS queues) or would save only in part."""
         if isinstance(value, threading.Condition):
             return threading.Condition, ()
+        if isinstance(value, defaultdict) and (factory := value.default_factory):
+            # Parameter Store's have a lambda as their factory, or a constructor with other arguments.
+            state = (dict(dict.items(value)), getattr(value, "__dict__", {}))
+            if getattr(factory, "__name__", "") == "<lambda>":
+                return defaultdict, (partial(copy.deepcopy, factory()),), state, None, None, _fill
+            if type(value).__module__ == "moto.ssm.models":
+                return _empty_with_default, (type(value), factory), state, None, None, _fill
         if isinstance(value, dict) and _hides_items(type(value)):
             return _empty, (type(value),), (dict(dict.items(value)), vars(value)), None, None, _fill
         if not isinstance(value, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey):
@@ -42,9 +53,16 @@ def _empty(kind: type[dict[Any, Any]]) -> object:
     return dict.__new__(kind)
 
 
+def _empty_with_default(kind: type[defaultdict[Any, Any]], factory: Callable[[], object]) -> object:
+    mapping = defaultdict.__new__(kind)
+    mapping.default_factory = factory
+    return mapping
+
+
 def _fill(mapping: dict[Any, Any], state: tuple[dict[Any, Any], dict[str, Any]]) -> None:
     dict.update(mapping, state[0])
-    vars(mapping).update(state[1])
+    for name, value in state[1].items():
+        vars(mapping)[name] = value
 
 
 def _private_key(encoded: bytes) -> object:
