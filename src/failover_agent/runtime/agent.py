@@ -51,6 +51,19 @@ __all__ = ["Agent", "Ports", "Settings"]
 
 
 class Agent:
+    """Owns one node's components, starts their threads, and answers requests.
+
+    Threads:
+    - The main thread calls `run`: `begin`, the decision loop's rounds, then `leave`.
+    - `_start_threads` gives the lease keeper, the two routers and the watchers a thread each.
+    - The listeners' threads call the methods under "Requests", several at once and during a round. The
+      heartbeat thread calls `answer_heartbeat`.
+    - Any thread, or a signal handler, may call `stop` and `wake`.
+
+    It has no lock; each component guards its own state. So a report is not atomic, and where the order of
+    two reads matters for safety, the method says so.
+    """
+
     def __init__(
         self,
         ports: Ports,
@@ -69,10 +82,11 @@ class Agent:
         self.router = PrimaryRouter(self.context)
         self.endpoint_router = EndpointRouter(self.context, self.router.routes, lambda: self.loop.seen)
         ports.peers.announce_epoch(self._epoch_held, self.keeper.record_ack)
-        self._stopping = threading.Event()
-        self._ended = threading.Event()
-        self._failure: BaseException | None = None
-        self._keeper_seen = ports.clock.now()
+
+        self._stopping = threading.Event()  # ends the loop
+        self._ended = threading.Event()  # ends the other threads
+        self._failure: BaseException | None = None  # the exception that ended one of those
+        self._keeper_seen = ports.clock.now()  # when the keeper last finished a round
         self._reader = readers.Verdict(ports.clock.now())
 
     # Running
@@ -81,12 +95,14 @@ class Agent:
         """Restore the previous run's state and subscribe to events that cannot wait for a round."""
         self.endpoint_router.begin()
         self._undo_interrupted_start()
+
         if self.context.regions:
             self.context.regions.begin()
         self.keeper.adopt()
         self.context.readers.adopt()
         self.context.drain.adopt()
         self.context.sealer.begin()
+
         self.context.ports.gate.watch(self.keeper.repair_gate)
         self.context.ports.postgres.on_death(self.wake)
         self.context.ports.probes.start()
@@ -99,7 +115,8 @@ class Agent:
         """Clean up. A rewind that had yet to overwrite data, or had finished, needs no clone."""
         ports = self.context.ports
         try:
-            if not ports.postgres.undo_interrupted_start() and ports.state_files.load(HALF_REWOUND):
+            needs_clone = ports.postgres.undo_interrupted_start()
+            if not needs_clone and ports.state_files.load(HALF_REWOUND):
                 self.context.verification.request_after_rewind(ports.clock.wall())
                 ports.state_files.forget(HALF_REWOUND)
         except AgentError as error:
@@ -127,35 +144,42 @@ class Agent:
     def _run_until_stopped(self) -> None:
         self.begin()
         clock = self.context.ports.clock
+
         # An agent that cannot complete one round must not renew the previous run's lease: in a restart
         # loop it would block every other node and never serve.
         self.loop.round()
         self._keeper_seen = clock.now()
-        self._spawn("keeper", self._keeper_round, self.keeper.waker, self.keeper.pause_s)
-        self._spawn("router", self.router_round, self.context.routes_waker, self.router.pause_s)
-        if self.endpoint_router.endpoints:
-            router = self.endpoint_router
-            self._spawn("carriers", router.round, self.context.endpoints_waker, router.pause_s)
-        if self.context.egress_watch.kind:
-            self._spawn(
-                "way-out",
-                self.context.egress_watch.round,
-                threading.Event(),
-                self.context.egress_watch.pause_s,
-            )
-        if self.context.generations.other:
-            watch = self.context.generations.round
-            self._spawn("generations", watch, threading.Event(), lambda: generations.ROUND_S)
-        if regions := self.context.regions:
-            self._spawn("partner", regions.round, regions.waker, regions.pause_s)
-            if regions.partner.witness:
-                self._spawn("witness", regions.witness_round, threading.Event(), regions.witness_pause_s)
+        self._start_threads()
         self.context.ports.supervisor.notify_ready("running")
+
         while not self._stopping.is_set():
             self.loop.round()
             self._notify_watchdog()
             clock.wait(self.context.waker, self.loop.pause_s())
             self.context.waker.clear()
+
+    def _start_threads(self) -> None:
+        context = self.context
+        self._spawn("keeper", self._keeper_round, self.keeper.waker, self.keeper.pause_s)
+        self._spawn("router", self.router_round, context.routes_waker, self.router.pause_s)
+
+        router = self.endpoint_router
+        if router.endpoints:
+            self._spawn("carriers", router.round, context.endpoints_waker, router.pause_s)
+
+        egress = context.egress_watch
+        if egress.kind:
+            self._spawn("way-out", egress.round, threading.Event(), egress.pause_s)
+
+        if context.generations.other:
+            watch = context.generations.round
+            self._spawn("generations", watch, threading.Event(), lambda: generations.ROUND_S)
+
+        regions = context.regions
+        if regions:
+            self._spawn("partner", regions.round, regions.waker, regions.pause_s)
+            if regions.partner.witness:
+                self._spawn("witness", regions.witness_round, threading.Event(), regions.witness_pause_s)
 
     def stop(self) -> None:
         self._stopping.set()
@@ -171,6 +195,7 @@ class Agent:
         self.endpoint_router.expect_news()
 
     def router_round(self) -> None:
+        """Run one round of the primary's router, and the periodic work that shares its thread."""
         self.router.round()
         self.context.connection_reset.share_new_connections()
         self.router.check_interface()
@@ -184,6 +209,7 @@ class Agent:
     def _spawn(
         self, name: str, work: Callable[[], None], waker: threading.Event, pause_s: Callable[[], float]
     ) -> None:
+        """Start a thread that repeats `work`, pausing for `pause_s()` or until `waker` is set."""
         clock = self.context.ports.clock
 
         def rounds() -> None:
@@ -231,7 +257,9 @@ class Agent:
         sealer = self.context.sealer
         sealer.record_contact(name)
         self.observer.receive_heartbeat(heartbeat)
-        sealed, patience_s = sealer.sealed_version(), sealer.suspects_after_s()
+
+        sealed = sealer.sealed_version()
+        patience_s = sealer.suspects_after_s()
         return HeartbeatAnswer(self.context.me, self._acknowledged_epoch(heartbeat.epoch), sealed, patience_s)
 
     def _acknowledged_epoch(self, epoch: int) -> int:
@@ -247,8 +275,11 @@ class Agent:
     def _report_of(self, server: Server | Unknown) -> NodeReport:
         settings = self.context.settings
         is_primary = isinstance(server, Server) and server.state is ServerState.PRIMARY
-        never, in_cooldown = settings.nofailover or self._is_abandoned(), self.context.jobs.in_cooldown()
-        now, no_room = self.context.ports.clock.now(), self.context.jobs.no_room()
+        never_promotes = settings.nofailover or self._is_abandoned()
+        in_cooldown = self.context.jobs.in_cooldown()
+        now = self.context.ports.clock.now()
+        no_room = self.context.jobs.no_room()
+
         report = NodeReport(
             name=settings.me.name,
             az=settings.me.az,
@@ -260,9 +291,9 @@ class Agent:
             job=self.context.jobs.running(),
             reaches_ec2=self.router.reaches_ec2(),
             reads_store=self.observer.reads_store(),
-            nofailover=never or in_cooldown,
+            nofailover=never_promotes or in_cooldown,
             replay_delay_min=settings.replay_delay_min,
-            in_cooldown=in_cooldown and not never,
+            in_cooldown=in_cooldown and not never_promotes,
             priority=settings.priority,
             version=settings.version,
             serving=is_primary and self.keeper.holds(self.keeper.serving_epoch()),
@@ -296,11 +327,13 @@ class Agent:
             leads=self.keeper.leading_epoch() != 0,
             partner=self.context.ports.partner.cluster if self.context.ports.partner else "",
         )
+
         # Needs no lock: if two requests race, either verdict will do.
         self._reader = readers.judge(self._reader, report, self.loop.seen, now)
         return replace(report, no_reader=self._reader.why_not)
 
     def _is_withheld(self, is_primary: bool) -> bool:
+        """True if this generation lacks the clients, or its primary has stopped them (T1)."""
         if is_primary:
             return self.keeper.serving_epoch() != 0 and not self.keeper.gate.admits_writers()
         item = self.keeper.latest()
@@ -308,7 +341,9 @@ class Agent:
 
     def _sync(self, is_primary: bool) -> SyncProgress | None:
         held_lease = self.keeper.held_lease()
-        if held_lease is None or not is_primary or held_lease.item.mode == "async":
+        if held_lease is None or not is_primary:
+            return None
+        if held_lease.item.mode == "async":
             return None
         return self.context.sync_set.reported
 
@@ -324,12 +359,19 @@ class Agent:
 
     def problems(self) -> tuple[AgentError, ...]:
         """Return this node's problems that need an operator's attention, without duplicates."""
-        seen = self.loop.seen
-        found = problems(seen, self.context.settings.partition) if seen is not None else ()
         context = self.context
-        found = (*found, *context.fencer.problems(self.keeper.held_lease()), *context.unfencer.problems())
-        found = (*found, *self.router.problems(), *context.egress_watch.problems())
-        unique = {(type(e).__name__, e.object, e.value): e for e in (*found, *context.journal.problems())}
+        seen = self.loop.seen
+
+        found: list[AgentError] = []
+        if seen is not None:
+            found += problems(seen, context.settings.partition)
+        found += context.fencer.problems(self.keeper.held_lease())
+        found += context.unfencer.problems()
+        found += self.router.problems()
+        found += context.egress_watch.problems()
+        found += context.journal.problems()
+
+        unique = {(type(error).__name__, error.object, error.value): error for error in found}
         return tuple(unique.values())
 
     def vote(self, request: Seal) -> str:
@@ -365,16 +407,24 @@ class Agent:
 
     def grant_rejoin(self, name: str) -> bool:
         """True if node `name` may start or continue a rewind or clone: one node at a time (N5)."""
-        is_rejoining = self.keeper.leading_epoch() and self.context.jobs.doing()
-        granted = not is_rejoining and self.context.rejoin_permit.grant(name)
+        leader_is_rejoining = self.keeper.leading_epoch() and self.context.jobs.doing()
+        granted = False
+        if not leader_is_rejoining:
+            granted = self.context.rejoin_permit.grant(name)
+
         if not granted:
             self.wake()  # it may have to leave the sync set first, and will retry
         return granted
 
     def upgrade_bundle(self) -> Path | None:
         """Return the file that standbys need in a major upgrade, while this primary waits for them."""
-        port, part = self.context.ports.upgrade, self.context.upgrades.part
-        return port.bundle() if port and part and (part.by, part.step) == (self.context.me, "built") else None
+        port = self.context.ports.upgrade
+        part = self.context.upgrades.part
+        if port is None or part is None:
+            return None
+
+        is_built_here = part.by == self.context.me and part.step == "built"
+        return port.bundle() if is_built_here else None
 
     def may_archive(self, name: str) -> dict[str, object]:
         return archive.may_archive(self.context, name)

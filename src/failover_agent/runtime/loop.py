@@ -1,4 +1,19 @@
-"""The decision loop: observe, decide, act, report. Rounds run one at a time on one thread."""
+"""The decision loop. Each round observes, decides, updates components, executes, and does housekeeping.
+
+The gate is the firewall in front of PostgreSQL's client port. The loop decides *whether* this node serves
+writers; the lease keeper, on its own thread, decides *until when*, and the kernel enforces that deadline.
+So a slow or hung round delays no renewal, and cannot keep the gate open beyond the lease.
+
+- Only a round's actions begin to serve: they call `LeaseKeeper.serve` once this node holds the lease and
+  PostgreSQL is a primary (see `Loop._execute`).
+- A round's actions close the gate before a promotion, and before this node gives the lease up.
+- The keeper and the kernel close it, without waiting for a round, when the lease is lost or runs out. The
+  next round sees no lease, and its rule `fence` resets the clients, unbinds the virtual IP and stops
+  PostgreSQL.
+- A renewal whose result is unknown is the keeper's business. The loop keeps serving while the lease is valid.
+
+`lease/keeper.py` has the details. Codes such as G6 are the rules of docs/development/safety-rules.md.
+"""
 
 from __future__ import annotations
 
@@ -18,117 +33,230 @@ from failover_agent.runtime.observe import Observer
 
 AWAITED_S = 0.1  # poll interval while clients are waiting
 UPGRADING = ("upgrade-waits", "upgrade-begin", "upgrade-commit", "upgrade-cancel")
-AWAITING = ("await-replay", "await-sync-set")
-CALM = ("serve", "following")
+AWAITING = ("await-replay", "await-sync-set")  # rules during which clients wait
+CALM = ("serve", "following")  # the rules of a healthy primary and a healthy standby
 FORMING_S = 5.0  # how long after a promotion the nodes poll quickly to fill the empty sync set
 KEEP_TURN_S = 10.0  # how often a rejoining node renews its permit
 
 
 class Loop:
+    """Runs the rounds, and sets their pace.
+
+    It owns the `Executor`, the last snapshot and rule, and the timers of its periodic work.
+
+    Threads: only the agent's main thread calls it, so it has no lock. Other threads read `rule` and `seen`,
+    which are replaced as a whole and may be a round old.
+    """
+
     def __init__(self, context: AgentContext, observer: Observer) -> None:
         self._context = context
         self._observer = observer
         self._executor = Executor(context, observer)
         self._round_ended = context.ports.clock.now()
-        self._gate_checked = 0.0
+        self._gate_checked_at = 0.0
         self._permit_renewed_at = 0.0
-        self._forming = (0, 0.0)  # the last epoch that began with an empty sync set, and when that was seen
-        self._hurries = False
+        self._forming_epoch = 0  # the last epoch that began with an empty sync set
+        self._forming_since = 0.0  # when that was seen
+        self._hurries = False  # poll quickly, for an empty sync set or a major upgrade
         self._role = (0, "")  # the epoch and rule of the last calm round
         self.rule = ""  # the last rule that fired
         self.seen: Snapshot | None = None  # the snapshot that it fired on
         self.on_decision: Callable[[Snapshot, Decision], None] = lambda *_: None  # must not block
 
     def round(self) -> None:
-        clock = self._context.ports.clock
-        began = clock.now()
+        """Run one round. Each phase says what must precede it, and why."""
+        seen = self._observe()
+        decision = self._decide(seen)
+        self._update_components(seen)
+        self._execute(decision, seen)
+        self._do_housekeeping(decision, seen)
+        self._set_pace(decision, seen)
+
+    # The phases of a round, in order
+
+    def _observe(self) -> Snapshot:
+        """Read PostgreSQL, the lease and the peers' reports into one immutable snapshot.
+
+        The clock is read first, so that a stall during the observation counts like one between two rounds.
+        After a stall longer than the lease, the rule `woke` discards what the agent knew (N7).
+        """
+        began = self._context.ports.clock.now()
         seen = self._observer.observe(began, slept_s=began - self._round_ended)
-        self._context.pacemaker.round(seen)
+
+        self._context.pacemaker.round(seen)  # what this changes shows only in the next snapshot
+        return seen
+
+    def _decide(self, seen: Snapshot) -> Decision:
+        """Choose the first rule that matches, and record the decision.
+
+        It needs only the snapshot. It is recorded before its actions run, which may block or fail.
+        """
         decision = decide(seen)
-        self.rule, self.seen = decision.rule, seen
+        self.rule = decision.rule
+        self.seen = seen
+
         self._context.journal.decision(decision, self._observer.last_epoch)
         self._forget_earlier_role()
         self.on_decision(seen, decision)
-        self._context.sealer.update(seen)
-        self._context.keeper.set_successors(could_claim_early([*seen.fresh()] if i_am_primary(seen) else ()))
-        self._context.connection_reset.update(seen)
-        if seen.held_lease is None:
-            self._context.sealer.end_or_keep_seal()
-        self._context.readers.round(seen)
-        if seen.held_lease is None or seen.state() is not ServerState.PRIMARY:
-            self._context.sync_set.forget()
-        self._context.rejoin_permit.round()
+        return decision
+
+    def _update_components(self, seen: Snapshot) -> None:
+        """Pass the snapshot to the components that the actions and other threads rely on.
+
+        The observation must precede this: a seal may end only after the observer has recorded the later
+        epoch, or a deposed holder could take this node's answers as support (F6). The actions must follow
+        it, because they outdate the snapshot and can block for seconds.
+        """
+        context = self._context
+        holds_lease = seen.held_lease is not None
+
+        # Before `end_or_keep_seal`, which judges by the lease that is stored here (F4).
+        context.sealer.update(seen)
+
+        standbys = [*seen.fresh()] if i_am_primary(seen) else []
+        context.keeper.set_successors(could_claim_early(standbys))  # for the next renewal (F7)
+        context.connection_reset.update(seen)
+
+        # No action follows a node that this one is sealed against, so an obsolete seal ends first (F3, F4).
+        if not holds_lease:
+            context.sealer.end_or_keep_seal()
+
+        # A standby's gate, for read-only clients. It closes once the node claims a primary's lease (G6).
+        context.readers.round(seen)
+
+        # A promotion or `Serve` advances the sync set. It must not start from an earlier primary's progress,
+        # and should know which nodes have finished their rejoin (S5).
+        is_primary_holder = holds_lease and seen.state() is ServerState.PRIMARY
+        if not is_primary_holder:
+            context.sync_set.forget()
+        context.rejoin_permit.round()
+
+    def _execute(self, decision: Decision, seen: Snapshot) -> None:
+        """Execute the decision's actions in order, and stop at the first failure. The next round recovers.
+
+        The gate opens for writers here, in the action `TakeOver`, `Serve` or `AwaitSyncSet`. It needs:
+
+        1. the lease, from the action `Claim` of an earlier round or from the agent's previous run;
+        2. PostgreSQL running as primary, with its timeline written to the lease;
+        3. in `quorum` and `strict` mode, the sync set in place (S2).
+
+        The snapshot may be old by then, so `LeaseKeeper.serve` checks the lease again.
+        """
+        journal = self._context.journal
+        where = f"rule {decision.rule}"
+
         for action in decision.actions:
             try:
                 self._executor.do(action, seen)
             except AgentError as error:
-                self._context.journal.problem(f"rule {decision.rule}", error)
+                journal.problem(where, error)
                 break  # the remaining actions depend on it
-            self._context.journal.resolved(f"rule {decision.rule}")
-        if seen.held_lease is not None:
-            # Ending a seal can wait until after the actions that clients wait for.
-            self._context.sealer.end_or_keep_seal()
+            journal.resolved(where)
+
+    def _do_housekeeping(self, decision: Decision, seen: Snapshot) -> None:
+        """Advance operators' commands and periodic work, whether or not the actions succeeded.
+
+        The actions precede this because clients wait for them. `seen` still shows the state before them.
+        """
+        context = self._context
+
+        if seen.held_lease is not None:  # any other node did this before the actions
+            context.sealer.end_or_keep_seal()
+
         for command in COMMANDS.values():
-            command.in_round(self._context, seen)
+            command.in_round(context, seen)
         self._refuse_switchover_without_lease(decision.rule, seen.held_lease)
+
         try:
             self._spend_token(seen.lease)
             self._check_gate()
         except AgentError as error:
-            self._context.journal.problem("cleaning up after the round", error)
+            context.journal.problem("cleaning up after the round", error)
+
         self._renew_permit()
-        self._context.archived.round(seen)
-        self._context.slots.round(seen, self._context.replica_reports())
-        self._context.role_maintenance.round(seen)
-        self._context.restores.round(self._context.me, self._context.pacemaker)
-        self._context.upgrades.round(seen, serves=self._context.keeper.serving_epoch() != 0)
+        context.archived.round(seen)
+        context.slots.round(seen, context.replica_reports())
+        context.role_maintenance.round(seen)
+
+        # These two wait for the gate to open, and so notice it in the round that opened it.
+        context.restores.round(context.me, context.pacemaker)
+        context.upgrades.round(seen, serves=context.keeper.serving_epoch() != 0)
+
+    def _set_pace(self, decision: Decision, seen: Snapshot) -> None:
+        """Set how often to poll, and record the round's end.
+
+        That comes last: the next round counts the time since then as a possible stall (N7).
+        """
         is_awaited = self._sync_set_is_forming(seen) or decision.rule in UPGRADING
         self._hurries = is_awaited and not seen.me.replica
         self._context.ports.peers.ask_every(self._ask_s())
-        self._round_ended = clock.now()
 
-    def _forget_earlier_role(self) -> None:
-        """Clear PostgreSQL's failures once it works in a new role or epoch: most are never tried again."""
-        role = (self._observer.last_epoch, self.rule)
-        if self.rule in CALM and role != self._role:
-            if self._role[1]:
-                self._context.journal.resolve_all(PostgresFailed)
-            self._role = role
+        self._round_ended = self._context.ports.clock.now()
+
+    # The pace
 
     def pause_s(self) -> float:
         """Return the time to the next round: longer while healthy, as heartbeats and wakeups bring news."""
         timings = self._context.settings.timings
-        pause = self._observer.pause_s(timings.beat_s if self._is_calm() else timings.poll_s)
-        return min(pause, AWAITED_S) if self.rule in AWAITING or self._hurries else pause
+        interval_s = timings.beat_s if self._is_calm() else timings.poll_s
+        pause_s = self._observer.pause_s(interval_s)
+
+        if self.rule in AWAITING or self._hurries:
+            return min(pause_s, AWAITED_S)
+        return pause_s
 
     def _ask_s(self) -> float:
         """Return the peer polling interval: while heartbeats flow, just often enough for fresh reports."""
         timings = self._context.settings.timings
         if self._hurries:
             return min(timings.ask_s, AWAITED_S)
-        return timings.suspect_after_s - timings.request_timeout_s if self._is_calm() else timings.ask_s
+        if self._is_calm():
+            return timings.suspect_after_s - timings.request_timeout_s
+        return timings.ask_s
 
     def _sync_set_is_forming(self, seen: Snapshot) -> bool:
         """True briefly after a promotion, while no node could replace the new primary (S2)."""
         item = seen.item()
         if item is None or not i_can_help_fill_the_sync_set(seen):
             return False
-        if self._forming[0] != item.epoch:
-            self._forming = (item.epoch, seen.now)
-        return seen.now < self._forming[1] + FORMING_S
+
+        if self._forming_epoch != item.epoch:
+            self._forming_epoch = item.epoch
+            self._forming_since = seen.now
+        return seen.now < self._forming_since + FORMING_S
 
     def _is_calm(self) -> bool:
-        context, seen = self._context, self.seen
+        """True if this node serves or follows undisturbed, and heartbeats would bring any news."""
+        context = self._context
+        seen = self.seen
         if context.settings.me.replica:  # it gets no heartbeats, and no failover waits for it
             return self.rule in CALM
-        if not context.settings.timings.pulse_s or seen is None or self.rule not in CALM or seen.job:
+
+        uses_heartbeats = bool(context.settings.timings.pulse_s)
+        if not uses_heartbeats or seen is None:
             return False
+        if self.rule not in CALM or seen.job:
+            return False
+
         if seen.held_lease is None:
-            return self._observer.heartbeats.are_arriving(
-                context.ports.clock.now()
-            ) and context.sealer.sealed_version() == (0, 0)
+            hears_holder = self._observer.heartbeats.are_arriving(context.ports.clock.now())
+            return hears_holder and context.sealer.sealed_version() == (0, 0)
+
         others = [member.name for member in context.settings.others]
         return bool(others) and seen.sync.in_place and context.keeper.heartbeats_are_answered(others)
+
+    # Single steps of the phases
+
+    def _forget_earlier_role(self) -> None:
+        """Clear PostgreSQL's failures once it works in a new role or epoch: most are never tried again."""
+        role = (self._observer.last_epoch, self.rule)
+        if self.rule not in CALM or role == self._role:
+            return
+
+        _, earlier_rule = self._role
+        if earlier_rule:
+            self._context.journal.resolve_all(PostgresFailed)
+        self._role = role
 
     def _refuse_switchover_without_lease(self, rule: str, held_lease: HeldLease | None) -> None:
         """Refuse a switchover that this node cannot perform, instead of keeping it queued."""
@@ -150,8 +278,8 @@ class Loop:
     def _check_gate(self) -> None:
         """Check the gate periodically, in case the adapter's watch missed a change to its table."""
         now = self._context.ports.clock.now()
-        if now - self._gate_checked >= self._context.settings.timings.ttl_s:
-            self._gate_checked = now
+        if now - self._gate_checked_at >= self._context.settings.timings.ttl_s:
+            self._gate_checked_at = now
             self._context.keeper.check_gate()
 
     def _renew_permit(self) -> None:
@@ -160,11 +288,17 @@ class Loop:
         In a standby cluster it is given up after a rewind against the leader, because the start may need WAL
         that the leader gets only after its own rewind.
         """
-        context, jobs = self._context, self._context.jobs
-        if jobs.awaits_holders_wal and (item := context.keeper.latest()) and item.follows:
-            jobs.permit_from = ""
-        now, holder = context.ports.clock.now(), jobs.permit_from
-        is_due = now - self._permit_renewed_at >= KEEP_TURN_S and not context.settings.me.replica
-        if holder not in ("", context.me) and is_due:
+        context = self._context
+        jobs = self._context.jobs
+        if jobs.awaits_holders_wal:
+            item = context.keeper.latest()
+            if item is not None and item.follows:
+                jobs.permit_from = ""
+
+        now = context.ports.clock.now()
+        holder = jobs.permit_from
+        is_from_a_peer = holder not in ("", context.me)
+        is_due = now - self._permit_renewed_at >= KEEP_TURN_S
+        if is_from_a_peer and is_due and not context.settings.me.replica:
             self._permit_renewed_at = now
             context.ports.peers.ask_rejoin(holder)
