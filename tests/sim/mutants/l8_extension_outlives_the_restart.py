@@ -14,7 +14,7 @@ MUTANT = Mutant(
         rule="L8",
         wrong="",
         function=LeaseState.unchallenged_until,
-        text="if pending else []",
-        instead="if pending and held_lease.item.suspect_after_s < held_lease.item.ttl_s else []",
+        text="if pending is not None:",
+        instead="if pending is not None and held_lease.item.suspect_after_s < held_lease.item.ttl_s:",
     ),
 )

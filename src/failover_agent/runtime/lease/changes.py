@@ -18,6 +18,7 @@ def write_sync(lease: LeaseState, epoch: int, promise: SyncSetChange) -> bool:
         old = settled(lease, epoch)
         if old is None or promise.sync.version != old.sync.version + 1:
             return False
+
         lease.prepare_renewal(lease.clock.now(), promise)
         lease.send()
         return lease.held_lease is not None and lease.held_lease.item.sync == promise.sync
@@ -29,6 +30,7 @@ def write_pause(lease: LeaseState, epoch: int, since: str) -> bool:
         old = settled(lease, epoch)
         if old is None or bool(old.paused) == bool(since):
             return False
+
         lease.prepare_renewal(lease.clock.now(), change=lambda item: with_pause(item, since))
         lease.send()
         return lease.held_lease is not None and lease.held_lease.item.paused == since
@@ -39,6 +41,7 @@ def write_stack(lease: LeaseState, epoch: int, stack: Stack) -> bool:
     with lease.writing:
         if settled(lease, epoch) is None:
             return False
+
         lease.prepare_renewal(lease.clock.now(), change=lambda item: with_stack(item, stack))
         lease.send()
         return lease.held_lease is not None and lease.held_lease.item.stack == stack
@@ -49,6 +52,7 @@ def reserve_timeline(lease: LeaseState, epoch: int, number: int) -> bool:
     with lease.writing:
         if settled(lease, epoch) is None:
             return False
+
         lease.prepare_renewal(lease.clock.now(), change=lambda item: item.but(reserved_timeline=number))
         lease.send()
         return lease.held_lease is not None and lease.held_lease.item.reserved_timeline == number
@@ -59,6 +63,7 @@ def write_change(lease: LeaseState, epoch: int, change: Change) -> bool:
     with lease.writing:
         if settled(lease, epoch) is None:
             return False
+
         lease.prepare_renewal(lease.clock.now(), change=change)
         lease.send()
         return settled(lease, epoch) is not None
@@ -67,11 +72,11 @@ def write_change(lease: LeaseState, epoch: int, change: Change) -> bool:
 def settled(lease: LeaseState, epoch: int) -> LeaseItem | None:
     """Return the lease item if the lease is valid in `epoch` and no write is pending."""
     held_lease = lease.valid()
-    return (
-        held_lease.item
-        if held_lease is not None and held_lease.epoch == epoch and lease.pending is None
-        else None
-    )
+    if held_lease is None or held_lease.epoch != epoch:
+        return None
+    if lease.pending is not None:
+        return None
+    return held_lease.item
 
 
 def write_without_holder(
@@ -82,7 +87,7 @@ def write_without_holder(
     The write has a new token (L1), so observers restart their timers and a former holder's late write fails.
     """
     with lease.writing:
-        if lease.held_lease is not None or lease.pending is not None or promises.bound():
+        if lease.is_held_or_claimed() or promises.bound():
             return Unknown("this node is claiming the lease, or has promised the holder not to")
         return lease.store.write(new.but(token=lease.fresh_token()), only_if=Version(old.epoch, old.token))
 

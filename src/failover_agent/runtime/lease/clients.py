@@ -25,6 +25,12 @@ class Stop:
 
 
 class ClientTurns:
+    """Stops the clients, gives them up and takes them, for the commands `turn` and `take-clients`.
+
+    Any thread may ask `are_ours` and `are_admitted`. `stopped` changes under the gate's lock, except that
+    `LeaseKeeper.repair_gate` clears it without.
+    """
+
     def __init__(self, lease: LeaseState) -> None:
         self._lease = lease
         self.fresh_token = lease.fresh_token
@@ -33,11 +39,12 @@ class ClientTurns:
     def are_ours(self) -> bool:
         """True if the lease has the clients and no pending write gives them up."""
         held_lease, pending = self._lease.confirmed_and_pending()
-        return (
-            held_lease is not None and held_lease.item.clients and (pending is None or pending.item.clients)
-        )
+        if held_lease is None or not held_lease.item.clients:
+            return False
+        return pending is None or pending.item.clients
 
     def are_admitted(self) -> bool:
+        """True if the clients are ours and not stopped, so that the gate may open."""
         with self._lease.gate.lock:
             return self.are_ours() and self.stopped is None
 
@@ -45,7 +52,8 @@ class ClientTurns:
         """Close the gate until `resume`, under a new token. Raises GateFailed."""
         lease = self._lease
         with lease.gate.lock:
-            self.stopped = stop = Stop(epoch, lease.fresh_token(), until)
+            stop = Stop(epoch, lease.fresh_token(), until)
+            self.stopped = stop
             try:
                 lease.gate.withhold()
             except GateFailed:
@@ -69,6 +77,7 @@ class ClientTurns:
                     return False
                 if settled(lease, stop.epoch) is None or not self.are_ours():
                     return True  # the keeper is still resending a write
+
                 lease.prepare_renewal(lease.clock.now(), change=lambda item: turns.given(item, to))
             lease.send()
         return True

@@ -31,18 +31,21 @@ class Gatekeeper:
 
     `lock` also guards the lease state, so the gate cannot open after the lease is lost. It is held for kernel
     calls, which take milliseconds, and never for DynamoDB calls.
+
+    Threads: all that call the `LeaseKeeper`, and the loop for a standby's readers. Every method that changes
+    the gate takes `lock`. `resume` runs at the start, and the queries that take no lock may be outdated.
     """
 
     def __init__(self, gate: Gate, journal: Journal, last_resort: Callable[[], None]) -> None:
         self.lock = threading.RLock()
-        self.serving_epoch = 0  # as primary; 0: not
-        self.reading_epoch = 0  # as standby, for readers; 0: not
+        self.serving_epoch = 0  # the epoch in which this node serves as primary; 0: none
+        self.reading_epoch = 0  # the epoch in which it admits readers as a standby; 0: none
         self.admits: Callable[[], bool] = lambda: True  # whether a primary may have clients now (T1)
         self._withheld = False  # the kernel's gate was closed, and left so, for that reason
         self._gate = gate
         self._journal = journal
         self._last_resort = last_resort  # for a gate that can be neither closed nor restored
-        self._ends = 0.0
+        self._ends = 0.0  # the deadline last set; 0: closed; inf: the previous run's, which is unknown
         self._behind = False  # the kernel's table differs from what was last set
         self._cleared: tuple[GateRole, int] | None = None  # role and epoch for which old sockets are gone
 
@@ -51,9 +54,12 @@ class Gatekeeper:
         with self.lock:
             if self._cleared == (role, epoch):
                 return
-            self.serving_epoch = self.reading_epoch = 0
+
+            self.serving_epoch = 0
+            self.reading_epoch = 0
             self._gate.shut()  # first, so that destroyed sessions cannot reconnect
             self._ends = 0.0
+
             ended = self._gate.end_sessions()
             self._cleared = (role, epoch)
             if ended:
@@ -62,8 +68,13 @@ class Gatekeeper:
     def epoch_as_primary(self) -> int:
         """Return the epoch in which this node serves as primary or is cleared to do so, or 0."""
         cleared = self._cleared
-        about_to = cleared[1] if cleared is not None and cleared[0] is GateRole.PRIMARY else 0
-        return self.serving_epoch or about_to
+        if serving_epoch := self.serving_epoch:
+            return serving_epoch
+        if cleared is None:
+            return 0
+
+        role, epoch = cleared
+        return epoch if role is GateRole.PRIMARY else 0
 
     def resume(self, epoch: int, role: GateRole) -> None:
         """Keep the sessions of the previous run, which cleared the gate for the same epoch and role."""
@@ -79,6 +90,7 @@ class Gatekeeper:
         with self.lock:
             if self.serving_epoch == epoch:
                 return
+
             self.clear(epoch)
             self._open_as_primary(until)
             self.serving_epoch = epoch
@@ -88,8 +100,9 @@ class Gatekeeper:
         with self.lock:
             if self.serving_epoch:
                 return  # open as primary: the keeper's round drives it
-            if self.reading_epoch == epoch and self._ends == until and not self._behind:
+            if self.reading_epoch == epoch and self._has_deadline(until):
                 return
+
             self.clear(epoch, GateRole.STANDBY)
             self._open(until)
             self.reading_epoch = epoch
@@ -112,9 +125,11 @@ class Gatekeeper:
     def move_deadline(self, epoch: int, until: float) -> None:
         """Move the deadline to `until` if serving `epoch`. A failure is retried on the next call."""
         with self.lock:
-            is_current = self._ends == until and not self._behind and self._withheld != self.admits()
+            # `_withheld` must be the opposite of `admits()`, or the kernel's gate has yet to follow it (T1).
+            is_current = self._has_deadline(until) and self._withheld != self.admits()
             if self.serving_epoch != epoch or is_current:
                 return
+
             try:
                 self._open_as_primary(until)
                 self._journal.resolved("renewing the gate")
@@ -130,17 +145,23 @@ class Gatekeeper:
             if self.serving_epoch != epoch:
                 self.shut()
                 return
+
             self.move_deadline(epoch, until)
             if self._ends > until:
                 self.shut()
+
+    def _has_deadline(self, until: float) -> bool:
+        return self._ends == until and not self._behind
 
     def _open_as_primary(self, until: float) -> None:
         if self.admits():
             self._open(until)
             return
+
         if not self._withheld:
             self.withhold()
-        self._ends, self._behind = until, False
+        self._ends = until
+        self._behind = False
 
     def withhold(self) -> None:
         """Close the kernel's gate, while this node remains the serving primary. Raises GateFailed."""
@@ -162,10 +183,13 @@ class Gatekeeper:
         return self.serving_epoch != 0 and now >= self._ends
 
     def shut(self) -> None:
+        """Close the gate. It reopens only through `serve` or `open_for_readers`, which end all sessions."""
         with self.lock:
-            self.serving_epoch = self.reading_epoch = 0
+            self.serving_epoch = 0
+            self.reading_epoch = 0
             self._cleared = None
             self._ends = 0.0
+
             try:
                 self._gate.shut()
                 self._journal.resolved("closing the gate")
@@ -198,6 +222,7 @@ class Gatekeeper:
             self._behind = True
             if not self.serving_epoch:
                 self._cleared = None  # sessions that got in meanwhile must not survive into the next role
+
             try:
                 self._gate.restore()
                 self._journal.resolved("restoring the gate")

@@ -26,6 +26,12 @@ from failover_agent.ports import Clock
 
 
 class Promises:
+    """The promise that this node has given to the holder, if any.
+
+    Threads: the peer listener gives promises, the loop ends them, and any thread may ask for them.
+    `lock` guards changes of the promise. Claims and seals check and begin under it too.
+    """
+
     def __init__(self, me: str, clock: Clock, journal: Journal) -> None:
         self.lock = threading.RLock()  # held for milliseconds, over a check and its update
         self._me = me
@@ -41,8 +47,10 @@ class Promises:
             why = why_not_promise(request, replace(own_state(), fresh=fresh), self._given)
             if why:
                 return f"{self._me} refuses to promise: {why}"
+
             first = self._given is None or self._given.promise.epoch != request.epoch
             self._given = give(request, self._clock.now(), self._given)
+
         if first:
             self._journal.event(
                 "promised", to=request.holder.name, epoch=request.epoch, version=request.version
@@ -68,7 +76,8 @@ class Promises:
 
     def why_not_act(self, ttl_s: float, item: LeaseItem | None) -> str:
         """Return why this node may neither vote nor seal, or "" if it may."""
-        if (given := self.bound()) is not None:
+        given = self.bound()
+        if given is not None:
             left = given.until - self._clock.now()
             return f"{self._me} promised {given.promise.holder.name} not to claim for another {left:.1f} s"
         if is_fresh_start(self._began, self._clock.now(), ttl_s, item):

@@ -19,6 +19,8 @@ _CANNOT = (
 
 
 class StandbyReadAccess:
+    """Opens and closes a standby's gate. Only the loop's thread calls it, and it keeps no state in memory."""
+
     def __init__(self, gate: Gatekeeper, state_files: StateFiles, boot_id: str, journal: Journal) -> None:
         self._gate = gate
         self._state_files = state_files
@@ -32,12 +34,11 @@ class StandbyReadAccess:
         """
         if self._gate.epoch_as_primary():
             return
+
         saved = self._state_files.load(STATE_FILE)
-        if (
-            saved is not None
-            and saved.get("boot_id") == self._boot_id
-            and isinstance(saved.get("epoch"), int)
-        ):
+        if saved is None or saved.get("boot_id") != self._boot_id:
+            return
+        if isinstance(saved.get("epoch"), int):
             self._gate.resume(int(str(saved["epoch"])), GateRole.STANDBY)
 
     def extend(self, now: float) -> None:
@@ -61,6 +62,7 @@ class StandbyReadAccess:
         if not self._gate.can_end_sessions():
             self._journal.problem("admitting read-only clients", _CANNOT)
             return
+
         epoch = seen.lease.item.epoch
         try:
             if self._gate.reading_epoch != epoch:

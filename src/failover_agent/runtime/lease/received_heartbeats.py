@@ -11,6 +11,8 @@ MISSED = 3  # consecutive losses that are no longer put down to chance
 
 
 class ReceivedHeartbeats:
+    """Written by the heartbeat thread and read by the loop. No lock: each field is replaced as a whole."""
+
     def __init__(self, pulse_s: float) -> None:
         self._silence_s = MISSED * pulse_s
         self._at = -math.inf  # when the last heartbeat arrived

@@ -61,9 +61,13 @@ class RelayedStore:
         if not isinstance(outcome, Unknown):
             self._record_direct_write()
             return outcome
-        if not is_silence(outcome) or isinstance(only_if, Absent) or only_if.epoch != item.epoch:
+        if not is_silence(outcome):
             return outcome
-        return self._through_peers(item, only_if) or outcome
+        if isinstance(only_if, Absent) or only_if.epoch != item.epoch:
+            return outcome  # a claim is never relayed
+
+        relayed = self._through_peers(item, only_if)
+        return outcome if relayed is None else relayed
 
     def _through_peers(self, item: LeaseItem, only_if: Version) -> WriteOutcome | None:
         """Send the same write through all peers in parallel, as time is short. None: outcome unknown."""
@@ -74,12 +78,16 @@ class RelayedStore:
 
         names = _who(self._peers, lambda report: report.reads_store)
         self._workers.all([partial(ask, name) for name in names])
+
         outcomes = {name: answers[name] for name in names if name in answers}
         for name, outcome in outcomes.items():
             if not isinstance(outcome, Unknown):
                 self._record_relay(name, isinstance(outcome, Refused))
                 return outcome
-        return next((o for o in outcomes.values() if isinstance(o, Unknown) and not is_silence(o)), None)
+
+        # An error that DynamoDB itself gave shows that it is available, which rules out promises (P3).
+        errors = (o for o in outcomes.values() if isinstance(o, Unknown) and not is_silence(o))
+        return next(errors, None)
 
     def _record_relay(self, name: str, refused: bool) -> None:
         if self.through != name and not refused:
@@ -117,10 +125,14 @@ class RelayedRoutes:
 
     def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
         shown = self._own.read(vips)
-        if isinstance(shown, Unknown) and not is_throttled(shown) and self._held_lease() is not None:
-            for name in _who(self._peers, lambda report: report.reaches_ec2):
-                if (answer := self._read_through(name, vips)) is not None:
-                    return answer
+        is_unanswered = isinstance(shown, Unknown) and not is_throttled(shown)
+        if not is_unanswered or self._held_lease() is None:
+            return shown
+
+        for name in _who(self._peers, lambda report: report.reaches_ec2):
+            answer = self._read_through(name, vips)
+            if answer is not None:
+                return answer
         return shown
 
     def _read_through(self, name: str, vips: Collection[str]) -> dict[str, Mapping[str, str]] | None:
@@ -143,6 +155,7 @@ class RelayedRoutes:
         answer = self._own.point(table_id, vip, interface_id)
         if answer is None or is_throttled(answer):
             return answer
+
         for name in _who(self._peers, lambda report: report.reaches_ec2):
             held_lease = self._held_lease()  # checked before each call: a former holder must not ask (R1)
             if held_lease is None:
@@ -180,11 +193,13 @@ class Relay:
         """Check the lease and the time limit, then change the route once. Raises AgentError."""
         began = self._clock.now()
         self._check(change.vip)
+
         item = self._store.read()
         waited_s = self._clock.now() - began
         lease_item = item if isinstance(item, LeaseItem) else None
         if why := why_not_point(asker, change, waited_s, lease_item):
             raise PeerRefused(f"route not changed: {why}", hint="The lease holder will update the route.")
+
         return self._routes.point(change.table_id, change.vip, change.interface_id)
 
     def _check(self, vip: str) -> None:

@@ -14,12 +14,17 @@ def release(
 ) -> bool:
     """Close the gate and release the lease. False if DynamoDB did not confirm; the lease then expires."""
     lease.gate.shut()
+
     with lease.writing:
-        released = _forget_when_settled(lease) and _give(lease, offered_to, data_lost, change)
-        with lease.gate.lock:
-            lease.held_lease = lease.pending = None
+        released = False
+        is_forgotten = _forget_when_settled(lease)
+        if is_forgotten:
+            released = _give(lease, offered_to, data_lost, change)
+
+        lease.forget()
         if not released:
             lease.delete_state_file()
+
     lease.changed()
     return released
 
@@ -29,11 +34,11 @@ def resolve_write_and_check_barred(lease: LeaseState, successor: str) -> bool:
     with lease.writing:
         _settle(lease)
         held_lease = lease.valid()
-        return (
-            held_lease is not None
-            and bool(held_lease.item.may_claim)
-            and successor not in held_lease.item.may_claim
-        )
+        if held_lease is None:
+            return False
+
+        may_claim = held_lease.item.may_claim  # empty: any node
+        return bool(may_claim) and successor not in may_claim
 
 
 def _forget_when_settled(lease: LeaseState) -> bool:
@@ -46,6 +51,7 @@ def _forget_when_settled(lease: LeaseState) -> bool:
 
 
 def _settle(lease: LeaseState) -> None:
+    """Resend the pending write until its result is known or the lease has run out."""
     while lease.valid() is not None and lease.pending is not None:
         lease.send()
         if lease.pending is not None:
@@ -53,14 +59,18 @@ def _settle(lease: LeaseState) -> None:
 
 
 def _give(lease: LeaseState, offered_to: str, data_lost: bool, change: Change | None) -> bool:
+    """Write the release until its result is known or the lease has run out. True if it was accepted."""
     held_lease = lease.valid()
     if held_lease is None:
         return False
+
     item = writes.release(
         held_lease.item, offered_to, lease.fresh_token(), lease.server_state, data_lost=data_lost
     )
     item = item.but(ttl_s=min(item.ttl_s, lease.timings.ttl_s))  # an offer is not extended (L8)
-    item = change(item) if change else item
+    if change is not None:
+        item = change(item)
+
     condition = Version(held_lease.epoch, held_lease.item.token)
     while lease.valid() is not None:
         outcome = lease.store.write(item, only_if=condition)

@@ -19,16 +19,19 @@ def extend(lease: LeaseState) -> bool:
         held_lease = lease.valid()
         if held_lease is None or lease.gate.serving_epoch != held_lease.epoch:
             return _is_extended(lease)  # by the previous run: a renewal would close its gate
+
         lease.restarts = True
         renewed = False
         # In a DynamoDB outage, further attempts would only use up the time that promises have bought.
-        for _attempt in range(1 if lease.extended_by else ATTEMPTS):
+        attempts = 1 if lease.extended_by else ATTEMPTS
+        for _attempt in range(attempts):
             if lease.pending is None:
                 if renewed:
                     break
                 lease.prepare_renewal(lease.clock.now())
                 renewed = True
             lease.send()
+
     open_for_s = round(lease.unchallenged_until() - lease.clock.now(), 3)
     lease.journal.event("leaving", epoch=held_lease.epoch, open_for_s=open_for_s)
     return True
@@ -42,7 +45,11 @@ def is_under_way(lease: LeaseState) -> bool:
     held_lease = lease.held_lease
     if held_lease is None or not _is_extended(lease):
         return False
-    return lease.gate.serving_epoch != held_lease.epoch or isinstance(lease.store.read(), Unknown)
+
+    drives_gate = lease.gate.serving_epoch == held_lease.epoch
+    if not drives_gate:
+        return True
+    return isinstance(lease.store.read(), Unknown)
 
 
 def _is_extended(lease: LeaseState) -> bool:

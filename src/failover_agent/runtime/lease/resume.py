@@ -20,12 +20,14 @@ def adopt(lease: LeaseState) -> bool:
     left = lease.state_file.load()
     if left is None:
         return False
+
     held_lease, pending = left
     with lease.writing:
         if lease.clock.now() < held_lease.valid_until:
             _resume(lease, held_lease, pending)
         else:
             _resume_by_renewal(lease, held_lease, pending)
+
     if lease.held_lease is not None:
         lease.journal.event("lease-adopted", epoch=lease.held_lease.epoch)
         if lease.held_lease.was_primary:
@@ -35,7 +37,8 @@ def adopt(lease: LeaseState) -> bool:
 
 def _resume(lease: LeaseState, held_lease: HeldLease, pending: Pending | None) -> None:
     with lease.gate.lock:
-        lease.held_lease, lease.pending = held_lease, pending
+        lease.held_lease = held_lease
+        lease.pending = pending
         # Only a lower ttl shortens the lease (L3): promises may have extended it past an old write (P1).
         if pending is not None and pending.item.ttl_s < held_lease.item.ttl_s:
             lease.shorten(lease.ends(pending))
@@ -44,13 +47,21 @@ def _resume(lease: LeaseState, held_lease: HeldLease, pending: Pending | None) -
 def _resume_by_renewal(lease: LeaseState, held_lease: HeldLease, pending: Pending | None) -> None:
     """Try one conditional renewal of an expired lease. If its token is unchanged, no node has claimed."""
     current = lease.store.read()
-    tokens = {held_lease.item.token, pending.item.token if pending else held_lease.item.token}
-    if not isinstance(current, LeaseItem) or current.epoch != held_lease.epoch or current.token not in tokens:
+    if not isinstance(current, LeaseItem):
         return
+
+    own_tokens = {held_lease.item.token}
+    if pending is not None:
+        own_tokens.add(pending.item.token)
+    is_unclaimed = current.epoch == held_lease.epoch and current.token in own_tokens
+    if not is_unclaimed:
+        return
+
     lease.gate.shut()  # it may have followed the pending write, whose ttl this renewal can lower (L3, L8)
     item = lease.renewal_of(current, Server(ServerState.ABSENT))
     lease.pending = Pending(item, Version(current.epoch, current.token), lease.clock.now())
     lease.send()
+
     if lease.held_lease is None:
         lease.pending = None  # one attempt: if it is applied after all, it simply expires
     else:

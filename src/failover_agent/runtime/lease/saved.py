@@ -64,11 +64,16 @@ class SavedLease:
     def load(self) -> tuple[HeldLease, Pending | None] | None:
         """Return the lease saved by a previous run in the same boot and instance (L2), or None."""
         saved = self._state_files.load(STATE_FILE)
-        if saved is None or not isinstance(item := saved.get("item"), dict):
+        if saved is None:
             return None
+        item = saved.get("item")
+        if not isinstance(item, dict):
+            return None
+
         ours = (self._id.boot_id, self._id.cluster, self._id.holder.name, self._id.holder.instance_id)
         if ours != tuple(saved.get(key) for key in ("boot_id", "cluster", "name", "instance_id")):
             return None
+
         try:
             held_lease = HeldLease(
                 decode_item(item),
@@ -77,7 +82,8 @@ class SavedLease:
                 float(str(saved.get("beat_sent", 0.0))),
                 _promised(saved.get("promised")),
             )
-            if not isinstance(sent := saved["pending"], dict):
+            sent = saved["pending"]
+            if not isinstance(sent, dict):
                 return held_lease, None
             version = Version(held_lease.epoch, held_lease.item.token)
             return held_lease, Pending(decode_item(sent), version, float(str(saved["first_sent"])))

@@ -23,6 +23,7 @@ from failover_agent.core.lease.heartbeats import HeartbeatAnswer, with_suspicion
 from failover_agent.core.lease.promises import is_no_answer, is_silence
 from failover_agent.core.lease.suspicion import valid_until
 from failover_agent.core.model import (
+    Absent,
     LeaseItem,
     Mode,
     NodeReport,
@@ -60,7 +61,19 @@ class SyncSetChange:
 
 
 class LeaseState:
-    """Lease state, private to the keeper and its helper modules."""
+    """The held lease and the pending write, private to this package.
+
+    Threads: all that call the `LeaseKeeper`, and those of `Failsafe`.
+
+    Locks:
+    - `writing` is held by the caller of `prepare_claim`, `prepare_renewal` and `send`. It also guards
+      `claims`, `restarts`, `next_renewal` and `retry_at`.
+    - `gate.lock` guards changes of `held_lease`, `pending` and `answered`, so that the gate follows them in
+      the same step. `drop` takes only this lock, so a writer must expect the lease to vanish at any time.
+      A claim, which has no gate yet, and `resume.py`, which runs at the start, set them under `writing`.
+    - `server_state`, `successors`, `fenced` and `heartbeats_answered` only feed the next renewal, and have
+      no lock.
+    """
 
     def __init__(
         self,
@@ -83,16 +96,18 @@ class LeaseState:
         self.state_file = state_file
         self.fresh_token = fresh_token
         self.journal = journal
-        self.changed = changed
+        self.changed = changed  # called when the lease is won or lost
+
         self.writing = threading.RLock()
         self.held_lease: HeldLease | None = None  # as last confirmed, valid or not
-        self.pending: Pending | None = None
+        self.pending: Pending | None = None  # the write whose result is not known yet
         self.claims = False  # the pending write is a claim
         self.restarts = False  # the agent is about to restart, so renewals are extended (L8)
         self.next_renewal = 0.0
-        self.retry_at = 0.0
+        self.retry_at = 0.0  # when the pending write is sent again
+
         self.server_state = Server(ServerState.ABSENT)  # as last observed
-        self.successors: frozenset[str] = frozenset()  # that could claim early, as last observed (F7)
+        self.successors: frozenset[str] = frozenset()  # the standbys that could claim early (F7)
         self.renewals = Renewals()
         self.answered: dict[str, HeartbeatAck] = {}  # each member's latest acknowledgement
         self.heartbeats_answered: dict[str, float] = {}  # send time of each member's last answered one
@@ -100,7 +115,9 @@ class LeaseState:
         self.fenced: set[tuple[int, str]] = set()  # (epoch, instance) pairs to drop from the item
         self.renewed_until = 0.0  # `held_lease.valid_until` without the extension by promises
         self.extended_by: tuple[str, ...] = ()  # members whose promises keep the gate open
-        self.permission: Callable[[LeaseItem], float] = lambda _: -math.inf  # of a pair's writer, until (X1)
+        # returns until when the writer of a pair may write (X1)
+        self.permission: Callable[[LeaseItem], float] = lambda _: -math.inf
+
         self._unavailable = ""  # token of a write for which DynamoDB was unavailable
         self._unanswered = ""  # token of a write that got no response at all
         self._refused = ""  # token of a write refused because of an item that cannot be decoded
@@ -108,18 +125,31 @@ class LeaseState:
     def valid(self) -> HeldLease | None:
         """The lease while it is valid, else None."""
         held_lease = self.held_lease
-        return held_lease if held_lease is not None and self.clock.now() < held_lease.valid_until else None
+        if held_lease is None:
+            return None
+        return held_lease if self.clock.now() < held_lease.valid_until else None
+
+    def is_held_or_claimed(self) -> bool:
+        """True if there is a lease, valid or not, or a pending write."""
+        return self.held_lease is not None or self.pending is not None
 
     def confirmed_and_pending(self) -> tuple[HeldLease | None, Pending | None]:
         """Return the lease and the pending write atomically: a successful write changes both."""
         with self.gate.lock:
             return self.held_lease, self.pending
 
+    def possible_items(self) -> list[LeaseItem]:
+        """Return the items that DynamoDB may have from this node: the confirmed one, then the pending one."""
+        return [state.item for state in self.confirmed_and_pending() if state is not None]
+
     def deadline(self) -> float:
+        """Return the end of the lease, or of the one being claimed; now, if there is neither."""
         held_lease, pending = self.confirmed_and_pending()
         if held_lease is not None:
             return held_lease.valid_until
-        return self.ends(pending) if pending is not None else self.clock.now()
+        if pending is not None:
+            return self.ends(pending)
+        return self.clock.now()
 
     def ends(self, pending: Pending) -> float:
         """Return when the lease ends if `pending` succeeds. The margin covers only its own ttl's drift."""
@@ -127,27 +157,36 @@ class LeaseState:
         return valid_until(pending.first_sent, pending.item.ttl_s, self.timings.margin_s + drift_s)
 
     def unchallenged_until(self) -> float:
-        """Return until when no node can have claimed, under the current item or the pending one (F6)."""
+        """Return the gate's deadline: until when no node can have claimed, under either item (F6, X1)."""
         held_lease, pending = self.confirmed_and_pending()
         if held_lease is None:
             return self.clock.now()
+
         # A claim names the token that it missed, so each item counts from its own sending (F5).
-        items = [
-            (held_lease.item, held_lease.beat_sent),
-            *([(pending.item, pending.first_sent)] if pending else []),
-        ]
+        items = [(held_lease.item, held_lease.beat_sent)]
+        if pending is not None:
+            items.append((pending.item, pending.first_sent))
         unchallenged = min(
             unchallenged_until(
                 item, held_lease.valid_until, sent, self.answered, self.timings, dict(held_lease.promised)
             )
             for item, sent in items
         )
-        return min(self.permitted_until(held_lease.item), self.permitted_until(items[-1][0]), unchallenged)
+
+        newest_item, _ = items[-1]
+        return min(self.permitted_until(held_lease.item), self.permitted_until(newest_item), unchallenged)
 
     def permitted_until(self, item: LeaseItem) -> float:
         """Return the end of the write permission (X1). Without one it is 0: deadlines become integers."""
-        needs_one = item.pairing and item.pairing.state == "writer"
-        return max(0.0, self.permission(item)) if needs_one else math.inf
+        needs_permission = item.pairing is not None and item.pairing.state == "writer"
+        if not needs_permission:
+            return math.inf
+        return max(0.0, self.permission(item))
+
+    def record_heartbeat_answer(self, name: str, sent_at: float) -> None:
+        """Record that member `name` answered the heartbeat sent at `sent_at`, unless it has a later one."""
+        before = self.heartbeats_answered.get(name, sent_at)
+        self.heartbeats_answered[name] = max(sent_at, before)
 
     def record_ack(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
         """Record that a member acknowledged this node's message, sent at `sent_at`, as holder (F6).
@@ -177,11 +216,15 @@ class LeaseState:
         """Extend a lease that is still valid, because all possible claimants have promised (P1, P3)."""
         with self.gate.lock:
             held_lease = self.valid()
-            if held_lease is None or held_lease.epoch != epoch or not self.store_is_unavailable():
+            if held_lease is None or held_lease.epoch != epoch:
                 return False
+            if not self.store_is_unavailable():
+                return False
+
             if until > held_lease.valid_until:
                 self.held_lease = replace(held_lease, valid_until=until)
                 self.update_gate_deadline()
+
         if self.extended_by != by:
             self.extended_by = by
             self.journal.event("carried", epoch=epoch, by=",".join(by))
@@ -189,6 +232,7 @@ class LeaseState:
         return True
 
     def renewal_of(self, old: LeaseItem, server: Server) -> LeaseItem:
+        """Return the plain renewal of `old`, with a new token and without the nodes fenced since."""
         item = writes.renewal(
             old,
             self.id.holder,
@@ -199,8 +243,13 @@ class LeaseState:
             self.id.claimants,
             suspect_after_s=self.timings.suspect_after_s,
         )
-        still = tuple(h for h in item.unfenced if (item.epoch, h.instance_id) not in self.fenced)
-        return item.but(unfenced=still)
+        unfenced = tuple(h for h in item.unfenced if (item.epoch, h.instance_id) not in self.fenced)
+        return item.but(unfenced=unfenced)
+
+    def prepare_claim(self, item: LeaseItem, only_if: Absent | Version) -> None:
+        """Make a claim the pending write. The caller holds `writing` and the promises' lock (P1)."""
+        self.claims = True
+        self.pending = Pending(item, only_if, first_sent=self.clock.now())
 
     def prepare_renewal(
         self,
@@ -208,11 +257,34 @@ class LeaseState:
         promise: SyncSetChange | None = None,
         change: Change | None = None,
     ) -> None:
-        """Make the next renewal pending. `change` applies further modifications to the item."""
+        """Make the next renewal pending. `change` applies further modifications to the item.
+
+        Whatever in it lets others claim sooner binds this node now, before DynamoDB can show it (L3, F6).
+        """
         held_lease = self.held_lease
         if held_lease is None:
             return  # dropped since the caller checked: `send` then has nothing to send
+
         old = held_lease.item
+        item = self._next_item(old, now, promise, change)
+        pending = Pending(item, Version(old.epoch, old.token), now)
+
+        with self.gate.lock:
+            if self.held_lease is None:
+                return
+            self.shorten(self.ends(pending))
+            self.pending = pending
+
+            adds_early_claimants = not {*item.early_claimants} <= {*old.early_claimants}
+            more_may_claim = promise is not None or adds_early_claimants
+            is_suspected_sooner = item.suspect_after_s < old.suspect_after_s
+            if more_may_claim or is_suspected_sooner:
+                self._bound_gate(held_lease.epoch)
+
+    def _next_item(
+        self, old: LeaseItem, now: float, promise: SyncSetChange | None, change: Change | None
+    ) -> LeaseItem:
+        """Return the item that the next renewal writes."""
         item = self.renewal_of(old, self.server_state)
         if promise is not None:
             item = item.but(
@@ -225,27 +297,21 @@ class LeaseState:
             item = change(item)
         if item.is_upgrading:
             item = item.but(schema_version=writes.UPGRADE_SCHEMA_VERSION)
-        acks = (
-            name for name, ack in self.answered.copy().items() if now - ack.sent_at <= self.timings.beat_s
-        )
-        item = with_suspicion(item, self.timings, self.heartbeats_answered, now, self.successors & {*acks})
-        if self.restarts:
+
+        acks = self.answered.copy()  # other threads add to it
+        answering = {name for name, ack in acks.items() if now - ack.sent_at <= self.timings.beat_s}
+        item = with_suspicion(item, self.timings, self.heartbeats_answered, now, self.successors & answering)
+
+        if self.restarts:  # L8
             ttl_s = max(item.ttl_s, RESTART_TTL_S)
             item = item.but(ttl_s=ttl_s, suspect_after_s=ttl_s, early_claimants=())
-        pending = Pending(item, Version(old.epoch, old.token), now)
-        with self.gate.lock:
-            if self.held_lease is None:
-                return
-            self.shorten(self.ends(pending))
-            self.pending = pending
-            more_may_claim = promise is not None or not {*item.early_claimants} <= {*old.early_claimants}
-            if more_may_claim or item.suspect_after_s < old.suspect_after_s:
-                self._bound_gate(held_lease.epoch)
+        return item
 
     def _bound_gate(self, epoch: int) -> None:
         """Shorten the gate's deadline if the pending write would let others claim sooner (F6)."""
         with self.gate.lock:
-            if self.gate.may_be_open_at(limit := self.unchallenged_until()):
+            limit = self.unchallenged_until()
+            if self.gate.may_be_open_at(limit):
                 self.gate.shorten(epoch, limit)
 
     def shorten(self, limit: float) -> None:
@@ -257,15 +323,17 @@ class LeaseState:
                 self.gate.shorten(self.held_lease.epoch, min(limit, self.unchallenged_until()))
 
     def send(self) -> None:
-        """Send the pending write once."""
+        """Send the pending write once. Accepted: renew. Unknown: keep it pending. Refused: drop the lease."""
         pending = self.pending
         if pending is None:
             return  # dropped by another thread, which does not wait for a write
+
         if not self._save(pending):  # first: the next run must know every token that may be applied
             self.retry_at = self.clock.now() + RETRY_S
             return
         if self.clock.now() >= self.deadline():
             return  # saving took too long: the write would grant nothing and only delay others (N7)
+
         outcome = self.store.write(pending.item, only_if=pending.only_if)
         if has_landed(outcome, pending.item):
             self._record_accepted_write(pending)
@@ -282,31 +350,40 @@ class LeaseState:
             self.drop(f"write refused; DynamoDB shows {_show(outcome.current)}")
 
     def _record_accepted_write(self, pending: Pending) -> None:
+        """Make the accepted item the held lease, and move the gate's deadline in the same step."""
         self.journal.resolved("the lease's renewal")
+
         with self.gate.lock:
             if self.pending is not pending:
                 return  # dropped while the reply was in flight: a dropped lease stays dropped (N7)
-            old, self.pending = self.held_lease, None
+            old = self.held_lease
+            self.pending = None
+
             renewed_until = self.ends(pending)
-            # Keep the time gained by promises: a late write may grant none of its own.
-            until = max(renewed_until, old.valid_until) if old is not None else renewed_until
+            until = renewed_until
+            if old is not None:  # keep the time gained by promises: a late write may grant none of its own
+                until = max(renewed_until, old.valid_until)
             now = self.clock.now()
             if now >= until:
                 self.drop("the response arrived after the lease had expired")
                 return
-            same = old if old is not None and old.epoch == pending.item.epoch else None
-            kept, promised = (same.was_primary, same.promised) if same is not None else (False, ())
-            self.held_lease = HeldLease(pending.item, until, kept, pending.first_sent, promised)
+
+            self.held_lease = _lease_after(pending, until, old)
             if self.restarts and not self._save(None):  # the next run must know the gate's deadline (L8)
-                self.held_lease, self.pending, self.retry_at = old, pending, now + RETRY_S
+                self.held_lease = old
+                self.pending = pending
+                self.retry_at = now + RETRY_S
                 return
+
             if old is not None:
                 self._measure(old)
             self.renewed_until = renewed_until if now < renewed_until else until  # count a miss only once
             self.update_gate_deadline()
+
         self.renewed()
         self._end_extension()
         self.next_renewal = pending.first_sent + self.timings.beat_s
+
         if old is None:
             if self.claims:
                 self.journal.phase("claimed", pending.item.epoch)
@@ -326,13 +403,16 @@ class LeaseState:
         """
         if old.item.ttl_s != self.timings.ttl_s:
             return
-        right_s = old.item.ttl_s - self.timings.margin_s
-        used = near_miss.share_used(self.clock.now(), self.renewed_until or old.valid_until, right_s)
+
+        granted_s = old.item.ttl_s - self.timings.margin_s
+        used = near_miss.share_used(self.clock.now(), self.renewed_until or old.valid_until, granted_s)
         self.renewals = near_miss.add(self.renewals, used)
 
     def update_gate_deadline(self) -> None:
+        """Move a serving node's deadline to `unchallenged_until`, which reopens a gate that has timed out."""
         with self.gate.lock:
-            held_lease, until = self.valid(), self.unchallenged_until()
+            held_lease = self.valid()
+            until = self.unchallenged_until()
             if held_lease is not None and self.clock.now() < until:  # else the kernel has already closed it
                 self.gate.move_deadline(held_lease.epoch, until)
 
@@ -347,13 +427,26 @@ class LeaseState:
         with self.gate.lock:  # so that nothing reopens it between the two steps
             held = self.held_lease
             self.gate.shut()
-            self.held_lease = self.pending = None
+            self.forget()
             self.extended_by = ()
+
         self.journal.resolved(REACHING_STORE)
         self.delete_state_file()
         if held is not None:
             self.journal.event("lease-lost", epoch=held.epoch, why=why)
         self.changed()
+
+    def forget(self) -> None:
+        """Forget the lease and the pending write. The caller has closed the gate."""
+        with self.gate.lock:
+            self.held_lease = None
+            self.pending = None
+
+    def save_primary_role(self) -> None:
+        """Mark the lease as a primary's, and save it. The caller holds both locks. Raises AgentError."""
+        assert self.held_lease is not None
+        self.held_lease = replace(self.held_lease, was_primary=True)
+        self.state_file.save(self.held_lease, self.pending)
 
     def save(self) -> None:
         """Save the current lease. The copy saved before each write has only the previous deadline.
@@ -388,6 +481,13 @@ def has_landed(outcome: WriteOutcome, item: LeaseItem) -> bool:
         current = outcome.current
         return current is not None and (current.epoch, current.token) == (item.epoch, item.token)
     return isinstance(outcome, WriteAccepted)
+
+
+def _lease_after(accepted: Pending, until: float, old: HeldLease | None) -> HeldLease:
+    """Return the lease after an accepted write. The role and the promises last only within an epoch."""
+    if old is not None and old.epoch == accepted.item.epoch:
+        return HeldLease(accepted.item, until, old.was_primary, accepted.first_sent, old.promised)
+    return HeldLease(accepted.item, until, False, accepted.first_sent, ())
 
 
 def _extension_problem(by: tuple[str, ...]) -> CarriedByPromises:
