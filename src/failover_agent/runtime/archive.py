@@ -28,9 +28,12 @@ def may_archive(context: AgentContext, name: str) -> dict[str, object]:
 def may_restore(context: AgentContext, name: str, segment_bytes: int) -> dict[str, object]:
     if context.regions and name.endswith(".history"):  # an archive may have a stand-in for the partner's (X4)
         return _answer("in a pair, timeline histories are only streamed")
+
     line = _line(context)
     why = why_not_restore(line, name, segment_bytes)
-    return _answer(why or _why_stream(context, line, name, segment_bytes))
+    if not why:
+        why = _why_stream(context, line, name, segment_bytes)
+    return _answer(why)
 
 
 def _why_stream(context: AgentContext, line: TimelineHistory | None, name: str, segment_bytes: int) -> str:
@@ -43,8 +46,9 @@ def _why_stream(context: AgentContext, line: TimelineHistory | None, name: str, 
     kept = (report.kept.oldest_wal for report in _holders(context, math.inf))
     if not is_streamed(line, max(kept, default=0), name, segment_bytes):
         return ""
-    always = context.settings.replay_delay_min and is_of_today(line, name)
-    if always or context.stream_first.lasts(context.ports.clock.now()):
+
+    always_streams = context.settings.replay_delay_min and is_of_today(line, name)
+    if always_streams or context.stream_first.lasts(context.ports.clock.now()):
         return "the segment can be streamed from the primary"
     return ""
 
@@ -59,16 +63,17 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     `term`: of a cluster in a pair, else 0; the archive has a gap between two of its terms.
     `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
-    held_lease, item, restoring = (
-        context.keeper.uncontested_lease(),
-        context.keeper.latest(),
-        context.restores.request,
-    )
+    held_lease = context.keeper.uncontested_lease()
+    item = context.keeper.latest()
+    restoring = context.restores.request
+
     why = why_not_back_up(held_lease)
     if restoring is not None and not restoring.is_over:
         why = "an in-place restore is in progress"
+
     went_back_at = restoring.ended_at if restoring else 0.0
-    epoch, serves = held_lease.epoch if held_lease else 0, bool(context.keeper.serving_epoch())
+    epoch = held_lease.epoch if held_lease else 0
+    serves = bool(context.keeper.serving_epoch())
     return _answer(why) | {
         "epoch": epoch,
         "serves": serves,
@@ -90,9 +95,8 @@ def _answer(why: str) -> dict[str, object]:
 
 def _line(context: AgentContext) -> TimelineHistory | None:
     """Return the holder's recently reported timeline history; None unless there is exactly one holder."""
-    serving = [
-        r.server for r in _holders(context, context.settings.timings.suspect_after_s) if _is_followed(r)
-    ]
+    holders = _holders(context, context.settings.timings.suspect_after_s)
+    serving = [report.server for report in holders if _is_followed(report)]
     lines = [line_of(s) for s in serving if isinstance(s, Server)]
     is_standby = context.keeper.held_lease() is None or context.keeper.leading_epoch()
     return lines[0] if len(lines) == 1 and is_standby else None
@@ -100,15 +104,19 @@ def _line(context: AgentContext) -> TimelineHistory | None:
 
 def _is_followed(report: NodeReport) -> bool:
     server = report.server
-    return isinstance(server, Server) and (
-        server.state is ServerState.PRIMARY or (report.leads and server.streaming)
-    )
+    if not isinstance(server, Server):
+        return False
+
+    is_streaming_leader = report.leads and server.streaming
+    return server.state is ServerState.PRIMARY or is_streaming_leader
 
 
 def _holders(context: AgentContext, limit_s: float) -> list[NodeReport]:
     """Return the reports of the nodes that hold the lease; for a standby leader, the partner's."""
     if context.regions and context.keeper.leading_epoch():
         view = context.regions.view()
-        return [view.holder] if view.holder and view.pairing and view.pairing.state == "writer" else []
+        partner_writes = view.pairing is not None and view.pairing.state == "writer"
+        return [view.holder] if view.holder and partner_writes else []
+
     now = context.ports.clock.now()
     return [h.report for h in context.peer_reports() if h.report.holds_lease and now - h.at <= limit_s]

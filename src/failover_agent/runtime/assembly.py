@@ -50,7 +50,10 @@ def _claimants(settings: Settings) -> tuple[str, ...]:
 def build_context(
     ports: Ports, settings: Settings, fresh_token: Callable[[], str], workers: Workers, journal: Journal
 ) -> AgentContext:
-    waker, routes_waker = threading.Event(), threading.Event()
+    """Build the components, each after those that it calls."""
+    waker = threading.Event()
+    routes_waker = threading.Event()
+
     relay = Relay(ports.store, ports.routes, frozenset(e.vip for e in settings.endpoints), ports.clock)
     if settings.relay:  # the relay keeps this node's direct ports, so a call is never relayed twice
         ports = replace(ports, store=RelayedStore(ports.store, ports.peers, workers, journal))
@@ -58,6 +61,7 @@ def build_context(
     if settings.relay:
         routes = RelayedRoutes(ports.routes, ports.peers, ports.clock, keeper.held_lease, journal)
         ports = replace(ports, routes=routes)
+
     me = settings.me.name
     promotions = Promotions(me, ports.store, ports.state_files, ports.postgres, ports.clock, journal)
     incarnation = Incarnation(ports.state_files, fresh_token)
@@ -70,6 +74,7 @@ def build_context(
         ports, settings, keeper, promotions, workers, journal, pacemaker=pacemaker, wake=waker.set
     )
     generations = _generations(ports, settings, keeper, workers, journal, wake=waker.set)
+
     return AgentContext(
         ports=ports,
         settings=settings,
@@ -115,7 +120,8 @@ def _generations(
     *,
     wake: Callable[[], None],
 ) -> Generations:
-    other, clock = ports.other_generation, ports.clock
+    other = ports.other_generation
+    clock = ports.clock
     return Generations(
         settings.generation, other, keeper=keeper, clock=clock, workers=workers, journal=journal, wake=wake
     )

@@ -17,7 +17,8 @@ from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.ports import Clients
 
-LISTING, TICKLING = "listing client connections", "resetting connections to a failed node"
+LISTING = "listing client connections"
+TICKLING = "resetting connections to a failed node"
 COPYING = "telling the other nodes of new connections"
 
 
@@ -42,6 +43,13 @@ class _Series:
 
 
 class ConnectionReset:
+    """Remembers the other nodes' client connections, and resets them once their node has failed.
+
+    Threads: the loop calls `update`, the endpoint router `mark_failed`, and the peer listener `reported`.
+    The primary's router calls the rest, and alone uses `_series`. There is no lock: the others hand over
+    through single assignments and the queue `_failed`.
+    """
+
     def __init__(
         self,
         clients: Clients,
@@ -51,7 +59,9 @@ class ConnectionReset:
         journal: Journal,
         wake_peer: Callable[[str], None],
     ) -> None:
-        self._clients, self._journal, self._wake_peer = clients, journal, wake_peer
+        self._clients = clients
+        self._journal = journal
+        self._wake_peer = wake_peer
         self._addresses = {member.name: member.address for member in others}
         self._vips = frozenset(e.vip for e in endpoints)
         self._writers = frozenset(e.vip for e in endpoints if e.leads_to == "primary")
@@ -94,14 +104,19 @@ class ConnectionReset:
         if not epoch:
             self._series.clear()
             return
+
         if is_routed and self._primary is not None:
-            (node, lines), self._primary = self._primary, None
+            node, lines = self._primary
+            self._primary = None
             self._begin(node, lines, self._writers, epoch, now)
+
         while self._failed:
             node, vips = self._failed.popleft()
-            if self._begin(node, self._reported.get(node, ()), vips, epoch, now):
+            had_connections = self._begin(node, self._reported.get(node, ()), vips, epoch, now)
+            if had_connections:
                 for name in self._addresses.keys() - {node}:  # they still pass packets on to it
                     self._wake_peer(name)
+
         for series in self._series:
             if series.due[0] <= now:
                 series.due = [moment for moment in series.due if moment > now]
@@ -112,6 +127,7 @@ class ConnectionReset:
         """Send the first tickle ACKs for one node's connections. False if it had none."""
         found = set(connection_reset.understood(lines, vips))
         self._start(found, now)  # first: listing the others takes a moment
+
         try:
             newest = {one for one in self._clients.opened_at(self._addresses[node]) if one.vip in vips}
         except AgentError as error:
@@ -119,6 +135,7 @@ class ConnectionReset:
         else:
             self._start(newest - found, now)
             found |= newest
+
         if found:
             self._journal.event("clients-tickled", count=len(found), epoch=epoch, of=node)
         return bool(found)

@@ -81,6 +81,8 @@ HALF_REWOUND = "rewinding"  # state file that exists in state_dir while a rewind
 
 @dataclass(frozen=True, slots=True)
 class Ports:
+    """The agent's interfaces to the outside: real adapters in production, simulated ones in tests."""
+
     clock: Clock
     store: LeaseStore
     gate: Gate
@@ -112,6 +114,8 @@ class Ports:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
+    """The configuration of one agent. It does not change while the agent runs."""
+
     cluster: str
     me: Member
     others: tuple[Member, ...]  # the other members, without the replicas (S11)
@@ -153,7 +157,10 @@ class Settings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentContext:
-    """The ports, settings and components of one agent."""
+    """The ports, settings and components of one agent.
+
+    All threads share it. It is frozen and has no lock: each component says how its own state is guarded.
+    """
 
     ports: Ports
     settings: Settings
@@ -162,7 +169,7 @@ class AgentContext:
     keeper: LeaseKeeper
     jobs: Jobs
     waker: threading.Event  # set it to start the loop's next round at once
-    routes_waker: threading.Event
+    routes_waker: threading.Event  # the same for the router of the primary's endpoints
     readers: StandbyReadAccess
     drain: DrainState
     promotions: Promotions
@@ -201,14 +208,18 @@ class AgentContext:
         self.waker.set()
 
     def observe(self) -> Server | Unknown:
+        """Return the state of the local PostgreSQL."""
         server = self.ports.postgres.observe()
-        return self.regions.verified(server) if self.regions else server
+        if self.regions:
+            return self.regions.verified(server)
+        return server
 
     def bind_vips(self) -> None:
         """Bind the primary's virtual IPs. On failure clients can still use the node's own address."""
         if not self.keeper.clients.are_admitted():
             self._unbind(self.settings.vips())  # T1
             return
+
         try:
             for vip in sorted(self.settings.vips() - self.ports.addresses.bound()):
                 self.ports.addresses.bind(vip)
@@ -241,13 +252,18 @@ class AgentContext:
     def port_to(self, name: str) -> Peers:
         """Return the port that reaches node `name`, which may be a replica."""
         replicas = self.ports.replicas
-        return replicas if replicas and name in replicas.reports() else self.ports.peers
+        if replicas and name in replicas.reports():
+            return replicas
+        return self.ports.peers
 
     def renewed_through(self) -> str:
         """Return the peer that relays this node's lease renewals, or "" if none is needed (P4)."""
         store = self.ports.store
-        return store.through if isinstance(store, RelayedStore) and self.keeper.held_lease() else ""
+        if isinstance(store, RelayedStore) and self.keeper.held_lease():
+            return store.through
+        return ""
 
     def ask(self, name: str) -> PeerReport | None:
+        """Fetch a fresh report from member `name`. None if it does not answer."""
         answer = self.ports.peers.ask(name)
         return None if isinstance(answer, Unknown) else answer

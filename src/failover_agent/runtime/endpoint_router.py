@@ -41,40 +41,56 @@ FORWARDING = "forwarding the packets of other nodes' sessions"
 
 
 class EndpointRouter:
+    """Routes the reader and pooler endpoints as the holder, and binds their addresses on every node.
+
+    It owns what is known of the peers' fitness, and the plans made from it. `Routes` owns the tables.
+
+    Threads: its own thread calls `round` and `pause_s`, and `begin` runs before that starts. It has no lock.
+    Reports read `plans`, `here`, `pooler` and `forwards`, which are replaced as a whole. The peer listener
+    calls `expect_news`, and a worker stores the zones. The workers that change routes only read.
+    """
+
     def __init__(self, context: AgentContext, routes: Routes, seen: Callable[[], Snapshot | None]) -> None:
         """`seen` returns the snapshot of this node's last decision."""
         settings = context.settings
-        self._context, self._seen, self._routes = context, seen, routes
+        self._context = context
+        self._seen = seen
+        self._routes = routes
         endpoints = () if settings.me.replica else settings.endpoints  # S11
         self.endpoints = tuple(x for x in endpoints if x.leads_to != "primary")
+
         self.plans: tuple[EndpointRoutes, ...] = ()  # while this node holds the lease
         self.here: tuple[str, ...] | None = None  # their addresses bound on this node; None: not checked yet
         self.pooler: bool | None = None  # True if the local pooler is healthy; None: absent or unused
-        self.forwards = True  # False once the kernel has refused to
+        self.forwards = True  # False once the kernel has refused to forward packets
+
         self._azs = {m.name: m.az for m in (settings.me, *settings.others)}
         self._patience_s = e.patience_s(settings.timings)
         self._interfaces = {context.me: settings.interface_id}  # as last reported by each node
         self._tables: dict[str, Mapping[str, str]] = {}  # address → table → interface, for this round
         self._zones: Mapping[str, str] = {}  # route table → the one zone that uses it
-        self._zones_at = 0.0
+        self._zones_at = 0.0  # when to read them next
         self._holder = ""  # the last other node that was seen to hold the lease
         self._expects_news = False
         self._reset(0, context.ports.clock.now())
 
     def _reset(self, epoch: int, now: float) -> None:
         """Reset what is known of the peers. It is valid for one epoch, and not across a suspension (N7)."""
-        self._epoch, self._began, self._round_ended = epoch, now, now
+        self._epoch = epoch
+        self._began = now
+        self._round_ended = now
         self._fitness: dict[tuple[str, str], e.Fitness] = {}  # by kind of endpoint and node
         self._sessions: dict[tuple[str, str], e.Fitness] = {}  # the same, for keeping its sessions
         self._lacking: set[tuple[str, str]] = set()  # (address, node) pairs last reported as not bound
         self._lags: dict[str, int] = {}
         self._ends: dict[float, int] = {}  # this primary's end of WAL, by observation time
-        self._settled = True
-        self._turn: int | None = None
+        self._settled = True  # every route points where it should
+        self._turn: int | None = None  # the lease's turn, as last seen (T1)
         self._failed: dict[tuple[str, str], int] = {}  # (address, node without sessions) → routes to it
         self.plans = ()
 
     def expect_news(self) -> None:
+        """Fetch the holder's report at once: its plans have changed."""
         self._expects_news = True
         self._context.endpoints_waker.set()
 
@@ -90,26 +106,33 @@ class EndpointRouter:
                 self._context.ports.addresses.forward(())
 
     def round(self) -> None:
+        """Bind the addresses that the holder assigns or, as the holder, choose and move the routes."""
         if self._expects_news and self._holder:
             self._expects_news = False
             self._context.ask(self._holder)
-        keeper, now = self._context.keeper, self._context.ports.clock.now()
+
+        keeper = self._context.keeper
+        now = self._context.ports.clock.now()
         epoch = keeper.gate.epoch_as_primary() or keeper.leading_epoch()
         reports = {h.report.name: h for h in self._context.peer_reports()}
         self._interfaces |= {n: h.report.interface_id for n, h in reports.items() if h.report.interface_id}
         if any(x.leads_to == "pool" for x in self.endpoints):
             self.pooler = self._context.ports.pooler.is_healthy()
+
         try:
             self.here = self._bound()
         except AgentError as error:
             self._context.journal.problem("listing the endpoints' virtual IPs", error)
             return
         self._context.journal.resolved("listing the endpoints' virtual IPs")
+
         if not epoch:
             self._reset(0, now)
             self._bind_assigned(reports)
             return
-        if epoch != self._epoch or now - self._round_ended > ROUND_S + HICCUP_S:
+
+        was_suspended = now - self._round_ended > ROUND_S + HICCUP_S
+        if epoch != self._epoch or was_suspended:
             self._reset(epoch, now)  # after a suspension, missing reports say nothing about the peers
             self._recall_last_holder()
         self._route(epoch, now, reports)
@@ -118,12 +141,17 @@ class EndpointRouter:
     def pause_s(self) -> float:
         """Return the time until the next poll, or until a routed node would time out if that is sooner."""
         now = self._context.ports.clock.now()
-        targets = {zone.node for plan in self.plans for zone in plan.zones}
-        last = (
-            at for (_, n), f in self._fitness.items() if n in targets for at in (f.fit_at, f.last_contact_at)
-        )
-        missed = (at + self._patience_s - now for at in last)
-        return min([ROUND_S if self._settled else RETRY_S, *(s + EDGE_S for s in missed if s > 0)])
+        routed_nodes = {zone.node for plan in self.plans for zone in plan.zones}
+        pause_s = ROUND_S if self._settled else RETRY_S
+
+        for (_, node), fitness in self._fitness.items():
+            if node not in routed_nodes:
+                continue
+            for at in (fitness.fit_at, fitness.last_contact_at):
+                left_s = at + self._patience_s - now
+                if left_s > 0:
+                    pause_s = min(pause_s, left_s + EDGE_S)
+        return pause_s
 
     # On every node
 
@@ -138,8 +166,11 @@ class EndpointRouter:
         """Bind and unbind addresses as the holder assigns them. Without a holder, change nothing."""
         holders = [h.report for h in reports.values() if h.report.holds_lease]
         holder = max(holders, key=lambda report: report.epoch, default=None)
-        self._holder = holder.name if holder else self._holder
-        if holder is not None and holder.routes:
+        if holder is None:
+            return
+
+        self._holder = holder.name
+        if holder.routes:
             self._remember(holder.routes)
             self._apply(holder.routes)
 
@@ -154,9 +185,11 @@ class EndpointRouter:
 
     def _apply(self, plans: tuple[EndpointRoutes, ...]) -> None:
         """Forward packets and bind addresses as the holder says."""
-        context, settings = self._context, self._context.settings
+        context = self._context
+        settings = self._context.settings
         addresses = {m.name: m.address for m in (settings.me, *settings.others)}
         addresses |= context.generations.addresses()
+
         try:
             context.ports.addresses.forward(forwarding.plan(plans, self.endpoints, settings.me, addresses))
             context.journal.resolved(FORWARDING)
@@ -165,6 +198,7 @@ class EndpointRouter:
             context.journal.problem(FORWARDING, error)
             self.forwards = False
         context.generations.keeps_sessions = self.forwards and bool(self.pooler)
+
         for plan in plans:
             if any(plan.vip == x.vip for x in self.endpoints):
                 self._set_bound(plan.vip, wanted=context.me in plan.vip_holders)
@@ -174,20 +208,35 @@ class EndpointRouter:
         is_reader = any(x.vip == vip and x.leads_to == "reader" for x in self.endpoints)
         return is_reader and not self._context.generations.has_clients()
 
+    def _is_here(self, vip: str) -> bool:
+        return vip in (self.here or ())
+
+    def _has_sessions_to_keep(self, vip: str) -> bool:
+        """True if connections use `vip` here, and can continue after the routes have left (R3)."""
+        if not self.forwards or self._is_given_up(vip):
+            return False
+        return self._context.ports.addresses.is_in_use(vip)
+
     def _set_bound(self, vip: str, *, wanted: bool) -> None:
         """Bind `vip`, or unbind it once no connection uses it. A failure is retried next round."""
-        if wanted == (vip in (self.here or ())):
+        if wanted == self._is_here(vip):
             return
-        addresses, journal = self._context.ports.addresses, self._context.journal
+
+        addresses = self._context.ports.addresses
+        journal = self._context.journal
         where = f"{'binding' if wanted else 'unbinding'} {vip}"
         try:
-            if not wanted and self.forwards and not self._is_given_up(vip) and addresses.is_in_use(vip):
+            if wanted:
+                addresses.bind(vip)
+            elif self._has_sessions_to_keep(vip):
                 return
-            (addresses.bind if wanted else addresses.unbind)(vip)
+            else:
+                addresses.unbind(vip)
             self.here = self._bound()
         except AgentError as error:
             journal.problem(where, error)
             return
+
         journal.resolved(where)
         journal.event("address-bound" if wanted else "address-unbound", vip=vip)
 
@@ -195,53 +244,75 @@ class EndpointRouter:
 
     def _recall_last_holder(self) -> None:
         """Count its silence from its last heartbeat, and not only from the takeover."""
-        name, self._holder = self._holder, ""
-        if name:
-            fitness = e.Fitness(last_contact_at=self._context.sealer.last_contact_at(name))
-            for kind in {x.leads_to for x in self.endpoints}:
-                self._fitness[kind, name] = self._sessions[kind, name] = fitness
+        name = self._holder
+        self._holder = ""
+        if not name:
+            return
+
+        fitness = e.Fitness(last_contact_at=self._context.sealer.last_contact_at(name))
+        for kind in {x.leads_to for x in self.endpoints}:
+            self._fitness[kind, name] = fitness
+            self._sessions[kind, name] = fitness
 
     def _route(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
+        """Judge the nodes, choose each table's target, move the routes, and publish the result."""
         moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
         self._update_fitness(now, reports)
+
         if now >= self._zones_at and self._routes.failure is None:  # not while reading the tables fails
             self._routes.in_background("read-zones", self._read_zones)
         self._notice_turn()
         self._recall_routes()
+
         choices = self._choose(moment)
-        self._settled = not (misrouted := self._misrouted(choices))
-        if misrouted:
-            self._move(misrouted, choices, epoch)
-            left = self._misrouted(choices)
-            for endpoint, table in misrouted:
-                choice = choices[endpoint.vip, table]
-                if (endpoint, table) not in left:
-                    values = {"endpoint": endpoint.name, "table": table, "to": choice.node}
-                    self._context.journal.event("endpoint-led", **values, because=choice.because)
-            self._settled = not left
-        again = [
-            (endpoint, table)
-            for endpoint in self.endpoints
-            for table, _ in self._tables_with_choice(endpoint, choices)
-            if choices[endpoint.vip, table].node and self._routes.take_repeat(endpoint.vip, table)
-        ]
-        if again:
-            self._move(again, choices, epoch)
+        self._correct_routes(choices, epoch)
+        self._repeat_routes(choices, epoch)
+
         self._publish(moment, choices)
         self._apply(self.plans)
         self._reset_connections()
 
+    def _correct_routes(self, choices: Mapping[Target, e.Choice], epoch: int) -> None:
+        """Move the routes that point to the wrong node, and log those that moved."""
+        misrouted = self._misrouted(choices)
+        self._settled = not misrouted
+        if not misrouted:
+            return
+
+        self._move(misrouted, choices, epoch)
+
+        left = self._misrouted(choices)
+        for endpoint, table in misrouted:
+            choice = choices[endpoint.vip, table]
+            if (endpoint, table) not in left:
+                values = {"endpoint": endpoint.name, "table": table, "to": choice.node}
+                self._context.journal.event("endpoint-led", **values, because=choice.because)
+        self._settled = not left
+
+    def _repeat_routes(self, choices: Mapping[Target, e.Choice], epoch: int) -> None:
+        """Set routes again while no read can show whether a deposed holder has moved them."""
+        due = []
+        for endpoint in self.endpoints:
+            for table, _ in self._tables_with_choice(endpoint, choices):
+                if not choices[endpoint.vip, table].node:
+                    continue
+                if self._routes.take_repeat(endpoint.vip, table):
+                    due.append((endpoint, table))
+
+        if due:
+            self._move(due, choices, epoch)
+
     def _notice_turn(self) -> None:
         """Forget the routes on taking the clients: the other generation may have moved them unseen."""
         held_lease = self._context.keeper.held_lease()
-        if (
-            held_lease is not None
-            and held_lease.item.clients
-            and self._turn not in (None, held_lease.item.turn)
-        ):
+        if held_lease is None:
+            return
+
+        is_new_turn = self._turn not in (None, held_lease.item.turn)
+        if held_lease.item.clients and is_new_turn:
             for vip in (x.vip for x in self.endpoints):
                 self._routes.assume(vip, dict.fromkeys(self._routes.targets(vip), NOT_KNOWN))
-        self._turn = held_lease.item.turn if held_lease else self._turn
+        self._turn = held_lease.item.turn
 
     def _reset_connections(self) -> None:
         """Have a failed node's clients reset, as soon as their answers go to another node (R2)."""
@@ -252,39 +323,54 @@ class EndpointRouter:
             self._context.routes_waker.set()
 
     def _update_fitness(self, now: float, reports: Mapping[str, PeerReport]) -> None:
-        context, seen = self._context, self._seen()
-        if (
-            seen is not None
-            and isinstance(seen.server, Server)
-            and (i_am_primary(seen) or i_am_the_standby_leader(seen))
-        ):
-            since = now - 2 * self._patience_s
-            self._ends = {at: end for at, end in self._ends.items() if at >= since}
-            self._ends[seen.now] = seen.server.received_lsn
+        """Update which nodes can take new clients, and which can keep their sessions."""
+        context = self._context
+        self._record_wal_end(now)
         for name, peer in reports.items():
-            self._lags[name] = e.lag_of(peer.report.server, self._ends, peer.at)
-            if (has := peer.report.bound_vips) is not None:
-                self._lacking -= {(vip, name) for vip in has}
-                self._lacking |= {(x.vip, name) for x in self.endpoints if x.vip not in has}
-            # Heartbeat replies are more frequent than reports, and a missing one triggers a poll at once.
-            at = max(peer.at, context.keeper.heartbeat_sent_at(name))
-            for kind in {x.leads_to for x in self.endpoints}:
-                why_not = e.why_not(kind, peer.report, self._lags[name], context.settings.lag_limit_bytes)
-                self._fitness[kind, name] = e.remember(
-                    self._fitness_of(kind, name), why_not, at, self._patience_s
-                )
-                ends = forwarding.why_no_sessions(kind, peer.report)
-                self._sessions[kind, name] = e.remember(
-                    self._sessions_of(kind, name), ends, at, self._patience_s
-                )
+            self._judge_peer(name, peer)
+
         refusing = context.ports.peers.refusing()
         for key in (key for key in self._fitness if key[1] in refusing):
             self._fitness[key] = e.excuse(self._fitness[key], now, self._patience_s, context.settings.timings)
             self._sessions[key] = forwarding.excuse(self._sessions_of(*key), now, self._patience_s)
+
         why_no_pool = e.why_no_pool(self.pooler)
         self._fitness["pool", context.me] = e.remember(
             self._fitness_of("pool", context.me), why_no_pool, now, self._patience_s
         )
+
+    def _record_wal_end(self, now: float) -> None:
+        """Keep this node's recent ends of WAL, against which the peers' lag is measured."""
+        seen = self._seen()
+        if seen is None or not isinstance(seen.server, Server):
+            return
+
+        if i_am_primary(seen) or i_am_the_standby_leader(seen):
+            since = now - 2 * self._patience_s
+            self._ends = {at: end for at, end in self._ends.items() if at >= since}
+            self._ends[seen.now] = seen.server.received_lsn
+
+    def _judge_peer(self, name: str, peer: PeerReport) -> None:
+        context = self._context
+        self._lags[name] = e.lag_of(peer.report.server, self._ends, peer.at)
+
+        bound = peer.report.bound_vips
+        if bound is not None:
+            self._lacking -= {(vip, name) for vip in bound}
+            self._lacking |= {(x.vip, name) for x in self.endpoints if x.vip not in bound}
+
+        # Heartbeat replies are more frequent than reports, and a missing one triggers a poll at once.
+        at = max(peer.at, context.keeper.heartbeat_sent_at(name))
+        for kind in {x.leads_to for x in self.endpoints}:
+            why_not = e.why_not(kind, peer.report, self._lags[name], context.settings.lag_limit_bytes)
+            self._fitness[kind, name] = e.remember(
+                self._fitness_of(kind, name), why_not, at, self._patience_s
+            )
+
+            why_no_sessions = forwarding.why_no_sessions(kind, peer.report)
+            self._sessions[kind, name] = e.remember(
+                self._sessions_of(kind, name), why_no_sessions, at, self._patience_s
+            )
 
     def _fitness_of(self, kind: str, name: str) -> e.Fitness:
         return self._fitness.get((kind, name), e.Fitness(last_contact_at=self._began))
@@ -294,8 +380,8 @@ class EndpointRouter:
 
     def _keeps_sessions(self, endpoint: Endpoint, c: e.Candidate, moment: e.Moment) -> bool:
         if c.is_primary:
-            is_well = endpoint.leads_to == "reader" or moment.is_fit(c.fitness)
-            return self.forwards and is_well and endpoint.vip in (self.here or ())
+            is_healthy = endpoint.leads_to == "reader" or moment.is_fit(c.fitness)
+            return self.forwards and is_healthy and self._is_here(endpoint.vip)
         sessions = self._sessions_of(endpoint.leads_to, c.name)
         return c.has_address and forwarding.keeps_sessions(sessions, moment)
 
@@ -307,12 +393,14 @@ class EndpointRouter:
             self._tables[endpoint.vip] = {} if waits else targets
 
     def _read_zones(self) -> None:
-        context, now = self._context, self._context.ports.clock.now()
+        context = self._context
+        now = self._context.ports.clock.now()
         zones = context.ports.routes.zones()
         self._zones_at = now + (ZONES_RETRY_S if isinstance(zones, Unknown) else ZONES_S)
         if isinstance(zones, Unknown):
             context.journal.problem("reading the zones of the route tables", zones)
             return
+
         context.journal.resolved("reading the zones of the route tables")
         self._zones = zones
 
@@ -326,7 +414,8 @@ class EndpointRouter:
                 elif self._may_be_unreported(interface, moment):
                     choice = e.Choice("", "the route may point to a node that has not reported yet")
                 else:
-                    az, leads_to = self._zones.get(table, ""), self._owner(interface)
+                    az = self._zones.get(table, "")
+                    leads_to = self._owner(interface)
                     choice = e.choose(endpoint, az, leads_to, candidates, moment)
                 choices[endpoint.vip, table] = choice
         return choices
@@ -334,16 +423,19 @@ class EndpointRouter:
     def _may_be_unreported(self, interface: str, moment: e.Moment) -> bool:
         """True if the agent has just started and the interface may belong to a node yet to report."""
         is_known = not interface or bool(self._owner(interface))
-        return (
-            not is_known and moment.now < moment.settles_until and self._azs.keys() != self._interfaces.keys()
-        )
+        has_just_started = moment.now < moment.settles_until
+        all_have_reported = self._azs.keys() == self._interfaces.keys()
+        return not is_known and has_just_started and not all_have_reported
 
     def _candidates(self, endpoint: Endpoint) -> list[e.Candidate]:
-        me, found, leads = self._context.me, [], self._context.keeper.leading_epoch() != 0
+        me = self._context.me
+        found = []
+        leads = self._context.keeper.leading_epoch() != 0
         for name, az in self._azs.items():
             # This node binds on demand. A node yet to report may have the address, but is not yet eligible.
             has_address = name == me or (endpoint.vip, name) not in self._lacking
-            fitness, lag = self._fitness_of(endpoint.leads_to, name), self._lags.get(name, 0)
+            fitness = self._fitness_of(endpoint.leads_to, name)
+            lag = self._lags.get(name, 0)
             found.append(e.Candidate(name, az, fitness, name == me, has_address, lag, leads))
         return found
 
@@ -375,6 +467,7 @@ class EndpointRouter:
             is_bound = partial(self._has_address, endpoint.vip, node)
             to = self._interfaces[node]
             changes.append(partial(self._routes.point, table, endpoint, to, epoch, is_bound))
+
         self._context.workers.all(changes)
         self._recall_routes()
 
@@ -386,24 +479,33 @@ class EndpointRouter:
 
     def _publish(self, moment: e.Moment, choices: Mapping[Target, e.Choice]) -> None:
         """Publish in this node's report which nodes should bind each address, and each zone's target."""
-        plans = []
-        for endpoint in self.endpoints:
-            zones, wanted = [], set()
-            for table, interface in self._tables_with_choice(endpoint, choices):
-                choice, leads_to = choices[endpoint.vip, table], self._owner(interface)
-                instead = f"wanted: {choice.node}" if choice.node else e.NO_TARGET
-                because = choice.because if choice.node == leads_to else instead
-                zones.append(ZoneRoute(table, self._zones.get(table, ""), leads_to, because))
-                wanted |= {choice.node, leads_to}
-            candidates = self._candidates(endpoint)
-            if not zones or NOT_KNOWN in self._tables[endpoint.vip].values():  # no node loses the address
-                wanted |= {c.name for c in candidates if c.has_address and not c.is_primary}
-                wanted |= {self._context.me} if endpoint.vip in (self.here or ()) else set()
-            holders = e.address_holders(endpoint, candidates, wanted, moment)
-            keep = tuple(c.name for c in candidates if self._keeps_sessions(endpoint, c, moment))
-            if self._is_given_up(endpoint.vip):  # bound only until the routes have left
-                holders, keep = tuple(sorted({zone.node for zone in zones} - {""})), ()
-            elif endpoint.leads_to == "pool":
-                keep += self._context.generations.poolers()
-            plans.append(EndpointRoutes(endpoint.vip, holders, tuple(zones), keep))
-        self.plans = tuple(plans)
+        self.plans = tuple(self._plan(endpoint, moment, choices) for endpoint in self.endpoints)
+
+    def _plan(
+        self, endpoint: Endpoint, moment: e.Moment, choices: Mapping[Target, e.Choice]
+    ) -> EndpointRoutes:
+        zones = []
+        wanted = set()  # the nodes that need the address
+        for table, interface in self._tables_with_choice(endpoint, choices):
+            choice = choices[endpoint.vip, table]
+            leads_to = self._owner(interface)
+            instead = f"wanted: {choice.node}" if choice.node else e.NO_TARGET
+            because = choice.because if choice.node == leads_to else instead
+            zones.append(ZoneRoute(table, self._zones.get(table, ""), leads_to, because))
+            wanted |= {choice.node, leads_to}
+
+        candidates = self._candidates(endpoint)
+        routes_are_unknown = not zones or NOT_KNOWN in self._tables[endpoint.vip].values()
+        if routes_are_unknown:  # no node loses the address
+            wanted |= {c.name for c in candidates if c.has_address and not c.is_primary}
+            if self._is_here(endpoint.vip):
+                wanted.add(self._context.me)
+
+        holders = e.address_holders(endpoint, candidates, wanted, moment)
+        keep = tuple(c.name for c in candidates if self._keeps_sessions(endpoint, c, moment))
+        if self._is_given_up(endpoint.vip):  # bound only until the routes have left
+            holders = tuple(sorted({zone.node for zone in zones} - {""}))
+            keep = ()
+        elif endpoint.leads_to == "pool":
+            keep += self._context.generations.poolers()
+        return EndpointRoutes(endpoint.vip, holders, tuple(zones), keep)

@@ -22,16 +22,22 @@ CHECK_INTERFACE_S = 180.0  # between two reads of the source/destination check
 
 
 class PrimaryRouter:
+    """Points the primary's routes at this node while it is the primary. It creates the shared `Routes`.
+
+    Threads: the router's thread calls `round`, `check_interface` and `pause_s`, and a worker reads the
+    interface's setting. Any thread may call the queries. It has no lock: each field is replaced as a whole.
+    """
+
     def __init__(self, context: AgentContext) -> None:
         self._context = context
         self.routes = Routes(context)
         self._endpoints = [e for e in context.settings.endpoints if e.leads_to == "primary"]
-        self._epoch = 0  # in which this node is primary, as of the last round
-        self._holders_epoch = 0  # the latest in which another node was
-        self._routed_epoch = 0
-        self._turn = 0
-        self._interface_at = 0.0
-        self._drops_strangers = False
+        self._epoch = 0  # the epoch in which this node is primary, as of the last round
+        self._holders_epoch = 0  # the latest epoch in which another node was the holder
+        self._routed_epoch = 0  # the last epoch whose phase `routed` was logged or skipped
+        self._turn = 0  # the lease's turn, as last seen (T1)
+        self._interface_at = 0.0  # when to read the source/destination check next
+        self._drops_strangers = False  # that check is on
 
     def round(self) -> None:
         """Point the routes here if this node is serving or about to. Then read them, if that is due.
@@ -44,49 +50,54 @@ class PrimaryRouter:
         self.routes.read_if_due()
 
     def _notice_new_holder(self) -> None:
-        epoch, held_lease = self._context.keeper.routing_epoch(), self._context.keeper.held_lease()
+        epoch = self._context.keeper.routing_epoch()
+        held_lease = self._context.keeper.held_lease()
         if held_lease is not None and held_lease.item.turn != self._turn:
             # The other generation moves the routes too.
-            self._turn, self._epoch = held_lease.item.turn, 0
+            self._turn = held_lease.item.turn
+            self._epoch = 0
             self.routes.expect_changes()
         if held_lease is not None and not held_lease.item.clients:
             self._routed_epoch = held_lease.epoch  # routing them later is no phase of this takeover
-        theirs = max(
-            (h.report.epoch for h in self._context.peer_reports() if h.report.holds_lease), default=0
-        )
-        if epoch != self._epoch or theirs > self._holders_epoch:
+
+        holders = [peer.report for peer in self._context.peer_reports() if peer.report.holds_lease]
+        theirs = max((report.epoch for report in holders), default=0)
+        has_changed = epoch != self._epoch
+        if has_changed or theirs > self._holders_epoch:
             self.routes.expect_changes()
-        if epoch and epoch != self._epoch:
+        if epoch and has_changed:
             self.routes.take_over()
             for vip in self._context.settings.vips():
                 self.routes.assume(vip, dict.fromkeys(self.routes.targets(vip), NOT_KNOWN))
-        self._epoch, self._holders_epoch = epoch, max(theirs, self._holders_epoch)
+
+        self._epoch = epoch
+        self._holders_epoch = max(theirs, self._holders_epoch)
 
     def _repair(self) -> None:
         """Change every route that is not known to point here, or is due to be set again."""
-        context, epoch = self._context, self._epoch
+        context = self._context
+        epoch = self._epoch
         if not epoch:
             return
+
         own_interface = context.settings.interface_id
-        context.workers.all(
-            [
-                partial(
-                    self.routes.point,
-                    table,
-                    endpoint,
-                    own_interface,
-                    epoch,
-                    partial(self._is_bound, endpoint),
-                )
-                for endpoint in self._endpoints
-                for table, target in sorted(self.routes.targets(endpoint.vip).items())
-                if self.routes.take_repeat(endpoint.vip, table) or target != own_interface
-            ]
-        )
+        changes = []
+        for endpoint in self._endpoints:
+            is_bound = partial(self._is_bound, endpoint)
+            for table, target in sorted(self.routes.targets(endpoint.vip).items()):
+                is_repeat_due = self.routes.take_repeat(endpoint.vip, table)
+                if is_repeat_due or target != own_interface:
+                    changes.append(
+                        partial(self.routes.point, table, endpoint, own_interface, epoch, is_bound)
+                    )
+        context.workers.all(changes)
+
         self._reset_connections()
         if self.is_routed():
             context.generations.routed.set()
-        if self.is_routed() and context.keeper.holds(epoch) and epoch != self._routed_epoch:
+
+        is_routed_as_holder = self.is_routed() and context.keeper.holds(epoch)
+        if is_routed_as_holder and epoch != self._routed_epoch:
             self._routed_epoch = epoch
             context.journal.phase("routed", epoch)
 
@@ -97,7 +108,8 @@ class PrimaryRouter:
 
     def _reset_connections(self) -> None:
         context = self._context
-        epoch, own_interface = context.keeper.serving_epoch(), context.settings.interface_id
+        epoch = context.keeper.serving_epoch()
+        own_interface = context.settings.interface_id
         is_routed = any(
             own_interface in self.routes.targets(endpoint.vip).values() for endpoint in self._endpoints
         )
@@ -109,7 +121,8 @@ class PrimaryRouter:
             self.routes.in_background("read-interface", self._read_interface)
 
     def _read_interface(self) -> None:
-        now, own_interface = self._context.ports.clock.now(), self._context.settings.interface_id
+        now = self._context.ports.clock.now()
+        own_interface = self._context.settings.interface_id
         self._interface_at = now + CHECK_INTERFACE_S
         answer = self._context.ports.routes.source_dest_check_on(own_interface)
         where = "reading the source/destination check"
@@ -141,9 +154,8 @@ class PrimaryRouter:
     def reaches_ec2(self) -> bool:
         """True if EC2 answered the last read, even by throttling it, and egress has not failed since."""
         failure = self.routes.failure
-        return (
-            failure is None or is_throttled(failure)
-        ) and self._context.egress_watch.egress_state() != "closed"
+        has_answered = failure is None or is_throttled(failure)
+        return has_answered and self._context.egress_watch.egress_state() != "closed"
 
     @property
     def seen(self) -> Mapping[str, Mapping[str, str] | Unknown]:

@@ -34,6 +34,12 @@ class OtherGeneration:
 
 
 class Generations:
+    """What this agent knows of the other generation: its lease's last offer, and its nodes' answers.
+
+    Threads: its own thread calls `round`. The commands `turn` and `take-clients` also read and poll, and the
+    routers report to it and query it. It has no lock: each field or answer is replaced as a whole.
+    """
+
     def __init__(
         self,
         number: int,
@@ -45,9 +51,13 @@ class Generations:
         journal: Journal,
         wake: Callable[[], None],
     ) -> None:
-        self.number, self.other = number, other
-        self._keeper, self._clock, self._workers = keeper, clock, workers
-        self._journal, self._wake = journal, wake
+        self.number = number
+        self.other = other
+        self._keeper = keeper
+        self._clock = clock
+        self._workers = workers
+        self._journal = journal
+        self._wake = wake
         self.offer: LeaseItem | None = None  # the other's lease, when it last showed a turn to take
         self.lacked_in = 0  # the epoch in which this holder was last seen without the clients
         self.keeps_sessions = False  # this node's pooler is healthy, and its kernel forwards packets
@@ -75,11 +85,11 @@ class Generations:
             self._journal.problem(READING, item)
             return item
         self._journal.resolved(READING)
-        if (
-            item
-            and (held_lease := self._keeper.held_lease())
-            and may_take(self.number, held_lease.item, item)
-        ):
+        if item is None:
+            return None
+
+        held_lease = self._keeper.held_lease()
+        if held_lease is not None and may_take(self.number, held_lease.item, item):
             self.offer = item
             self._wake()
         return item
@@ -123,7 +133,8 @@ class Generations:
         A new holder, or a restarted agent, has not asked yet. Leaving a node out would reset its sessions.
         """
         item = self._keeper.latest()
-        if self._clock.now() - self._polled_at > SILENT_S and item is not None and item.has_turns:
+        has_no_recent_poll = self._clock.now() - self._polled_at > SILENT_S
+        if has_no_recent_poll and item is not None and item.has_turns:
             return tuple(self.addresses())
         return tuple(name for name in self.addresses() if self._reported(name, "pool"))
 

@@ -32,9 +32,11 @@ class HealthMonitor:
         last_server = server if isinstance(server, Server) else before
         was_primary = last_server is not None and last_server.state is ServerState.PRIMARY
         self._probes.watch_primary(was_primary)
+
         readings = self._probes.readings()
         self._heartbeat = liveness.beat(self._heartbeat, readings, server, was_primary, self._clock.now())
         health = liveness.judge(self._heartbeat, self._limits, self._keeper.renewals())
+
         found = liveness.alarms(health, self._limits)
         self.health = replace(health, alarms=tuple(sorted(found))) if found else health
         self._log_alarms(found)
@@ -50,6 +52,7 @@ class HealthMonitor:
         for name in self._alarms.keys() - found.keys():
             self._journal.event("alarm-over", name=name)
         self._alarms = found
+
         renewals = self.health.renewals
         if renewals.near_misses > self._near_misses:
             self._journal.event("near-miss", used_percent=round(100 * renewals.used_last))

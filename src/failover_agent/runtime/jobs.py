@@ -18,6 +18,13 @@ Job = Callable[[Progress], None]
 
 
 class Jobs:
+    """The running job, and the pauses that follow a failure.
+
+    Threads: the loop starts a job, which runs on a worker of its own. Any thread may call the queries.
+    `_lock` makes a job's start and its end single steps, so that `done_since` misses none. The other fields
+    are single values that the loop and the job set without it.
+    """
+
     def __init__(self, workers: Workers, clock: Clock, journal: Journal, ended: Callable[[], None]) -> None:
         self._workers = workers
         self._clock = clock
@@ -53,7 +60,10 @@ class Jobs:
         Otherwise initdb could finish between two observations, which would show no data and no job.
         """
         with self._lock:
-            return self.doing() or (self._last if self._ended != mark else "")
+            running = self.doing()
+            if running:
+                return running
+            return self._last if self._ended != mark else ""
 
     def resting(self) -> bool:
         return self._clock.now() < self._rest_until
@@ -64,7 +74,11 @@ class Jobs:
     def no_room(self, within_s: float = 3 * MEASURE_S) -> NoRoomForClone | None:
         """Return why the last clone did not start, if that was recently: it may no longer be needed."""
         last = self._no_room
-        return last[1] if last and self._clock.now() < last[0] + within_s else None
+        if last is None:
+            return None
+
+        failed_at, error = last
+        return error if self._clock.now() < failed_at + within_s else None
 
     def clear_no_room(self) -> None:
         self._no_room = None
@@ -84,7 +98,9 @@ class Jobs:
         with self._lock:
             if self._name:
                 return False
-            self._name, self._progress = name, ""
+            self._name = name
+            self._progress = ""
+
         self._journal.event("job", name=name, step="begins")
         self._workers.start(f"job-{name}", lambda: self._run(name, job))
         return True
@@ -104,9 +120,12 @@ class Jobs:
             raise
         finally:
             with self._lock:
-                self._name, self._progress, self.permit_from = "", "", ""
+                self._name = ""
+                self._progress = ""
+                self.permit_from = ""
                 self.awaits_holders_wal = False
-                self._ended, self._last = self._ended + 1, name
+                self._ended += 1
+                self._last = name
             self._when_ended()
 
     def _set_progress(self, progress: str) -> None:

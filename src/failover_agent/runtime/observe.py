@@ -21,24 +21,32 @@ EDGE_S = 0.001  # added to a deadline, so that rounding cannot wake the loop bef
 
 
 class Observer:
+    """Builds each round's snapshot, and owns what must be remembered between rounds: mostly timers.
+
+    Threads: the loop calls it and changes its state, so it has no lock. The exceptions are single fields:
+    the heartbeat thread calls `receive_heartbeat`, and the primary's router sets `reaches_ec2`. Jobs and
+    requests only read, apart from `expect_primary`.
+    """
+
     def __init__(self, context: AgentContext) -> None:
         self._context = context
         self._lease: LeaseSeen | None = None  # as last read; None also after `forget`
-        self._suspected_token = ""
-        self._server_before: Server | None = None
-        self._blind_since: float | None = None
-        self._unstreamed_since: float | None = None
+        self._suspected_token = ""  # the last token whose missed renewal was logged
+        self._server_before: Server | None = None  # PostgreSQL's state when it last responded
+        self._blind_since: float | None = None  # since when it has not responded
+        self._unstreamed_since: float | None = None  # since when a standby has not streamed
         self._unmoved: tuple[int, float] | None = None  # a standby's end of WAL, and since when
         self._replayed: tuple[int, float] | None = None  # a standby's replay position, and since when
         self._wrong_primary_since: float | None = None
         self._lacks_wal: bool | None = None  # True if the starting server lacks WAL; None: not read
-        self._wal_end = 0  # of the stopped server, 0: not read
+        self._wal_end = 0  # the stopped server's end of WAL; 0: not read
         self._ignore_before = 0.0  # earlier reports predate a suspension and are stale
+
         self.heartbeats = ReceivedHeartbeats(context.settings.timings.pulse_s)
         self.reaches_ec2 = False
         self._store_read_at = float("-inf")
         self.promotion_status = PromotionStatus.IN_LINE
-        self.last_epoch = 0
+        self.last_epoch = 0  # the highest epoch seen so far
         self.holder_name = ""
 
     @property
@@ -46,15 +54,22 @@ class Observer:
         return self._context.keeper.last_seen
 
     def observe(self, round_began: float, slept_s: float) -> Snapshot:
-        context, clock = self._context, self._context.ports.clock
-        mark = context.jobs.mark()
+        """Return the snapshot for one decision. `slept_s` is the time since the last round ended."""
+        context = self._context
+        clock = self._context.ports.clock
+        mark = context.jobs.mark()  # first: a job that ends from here on may outdate what is observed
+
         server = self._server()
         if isinstance(server, Server):
             context.keeper.set_server_state(server)
         health = context.health_monitor.round(server, self._server_before)
-        settings, ports = context.settings, context.ports
-        lease, bound = self._lease_seen(), self._bound()
+
+        settings = context.settings
+        ports = context.ports
+        lease = self._lease_seen()
+        bound = self._bound()
         self._end_when_suspected(lease)
+
         now = clock.now()
         seen = Snapshot(
             now=now,
@@ -108,9 +123,11 @@ class Observer:
 
     def _with_its_upstream(self, seen: Snapshot) -> Snapshot:
         """Add this standby's relation to its primary: silence, wrong upstream, delay, operator requests."""
-        lease, ticket = seen.lease, self._context.pending.open("region")
+        lease = seen.lease
+        ticket = self._context.pending.open("region")
         if self._context.regions:
             seen = self._context.regions.add_to(seen, ticket.request if ticket else None)
+
         return seen.but(
             may_claim_early=isinstance(lease, LeaseSeen) and self._context.sealer.may_claim_early(lease),
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
@@ -124,12 +141,16 @@ class Observer:
     def _time_wrong_primary(self, seen: Snapshot) -> float:
         """Return how long the server has been starting with the wrong upstream, if it lacks WAL; else 0."""
         if not i_start_with_the_wrong_upstream(seen) or self._context.health_monitor.health.hung:
-            self._wrong_primary_since = self._lacks_wal = None
+            self._wrong_primary_since = None
+            self._lacks_wal = None
             return 0.0
+
         if self._wrong_primary_since is None:
             self._wrong_primary_since = seen.now
         waiting_for_wrong_primary_s = seen.now - self._wrong_primary_since
-        if self._lacks_wal is None and waiting_for_wrong_primary_s >= WRONG_PRIMARY_S:
+
+        is_overdue = waiting_for_wrong_primary_s >= WRONG_PRIMARY_S
+        if self._lacks_wal is None and is_overdue:
             assert isinstance(seen.server, Server), "it is seen as starting"
             end = self._context.ports.postgres.wal_end()
             # If the WAL cannot be read, recovery may be progressing, so leave it alone.
@@ -137,9 +158,11 @@ class Observer:
         return waiting_for_wrong_primary_s if self._lacks_wal else 0.0
 
     def _lease_seen(self) -> LeaseSeen | Unknown | None:
-        held_lease, clock = self._context.keeper.held_lease(), self._context.ports.clock
+        held_lease = self._context.keeper.held_lease()
+        clock = self._context.ports.clock
         if held_lease is None:
             return self._read()
+
         # the holder needs no read: its next conditional write detects any change
         self._learn(held_lease.item)
         return LeaseSeen(held_lease.item, clock.now(), clock.now())
@@ -147,7 +170,8 @@ class Observer:
     def _promotion_status(
         self, server: Server | Unknown, lease: LeaseSeen | Unknown | None
     ) -> PromotionStatus:
-        if (held_lease := self._context.keeper.held_lease()) is not None and not held_lease.item.follows:
+        held_lease = self._context.keeper.held_lease()
+        if held_lease is not None and not held_lease.item.follows:
             return PromotionStatus.IN_LINE  # the holder's timeline is the cluster's by definition
         self.promotion_status = self._context.promotions.judge(server, lease)
         return self.promotion_status
@@ -172,7 +196,8 @@ class Observer:
     def _server(self) -> Server | Unknown:
         server = self._with_wal_end(self._context.observe())
         if isinstance(server, Server):
-            self._server_before, self._blind_since = server, None
+            self._server_before = server
+            self._blind_since = None
             self._time_streaming(server)
             self._time_replay(server)
         elif self._blind_since is None:
@@ -184,8 +209,11 @@ class Observer:
         if not isinstance(server, Server) or server.state is not ServerState.STOPPED:
             self._wal_end = 0
             return server
-        if server.received_lsn or self._context.jobs.doing() or self._context.health_monitor.health.hung:
-            return server  # on a hung volume, the read would block the whole loop
+        if server.received_lsn or self._context.jobs.doing():
+            return server
+        if self._context.health_monitor.health.hung:
+            return server  # the read would block the whole loop
+
         if not self._wal_end:
             end = self._context.ports.postgres.wal_end()
             self._wal_end = end if isinstance(end, int) else 0
@@ -193,11 +221,15 @@ class Observer:
 
     def _time_streaming(self, server: Server) -> None:
         if server.state is not ServerState.STANDBY or server.streaming:
-            self._unstreamed_since = self._unmoved = None
+            self._unstreamed_since = None
+            self._unmoved = None
             return
-        now, position = self._context.ports.clock.now(), max(server.received_lsn, server.replayed_lsn)
+
+        now = self._context.ports.clock.now()
+        position = max(server.received_lsn, server.replayed_lsn)
         if self._unstreamed_since is None:
             self._unstreamed_since = now
+
         if delayed_first(self._context.settings.replay_delay_min, server):
             self._unmoved = None  # it requests more WAL only after replaying what it has
         elif self._unmoved is None or self._unmoved[0] != position:
@@ -214,26 +246,35 @@ class Observer:
         self._server_before = Server(ServerState.PRIMARY)
 
     def _read(self) -> LeaseSeen | Unknown | None:
+        """Read the lease from DynamoDB, and time its token from when this node first received it (L4)."""
         context = self._context
         answer = context.ports.store.read()
         received = context.ports.clock.now()
         if isinstance(answer, Unknown):
             return answer
+
         self._store_read_at = received
         if answer is None:
-            self._lease, self.holder_name = None, ""
+            self._lease = None
+            self.holder_name = ""
             return None
+
         self._learn(answer)
         before = self._lease
-        same = before is not None and (before.item.epoch, before.item.token) == (answer.epoch, answer.token)
-        since = before.token_seen_at if before is not None and same else self._known_since(answer, received)
+        if before is not None and (before.item.epoch, before.item.token) == (answer.epoch, answer.token):
+            since = before.token_seen_at
+        else:
+            since = self._known_since(answer, received)
+
         self._lease = LeaseSeen(answer, token_seen_at=since, read_at=received)
         self._log_suspicion(self._lease)
         return self._lease
 
     def _known_since(self, item: LeaseItem, received: float) -> float:
         announced_at = self.heartbeats.knows_since(item)
-        return received if announced_at is None or announced_at < self._ignore_before else announced_at
+        if announced_at is None or announced_at < self._ignore_before:
+            return received
+        return announced_at
 
     def receive_heartbeat(self, heartbeat: Heartbeat) -> None:
         self.heartbeats.record(heartbeat, self._context.ports.clock.now())
@@ -260,8 +301,11 @@ class Observer:
     def forget(self) -> None:
         """Discard all earlier observations and restart their timers (N7)."""
         self._lease = None
-        self._unstreamed_since = self._unmoved = self._replayed = None
-        self._wrong_primary_since = self._lacks_wal = None
+        self._unstreamed_since = None
+        self._unmoved = None
+        self._replayed = None
+        self._wrong_primary_since = None
+        self._lacks_wal = None
         self._context.health_monitor.forget()
         self._ignore_before = self._context.ports.clock.now()
 
@@ -271,9 +315,11 @@ class Observer:
         This keeps observation time out of the outage without concluding anything early: this read already
         showed the missed renewal, and every vote rechecks the last contact with the holder (F1).
         """
-        timings, clock = self._context.settings.timings, self._context.ports.clock
+        timings = self._context.settings.timings
+        clock = self._context.ports.clock
         if not isinstance(lease, LeaseSeen) or not is_suspected(lease, timings):
             return
+
         due_s = suspects_after_s(lease.item, timings)
         left_s = self._context.sealer.last_contact_at(lease.item.last_holder) + due_s - clock.now()
         if 0 < left_s <= AHEAD_S:
@@ -284,14 +330,15 @@ class Observer:
         timings = self._context.settings.timings
         if self._lease is None or self._context.keeper.held_lease() is not None:
             return at_most_s
-        now, last_contact_at = (
-            self._context.ports.clock.now(),
-            self._context.sealer.last_contact_at(self.holder_name),
-        )
+
+        now = self._context.ports.clock.now()
+        last_contact_at = self._context.sealer.last_contact_at(self.holder_name)
+
         # A missed renewal needs a read after the deadline; lost contact is judged when observation ends.
         due_s = suspects_after_s(self._lease.item, timings)
         token_at = max(self._lease.token_seen_at, self.heartbeats.token_since())
         missed = max(token_at, last_contact_at - AHEAD_S) + due_s
+
         moments = (expires_at(self._lease), missed)
         return min([at_most_s, *(moment - now + EDGE_S for moment in moments if moment > now)])
 

@@ -33,8 +33,11 @@ def step_of(decision: Decision) -> str:
 
 def _operation(seen: s.Snapshot) -> dict[str, object]:
     """Describe the major upgrade or the restore that a claim completes. `stopped_at` is on our own clock."""
-    item, part, restoring = seen.item(), seen.upgrading, seen.restoring
-    if item and (plan := item.upgrade) and no_epoch_has_begun_since(seen):
+    item = seen.item()
+    part = seen.upgrading
+    restoring = seen.restoring
+    plan = item.upgrade if item else None
+    if plan and no_epoch_has_begun_since(seen):
         stopped_at = dict(part.times).get("stop") if part and part.plan == plan else None
         return {"from_version": plan.from_version, "to_version": plan.to_version, "stopped_at": stopped_at}
     if restoring and restoring.is_half_made:
@@ -46,6 +49,8 @@ def _operation(seen: s.Snapshot) -> dict[str, object]:
 
 
 class PrimaryChanges:
+    """Follows the loop's decisions. Only the loop's thread calls it, so it has no lock."""
+
     def __init__(
         self, journal: Journal, clock: Clock, last_contact_at: Callable[[str], float], save: Save
     ) -> None:
@@ -68,12 +73,20 @@ class PrimaryChanges:
             self._journal.once("primary-change-not-logged", why=repr(error))
 
     def _log(self, seen: s.Snapshot, decision: Decision) -> None:
-        self._held = seen.held_lease.epoch if seen.held_lease is not None else self._held
-        step, item = step_of(decision), seen.item()
-        epoch = (item.epoch if item else 0) if step == "claim" else self._held
-        previous, self._previous = self._previous, (decision.rule, epoch, seen.switchover_request)
+        if seen.held_lease is not None:
+            self._held = seen.held_lease.epoch
+
+        step = step_of(decision)
+        item = seen.item()
+        epoch = self._held
+        if step == "claim":
+            epoch = item.epoch if item else 0
+
+        previous = self._previous
+        self._previous = (decision.rule, epoch, seen.switchover_request)
         if not step or previous == self._previous:
             return
+
         if step == "give-up":
             self._given_up = epoch
         at = self._wall(seen.now)
@@ -84,22 +97,28 @@ class PrimaryChanges:
     def _claim_facts(self, seen: s.Snapshot) -> dict[str, object]:
         if not isinstance(seen.lease, LeaseSeen):
             return {}
-        item, server = seen.lease.item, seen.server
+
+        item = seen.lease.item
+        server = seen.server
         vanished = item.holder is not None and item.holder.name != seen.me.name
         last_seen = self._last_seen(seen.lease, seen.timings.beat_s) if vanished else -math.inf
-        return {
+        behind_bytes = None
+        if isinstance(server, Server):
+            behind_bytes = max(0, item.lsn - lsn_on_lease_timeline(server, item))
+
+        facts: dict[str, object] = {
             "old": item.last_holder,
             "released": item.holder is None,
             "offered_to": item.offered_to,
             "mode": item.mode,
             "stack": item.stack,
-            "behind_bytes": max(0, item.lsn - lsn_on_lease_timeline(server, item))
-            if isinstance(server, Server)
-            else None,
+            "behind_bytes": behind_bytes,
             "last_seen_at": self._wall(last_seen) if math.isfinite(last_seen) else None,
-            **({"term": item.pairing.term, "follows": item.follows} if item.pairing else {}),
-            **_operation(seen),
         }
+        if item.pairing:
+            facts["term"] = item.pairing.term
+            facts["follows"] = item.follows
+        return facts | _operation(seen)
 
     def _last_seen(self, lease: LeaseSeen, beat_s: float) -> float:
         """Return the holder's last sign of life, or -inf. A renewal is read late, so contact is preferred."""
@@ -108,9 +127,11 @@ class PrimaryChanges:
 
     def _watch_renewals(self, seen: s.Snapshot) -> None:
         """Record a new token as a sign of life, unless it may be old: after a start or a gap in the reads."""
-        lease, before = seen.lease, self._lease
+        lease = seen.lease
+        before = self._lease
         if not isinstance(lease, LeaseSeen):
             return
+
         if before is not None and before.item.token != lease.item.token:
             watched = lease.read_at - before.read_at <= 2 * seen.timings.beat_s
             self._renewed_at = lease.token_seen_at if watched else -math.inf
@@ -118,7 +139,10 @@ class PrimaryChanges:
 
     def _watch_successor(self, seen: s.Snapshot) -> None:
         """Log the end of a handover on the clock that saw its beginning."""
-        for peer in seen.peer_reports if self._given_up else ():
+        if not self._given_up:
+            return
+
+        for peer in seen.peer_reports:
             if peer.report.serving and peer.report.epoch == self._given_up + 1:
                 self._journal.event("successor-seen", epoch=self._given_up, at=self._wall(peer.at))
                 self._given_up = 0

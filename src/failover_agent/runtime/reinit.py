@@ -24,11 +24,14 @@ class Request:
 
 
 class Reinit:
+    """A request's thread takes the request, and the loop or the clone job ends it. `_lock` guards both."""
+
     def __init__(self, state_files: StateFiles, journal: Journal) -> None:
         self._state_files = state_files
         self._journal = journal
         self._lock = threading.Lock()
         self._waits_since: float | None = None
+
         saved = state_files.load(STATE_FILE) or {}
         epoch = saved.get("epoch")
         self.request = Request(
@@ -48,7 +51,8 @@ class Reinit:
         with self._lock:
             request = Request(epoch, single_copy, "requested")
             self._state_files.save(STATE_FILE, asdict(request))
-            self.request, self._waits_since = request, None
+            self.request = request
+            self._waits_since = None
         self._journal.event("reinit", step="requested", epoch=epoch)
 
     def end(self, failed_because: str = "") -> None:
@@ -56,6 +60,7 @@ class Reinit:
         with self._lock:
             if not self.open_epoch():
                 return
+
             step = "failed" if failed_because else "copied"
             self.request = replace(self.request, step=step, why=failed_because)
             self._journal.event("reinit", step=step, why=failed_because)
@@ -71,6 +76,7 @@ class Reinit:
             return
         if self._waits_since is None:
             self._waits_since = seen.now
+
         item = seen.item()
         if item is not None and item.epoch != seen.reinit_epoch:
             self.end("the lease changed hands before the copy was complete")

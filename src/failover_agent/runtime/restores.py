@@ -18,6 +18,13 @@ RESUMING = "resuming failover after the restore"
 
 
 class Restores:
+    """The latest restore request with its progress, and the roles saved for it.
+
+    Threads: the loop, the restore's job and operators' requests all change it, and any thread may read
+    `request`, which is replaced as a whole. `_taking` makes the check and the save of `take`, `advance` and
+    `replace` one step, so that a job cannot overwrite a newer request. `save` itself takes no lock.
+    """
+
     def __init__(
         self,
         state_files: StateFiles,
@@ -27,7 +34,10 @@ class Restores:
         journal: Journal,
     ) -> None:
         self.roles = SavedRoles(state_files, server, journal)
-        self._state_files, self._keeper, self._clock, self._journal = state_files, keeper, clock, journal
+        self._state_files = state_files
+        self._keeper = keeper
+        self._clock = clock
+        self._journal = journal
         found = state_files.load(STATE_FILE)
         self.request: Restoring | None = from_plain(found) if found else None  # the latest, finished or not
         self._last_contact_at: float | None = None
@@ -44,6 +54,7 @@ class Restores:
         """Return the time since that contact, or since this run first asked; 0 without such a restore."""
         if self.request is None or not self.request.by or self.request.is_over:
             return 0.0
+
         now = self._clock.now()
         if self._last_contact_at is None:
             self._last_contact_at = now
@@ -116,9 +127,9 @@ class Restores:
     def is_recent(self, within_s: float) -> bool:
         """True during a restore, and for this long after it is done."""
         request = self.request
-        return request is not None and (
-            not request.is_over or self._clock.wall() < request.ended_at + within_s
-        )
+        if request is None:
+            return False
+        return not request.is_over or self._clock.wall() < request.ended_at + within_s
 
     def resume_failover(self, epoch: int, pacemaker: PacemakerRequests) -> bool:
         """End the pause, and return whether the lease shows that. Raises AgentError.
@@ -131,9 +142,14 @@ class Restores:
 
     def _close_if_overtaken(self, me: str) -> None:
         """End this node's request once another has the lease, so that it does not act on a later pause."""
-        request, item = self.request, self._keeper.latest()
-        if request is None or item is None or item.epoch <= request.epoch or item.last_holder == me:
+        request = self.request
+        item = self._keeper.latest()
+        if request is None or item is None:
             return
+        is_overtaken = item.epoch > request.epoch and item.last_holder != me
+        if not is_overtaken:
+            return
+
         if request.step in ("ordered", "waits"):
             self.advance(request.but(step="refused", why="another node has taken over", pauses=False))
         elif request.pauses and request.step in ("done", "refused"):
@@ -145,16 +161,26 @@ class Restores:
             self._close_if_overtaken(me)
         except AgentError as error:
             self._journal.problem(RESUMING, error)
-        request, held_lease = self.request, self._keeper.held_lease()
-        if request is None or not request.pauses or not request.is_over or held_lease is None:
+
+        request = self.request
+        held_lease = self._keeper.held_lease()
+        if request is None or held_lease is None:
             return
+        has_left_a_pause = request.pauses and request.is_over
+        if not has_left_a_pause:
+            return
+
         if request.step == "handed" and held_lease.epoch > request.epoch + 1:
             self.save(request.but(pauses=False))  # the node that received the lease ended that pause
             return
         if self._keeper.serving_epoch() != held_lease.epoch:
             return
+
         try:
-            if not held_lease.item.paused or self.resume_failover(held_lease.epoch, pacemaker):
+            is_resumed = not held_lease.item.paused
+            if not is_resumed:
+                is_resumed = self.resume_failover(held_lease.epoch, pacemaker)
+            if is_resumed:
                 self.save(request.but(pauses=False))
                 self._journal.resolved(RESUMING)
         except AgentError as error:

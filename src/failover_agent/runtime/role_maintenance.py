@@ -17,10 +17,13 @@ from primacy.common.threads import Workers
 
 EVERY_S = 10.0
 APART_S = 3.0  # a standby that changes its upstream connects within this time
-ROLES, UPSTREAM = "maintaining the cluster's database roles", "following the primary"
+ROLES = "maintaining the cluster's database roles"
+UPSTREAM = "following the primary"
 
 
 class RoleMaintenance:
+    """The loop calls `round`, which starts each pass on a worker. `_passing` is held until the pass ends."""
+
     def __init__(self, postgres: Postgres, clock: Clock, workers: Workers, journal: Journal) -> None:
         self._postgres = postgres
         self._clock = clock
@@ -29,13 +32,15 @@ class RoleMaintenance:
         self._passing = threading.Lock()
         self._passed_at = float("-inf")
         self._apart_at = float("-inf")  # when it was last seen not to stream
-        self._well_at = float("-inf")
+        self._well_at = float("-inf")  # when it was last seen to have streamed for EVERY_S
 
     def round(self, seen: Snapshot) -> None:
         """Start a pass if one is due."""
-        now, upstream = self._clock.now(), ""
+        now = self._clock.now()
+        upstream = ""
         if i_am_the_standby_leader(seen) and any(report.rejoins for report in seen.fresh()):
             self._start(now, self._make_restartpoint)
+
         if seen.held_lease is None or i_am_the_standby_leader(seen):
             holder = serving_holder(seen)
             upstream = holder.name if holder else ""
@@ -46,7 +51,9 @@ class RoleMaintenance:
         self._start(now, lambda: self._pass(upstream))
 
     def _start(self, now: float, work: Callable[[], None]) -> None:
-        if now - self._passed_at >= EVERY_S and self._passing.acquire(blocking=False):
+        if now - self._passed_at < EVERY_S:
+            return
+        if self._passing.acquire(blocking=False):
             self._passed_at = now
             self._workers.start("upkeep", work)
 

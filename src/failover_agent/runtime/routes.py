@@ -31,21 +31,32 @@ Target = tuple[str, str]  # an endpoint's address, a route table
 
 
 class Routes:
-    """Shared by the threads of both routers."""
+    """The known target of each address in each route table, and when to read or change it next.
+
+    Threads: both routers call it, and workers run its reads and changes in parallel.
+
+    `_lock` guards changes of the targets, the deleted tables and the repeats, so that a slow read cannot
+    overwrite a newer change. It is never held for an EC2 call. The other fields are single values,
+    or entries that only one worker writes at a time.
+    """
 
     def __init__(self, context: AgentContext) -> None:
         self._context = context
         self._lock = threading.Lock()
         self._targets: dict[Target, str] = {}
-        self._changed: set[Target] = set()  # since the current read began
+        self._changed: set[Target] = set()  # the routes that were set since the current read began
         self._throttled: dict[Target, tuple[int, float]] = {}  # changes: how often, and the next attempt
-        self._read_at, self._retry_at, self._failures = NEVER, NEVER, 0
-        self._changing_until = NEVER
-        self._repeats, self._repeat_at, self._repeat_until = 0, NEVER, NEVER
+        self._read_at = NEVER
+        self._retry_at = NEVER
+        self._failures = 0
+        self._changing_until = NEVER  # reads are frequent until then
+        self._repeats = 0
+        self._repeat_at = NEVER
+        self._repeat_until = NEVER
         self._to_repeat: set[Target] = set()
         self._deleted: frozenset[str] = frozenset()  # missing from the last read, or from a change since
-        self._running: set[str] = set()
-        self.failure: Unknown | None = NOT_READ  # of the last read
+        self._running: set[str] = set()  # the names of the Describe calls in progress
+        self.failure: Unknown | None = NOT_READ  # why the last read failed; None: it succeeded
 
     def targets(self, vip: str) -> dict[str, str]:
         """Map each existing table to the interface that was last read, set or reported."""
@@ -64,7 +75,9 @@ class Routes:
         """Begin the period in which the previous holder's calls may still take effect."""
         now = self._context.ports.clock.now()
         with self._lock:
-            self._repeats, self._repeat_at, self._repeat_until = 0, now + RECONCILE_S, now + CHANGING_S
+            self._repeats = 0
+            self._repeat_at = now + RECONCILE_S
+            self._repeat_until = now + CHANGING_S
             self._to_repeat.clear()
             self._deleted = frozenset()  # a stale read must not keep a route from moving
 
@@ -72,10 +85,12 @@ class Routes:
         """True, once per pause, if the route should be set again because no read can show a late change."""
         now = self._context.ports.clock.now()
         with self._lock:
-            if self.failure and self._repeat_at <= now < self._repeat_until:
+            is_repeat_time = self._repeat_at <= now < self._repeat_until
+            if self.failure and is_repeat_time:
                 self._repeats += 1
                 self._repeat_at = now + self._backoff_s(self._repeats + 3, IDLE_S)  # from 4 s
                 self._to_repeat = set(self._targets)
+
             is_due = (vip, table) in self._to_repeat
             self._to_repeat.discard((vip, table))
         return is_due
@@ -108,22 +123,28 @@ class Routes:
             pause_s = RECONCILE_S
         else:
             keeper = self._context.keeper
-            pause_s = IDLE_S if keeper.gate.epoch_as_primary() or keeper.leading_epoch() else STANDBY_IDLE_S
+            is_holder = keeper.gate.epoch_as_primary() or keeper.leading_epoch()
+            pause_s = IDLE_S if is_holder else STANDBY_IDLE_S
         return max(self._retry_at, self._read_at + (RECONCILE_S if self._failures else pause_s))
 
     def read(self, vips: Collection[str]) -> None:
         """Read the tables. A failure keeps what is known: it does not imply a wrong route."""
-        context, where = self._context, "reading the route tables"
+        context = self._context
+        where = "reading the route tables"
         with self._lock:
             self._changed.clear()
+
         found = context.ports.routes.read(vips)
-        self._read_at = now = context.ports.clock.now()
+        now = context.ports.clock.now()
+        self._read_at = now
         if isinstance(found, Unknown):
-            self.failure, self._failures = found, self._failures + 1
+            self.failure = found
+            self._failures += 1
             most_s = THROTTLED_READ_S if is_throttled(found) else IDLE_S
             self._retry_at = now + self._backoff_s(self._failures + 3, most_s)  # from 4 s
             context.journal.problem(where, found)
             return
+
         configured = context.ports.routes.table_ids()
         shown = {
             (vip, table): to
@@ -134,10 +155,14 @@ class Routes:
         with self._lock:
             self._targets |= {target: to for target, to in shown.items() if target not in self._changed}
             self._deleted = frozenset(t for t in configured for tables in found.values() if t not in tables)
+
         if self._failures:  # changes may have failed, too
             self.expect_changes()
-        self.failure, self._failures = None, 0
-        if missing := sorted(self._deleted):
+        self.failure = None
+        self._failures = 0
+
+        missing = sorted(self._deleted)
+        if missing:
             context.journal.problem(where, diagnostics.table_missing(missing[0]))
         else:
             context.journal.resolved(where)
@@ -146,9 +171,11 @@ class Routes:
         self, table: str, endpoint: Endpoint, interface: str, epoch: int, is_bound: Callable[[], bool]
     ) -> None:
         """Point one table to `interface`, if the lease is still ours right before the call."""
-        context, target = self._context, (endpoint.vip, table)
+        context = self._context
+        target = (endpoint.vip, table)
         where = f"routing {endpoint.name} in {table}"
         failures, retry_at = self._throttled.get(target, (0, NEVER))
+
         try:
             if context.ports.clock.now() < retry_at or not is_bound():
                 return
@@ -164,6 +191,7 @@ class Routes:
             if isinstance(error, RouteTableMissing):
                 self._omit_deleted(table)
             return
+
         self.expect_changes()
         self._throttled.pop(target, None)
         if is_throttled(answer):
@@ -171,6 +199,7 @@ class Routes:
         if isinstance(answer, Unknown):
             context.journal.problem(where, answer)
             return
+
         with self._lock:
             self._targets[target] = interface
             self._changed.add(target)

@@ -19,7 +19,9 @@ from failover_agent.ports import InPlaceRestore, StateFiles
 
 class SavedRoles:
     def __init__(self, state_files: StateFiles, server: InPlaceRestore, journal: Journal) -> None:
-        self._state_files, self._server, self._journal = state_files, server, journal
+        self._state_files = state_files
+        self._server = server
+        self._journal = journal
         self.saved: Mapping[str, Any] = state_files.load(ROLES_STATE_FILE) or {}
         self.is_applied = False  # to the server that runs now
 

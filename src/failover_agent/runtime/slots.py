@@ -41,6 +41,13 @@ DROPPED_REPORTED_S = 3600.0  # nothing shows that an operator has seen it
 
 
 class SlotKeeper:
+    """Creates, advances and drops this node's slots, and knows how much WAL they retain.
+
+    Threads: the loop calls `round`, which starts each pass on a worker. `_passing` is held from then until
+    the pass ends, so passes never overlap; it guards `_unanswered` and `_given_up`. Any thread may read
+    `retained_wal` and `archiving`, which are replaced as a whole.
+    """
+
     def __init__(self, postgres: Postgres, clock: Clock, workers: Workers, journal: Journal) -> None:
         self._postgres = postgres
         self._clock = clock
@@ -49,13 +56,13 @@ class SlotKeeper:
         self._passing = threading.Lock()
         self._passed_at = float("-inf")
         self._last_contact_at: dict[str, float] = {}  # when each replica last answered
-        self._at_risk = ""
-        self._unanswered = False
+        self._at_risk = ""  # the last logged list of the slots that a failover would lose
+        self._unanswered = False  # PostgreSQL did not answer the last pass
         self._given_up: dict[str, tuple[float, SlotGivenUp]] = {}  # when and why, by slot
-        self.retained_wal: RetainedWal = (
-            NOTHING_RETAINED  # as last observed; empty while PostgreSQL is stopped
-        )
-        self.archiving: Archiving | None = None  # likewise
+
+        # Both as last observed, and empty while PostgreSQL is stopped.
+        self.retained_wal: RetainedWal = NOTHING_RETAINED
+        self.archiving: Archiving | None = None
 
     def round(self, seen: Snapshot, replicas: Mapping[str, PeerReport | Unknown]) -> None:
         """Start a pass if one is due."""
@@ -64,13 +71,18 @@ class SlotKeeper:
             for name, peer in replicas.items()
         }
         self._log_slots_at_risk(seen)
+
         if not isinstance(seen.server, Server) or seen.job:
             return
         if seen.server.state not in (ServerState.PRIMARY, ServerState.STANDBY):
-            self.retained_wal, self.archiving = NOTHING_RETAINED, None
+            self.retained_wal = NOTHING_RETAINED
+            self.archiving = None
             return
-        if self._clock.now() - self._passed_at < EVERY_S or not self._passing.acquire(blocking=False):
+
+        if self._clock.now() - self._passed_at < EVERY_S:
             return
+        if not self._passing.acquire(blocking=False):
+            return  # the last pass still runs
         self._passed_at = self._clock.now()
         self._workers.start("slots", lambda: self._pass_and_release(seen))
 
@@ -88,11 +100,13 @@ class SlotKeeper:
             self._unanswered = True
             return
         self._unanswered = False
+
         planned = self._changes(seen, found)
         given_up = _beyond_room(seen, found, planned)
         names = {change.name for change in given_up}
         others = (c for c in planned if not (isinstance(c, AdvanceSlot) and c.name in names))
         changes = (*given_up, *others)
+
         if changes:
             try:
                 self._postgres.change_slots(changes)
@@ -102,17 +116,23 @@ class SlotKeeper:
                 self._journal.problem(WHERE, error)
             self._log_changes(changes)
             again = self._postgres.slots()
-            found = found if isinstance(again, Unknown) else again
+            if not isinstance(again, Unknown):
+                found = again
         else:
             self._journal.resolved(WHERE)
-        self.retained_wal, self.archiving = found.kept, found.archiving
+
+        self.retained_wal = found.kept
+        self.archiving = found.archiving
         self._report_given_up(seen, found)
 
     def _record_given_up(
         self, seen: Snapshot, found: SlotsSeen, planned: Sequence[Change], given_up: set[str]
     ) -> None:
         """Remember each slot that was given up, until its consumer has moved it on."""
-        for slot in found.kept.slots if _is_paired(seen) else ():
+        if not _is_paired(seen):
+            return
+
+        for slot in found.kept.slots:
             if slot.name in given_up:
                 why = f"it retained more WAL than the {found.free_bytes >> 20} MiB that were still free"
             elif slot.lost and slot.name == slot_name(SLOT_OWNER):
@@ -121,6 +141,7 @@ class SlotKeeper:
                 if any(isinstance(c, AdvanceSlot) and c.name == slot.name for c in planned):
                     self._forget_given_up(slot.name)
                 continue
+
             error = SlotGivenUp.about(
                 f"replication slot {slot.name} on {seen.me.name}",
                 value=f"given up, because {why}",
@@ -146,14 +167,20 @@ class SlotKeeper:
         holder = serving_holder(seen)
         theirs = holder.kept if holder else None
         silent_s = {name: seen.now - at for name, at in self._last_contact_at.items()}
-        leads, item = i_am_the_standby_leader(seen), seen.item()
+        leads = i_am_the_standby_leader(seen)
+        item = seen.item()
+
         replicas = replicas_served(replace(found, primary=found.primary or leads), silent_s, theirs)
         names = [*(member.name for member in seen.others), *replicas]
         if seen.partner is not None and _is_paired(seen):
             far = [lsn for name, lsn in found.flushed.items() if _is_of(seen.partner.cluster, name)]
             found = replace(found, flushed={**found.flushed, SLOT_OWNER: min(far, default=0)})
-            names += [SLOT_OWNER] if item or found.kept.of(SLOT_OWNER) else []
-        upstream = SLOT_OWNER if leads else holder.name if holder else ""
+            if item or found.kept.of(SLOT_OWNER):
+                names.append(SLOT_OWNER)
+
+        upstream = holder.name if holder else ""
+        if leads:
+            upstream = SLOT_OWNER
         return plan(found, () if seen.me.replica else names, upstream, theirs, leads=leads)
 
     def _log_changes(self, changes: tuple[Change, ...]) -> None:
@@ -172,7 +199,10 @@ class SlotKeeper:
 
 def _is_paired(seen: Snapshot) -> bool:
     """True also while the lease is unknown."""
-    return seen.partner is not None and ((item := seen.item()) is None or item.is_paired)
+    if seen.partner is None:
+        return False
+    item = seen.item()
+    return item is None or item.is_paired
 
 
 def _beyond_room(
@@ -181,7 +211,8 @@ def _beyond_room(
     if not _is_paired(seen) or not isinstance(seen.server, Server):
         return ()
     end = seen.server.received_lsn if found.primary else seen.server.replayed_lsn
-    follows = not found.primary and (item := seen.item()) is not None and item.follows
+    item = seen.item()
+    follows = not found.primary and item is not None and item.follows
     return within_room(found, planned, end, follows=follows)
 
 

@@ -54,20 +54,20 @@ def cluster_status(
     for member in (*context.settings.others, *context.settings.replicas):
         answer = peers.get(member.name, Unknown("not asked yet"))
         reports[member.name] = answer.report if isinstance(answer, PeerReport) else answer
-    epoch = max(r.epoch for r in reports.values() if isinstance(r, NodeReport))
-    holders = [r.name for r in reports.values() if isinstance(r, NodeReport) and r.holds_lease]
+
+    epoch = max(report.epoch for report in _answered(reports))
+    holders = [report.name for report in _answered(reports) if report.holds_lease]
+    holder = holders[0] if len(holders) == 1 else ""
     members = context.settings.members()
     followed = _primary_server(reports)
-    holder = holders[0] if len(holders) == 1 else ""
-    kept = {m.name: r.kept for m in members if not m.replica and isinstance(r := reports[m.name], NodeReport)}
-    primary = kept.get(holder, NOTHING_RETAINED)
-    lost = {name: lost_by_promotion(primary, k) for name, k in kept.items() if name != holder}
+    lost = _lost_slots(members, reports, holder)
     restoring = context.restores.request
+    other = context.generations.other
 
     return {
         "cluster": context.settings.cluster,
         "generation": context.settings.generation,
-        "other_generation": other.number if (other := context.generations.other) else None,
+        "other_generation": other.number if other else None,
         "clients": has_clients(context),
         "epoch": epoch,
         "holder": holders[0] if len(holders) == 1 else observer.holder_name,
@@ -81,7 +81,7 @@ def cluster_status(
         "lease": _lease(context, observer.item),
         "members": [_member(m, reports[m.name], followed, lost.get(m.name, ())) for m in members],
         "endpoints": _endpoints(context, router, reports),
-        "upgrade": summary(observer.item, (r for r in reports.values() if isinstance(r, NodeReport))),
+        "upgrade": summary(observer.item, _answered(reports)),
         "way_out": context.egress_watch.status(),
         "archive": _archive(reports, holder),
         "fencing": {
@@ -96,6 +96,24 @@ def cluster_status(
         "partner": partner_status(context, observer.item, own_report),
         "problems": [cast(Problem, error.fields()) for error in problems],
     }
+
+
+def _answered(reports: dict[str, NodeReport | Unknown]) -> list[NodeReport]:
+    return [report for report in reports.values() if isinstance(report, NodeReport)]
+
+
+def _lost_slots(
+    members: list[Member], reports: dict[str, NodeReport | Unknown], holder: str
+) -> dict[str, Iterable[str]]:
+    """Return, for each standby that has answered, the logical slots that its promotion would lose."""
+    retained = {}
+    for member in members:
+        report = reports[member.name]
+        if not member.replica and isinstance(report, NodeReport):
+            retained[member.name] = report.kept
+
+    primary = retained.get(holder, NOTHING_RETAINED)
+    return {name: lost_by_promotion(primary, its) for name, its in retained.items() if name != holder}
 
 
 def _lease(context: AgentContext, item: LeaseItem | None) -> LeaseStatus | None:
@@ -120,7 +138,7 @@ def _sync(item: LeaseItem | None, reports: dict[str, NodeReport | Unknown]) -> S
     """Describe the sync set; None in async mode. `in_place` is None if the holder has not reported it."""
     if item is None or item.mode == "async":
         return None
-    reported = [r.sync for r in reports.values() if isinstance(r, NodeReport) and r.sync is not None]
+    reported = [report.sync for report in _answered(reports) if report.sync is not None]
     progress = reported[0] if len(reported) == 1 else None
     return {
         "members": list(item.sync.members),
@@ -150,19 +168,19 @@ def _archive(reports: dict[str, NodeReport | Unknown], holder: str) -> ArchiveSt
 
 
 def _primary_server(reports: dict[str, NodeReport | Unknown]) -> Server | None:
-    servers = [
-        r.server
-        for r in reports.values()
-        if isinstance(r, NodeReport)
-        and isinstance(r.server, Server)
-        and (r.server.state is ServerState.PRIMARY or r.leads)
-        and r.holds_lease
-    ]
+    """Return the server that the standbys follow: the lease holder's, as primary or standby leader."""
+    servers = []
+    for report in _answered(reports):
+        server = report.server
+        if not report.holds_lease or not isinstance(server, Server):
+            continue
+        if server.state is ServerState.PRIMARY or report.leads:
+            servers.append(server)
     return max(servers, key=lambda server: server.received_lsn, default=None)
 
 
 def _system_identifier(reports: dict[str, NodeReport | Unknown]) -> str:
-    servers = [r.server for r in reports.values() if isinstance(r, NodeReport)]
+    servers = [report.server for report in _answered(reports)]
     return next((s.system_identifier for s in servers if isinstance(s, Server) and s.system_identifier), "")
 
 
@@ -253,6 +271,7 @@ def state_of(report: NodeReport, server: Server, primary: Server | None) -> str:
             primary and choose_rejoin_method(server, server.received_lsn, primary) is RejoinMethod.REWIND
         )
         return "not streaming" if has_diverged else "delayed"
+
     waits = {ServerState.PRIMARY: "not serving", ServerState.STANDBY: "not streaming"}
     return waits.get(server.state, server.state.value)
 
@@ -261,11 +280,12 @@ def _endpoints(
     context: AgentContext, router: PrimaryRouter, reports: dict[str, NodeReport | Unknown]
 ) -> list[EndpointStatus]:
     """List the endpoints: the primary's routes as seen from here, the others as the holder reports."""
-    peers = [r for r in reports.values() if isinstance(r, NodeReport)]
+    peers = _answered(reports)
     names = {r.interface_id: r.name for r in peers if r.interface_id}
     holder = max((r for r in peers if r.holds_lease), key=lambda r: r.epoch, default=None)
     zones_by_vip = {one.vip: one.zones for one in holder.routes} if holder is not None else {}
     azs = {zone.table_id: zone.az for zones in zones_by_vip.values() for zone in zones}
+
     rows: list[EndpointStatus] = []
     for endpoint in context.settings.endpoints:
         zones = zones_by_vip.get(endpoint.vip, ())
@@ -273,6 +293,7 @@ def _endpoints(
             seen = router.seen.get(endpoint.vip, Unknown("not read yet"))
             tables = {} if isinstance(seen, Unknown) else dict(sorted(seen.items()))
             zones = tuple(ZoneRoute(t, azs.get(t, ""), names.get(i, i), "") for t, i in tables.items())
+
         targets = {zone.node for zone in zones}
         rows.append(
             {

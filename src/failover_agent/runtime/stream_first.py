@@ -9,7 +9,8 @@ ASKS_AGAIN_S = 10.0
 
 class StreamFirst:
     def __init__(self) -> None:
-        self._since = self._requested_at = float("-inf")
+        self._since = float("-inf")  # when the current series of requests began
+        self._requested_at = float("-inf")
 
     def lasts(self, now: float) -> bool:
         """True while streaming is still preferred. Call on each request for WAL that the primary has."""

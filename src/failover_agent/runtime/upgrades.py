@@ -22,14 +22,24 @@ SAVING = "saving the state of the upgrade"
 
 
 class Upgrades:
+    """This node's part in the latest major upgrade, and the times of its steps.
+
+    Threads: the loop, the upgrade's jobs and operators' requests all change `part`. `_lock` guards each
+    change together with its state file. Any thread may read `part`, which is replaced as a whole.
+    """
+
     def __init__(
         self, me: str, port: MajorUpgrade | None, state_files: StateFiles, clock: Clock, journal: Journal
     ) -> None:
-        self._port, self._state_files, self._clock, self._journal = port, state_files, clock, journal
+        self._port = port
+        self._state_files = state_files
+        self._clock = clock
+        self._journal = journal
         self._lock = threading.RLock()
         found = state_files.load(STATE_FILE)
         self.part = _after_a_restart(me, decode(Upgrading, found)) if found else None  # finished or not
-        self._taken_at = self._step_at = clock.now()
+        self._taken_at = clock.now()  # when this attempt began
+        self._step_at = self._taken_at  # when its current step began
         self._was_committed = False
         self.switched_at = -math.inf  # when this run last asked for the new version's files
 
@@ -40,15 +50,20 @@ class Upgrades:
         """Save this node's part in a new attempt. Raises AgentError."""
         with self._lock:
             self._save(part)
-            self._taken_at = self._step_at = self._clock.now()
+            self._taken_at = self._clock.now()
+            self._step_at = self._taken_at
 
     def save(self, begins: str = "", **changes: Any) -> Upgrading:
         """Save the changes durably, and the time at which `begins` began. Raises AgentError."""
         with self._lock:
             old = self.part
             assert old is not None, "called only during an upgrade"
-            timed = ((begins, self._clock.wall()),) if begins and begins not in dict(old.times) else ()
-            new = old.but(times=(*old.times, *timed), **changes)
+
+            times = old.times
+            if begins and begins not in dict(old.times):
+                times += ((begins, self._clock.wall()),)
+            new = old.but(times=times, **changes)
+
             if new != old:
                 self._save(new)
             if new.step != old.step:
@@ -58,26 +73,35 @@ class Upgrades:
     def fail(self, why: str) -> None:
         """Record the first failure, if any. It need not be saved: the agent's next run gives up anyway."""
         with self._lock:
-            if why and self.part is not None and self.part.can_fail and not self.part.failure:
+            if not why or self.part is None:
+                return
+            if self.part.can_fail and not self.part.failure:
                 self.part = self.part.but(failure=why)
                 self._journal.event("upgrade", step="failed", why=why)
 
     def _save(self, part: Upgrading) -> None:
         self._state_files.save(STATE_FILE, encode(part))
-        before, self.part = self.part, part
+        before = self.part
+        self.part = part
         if before is None or (before.plan, before.step) != (part.plan, part.step):
             self._journal.event("upgrade", step=part.step, to_version=part.plan.to_version)
 
     def add_to(self, seen: Snapshot, version: int) -> Snapshot:
-        """Add this node's part to the snapshot. `version`: of PostgreSQL, as configured."""
+        """Add this node's part to the snapshot. `version` is PostgreSQL's, as configured."""
         if self.part is None and g.plan(seen) is None:
             return seen
-        if g.the_upgrade_is_committed(seen) != self._was_committed:
-            self._was_committed, self._step_at = g.the_upgrade_is_committed(seen), seen.now
+
+        is_committed = g.the_upgrade_is_committed(seen)
+        if is_committed != self._was_committed:
+            self._was_committed = is_committed
+            self._step_at = seen.now
+
         seen = seen.but(
             upgrading=self.part, upgrade_step_s=seen.now - self._step_at, postgres_version=version
         )
-        return seen.but(held_back=self._is_held_back()) if g.i_run_the_old_version(seen) else seen
+        if g.i_run_the_old_version(seen):
+            return seen.but(held_back=self._is_held_back())
+        return seen
 
     def _is_held_back(self) -> bool:
         """True also if that is unknown, and was so before: a switch cannot be undone."""
@@ -86,20 +110,26 @@ class Upgrades:
         except AgentError as error:
             self._journal.problem("reading the prepared upgrade", error)
             prepared = None
-        return prepared.hold_back if prepared else self.part is not None and self.part.step == "held back"
+
+        if prepared:
+            return prepared.hold_back
+        return self.part is not None and self.part.step == "held back"
 
     def round(self, seen: Snapshot, serves: bool) -> None:
         """Give up a part that has failed, and close one that is complete. `serves`: the gate is open."""
-        part, plan = self.part, g.plan(seen)
+        part = self.part
+        plan = g.plan(seen)
         if part is not None and seen.upgrading is not None and seen.upgrading.plan == part.plan:
             self.fail(g.why_give_up(seen, seen.now - self._taken_at))
         if plan is None or not g.the_upgrade_is_committed(seen):
             return
+
+        is_same_attempt = part is not None and part.plan == plan
         try:
             if seen.held_back and seen.held_lease is None:
                 if part is None or (part.plan, part.step) != (plan, "held back"):
                     self.take(Upgrading(plan, step="held back"))
-            elif self.is_open() and not g.i_run_the_old_version(seen) and part and part.plan == plan:
+            elif self.is_open() and not g.i_run_the_old_version(seen) and is_same_attempt:
                 self._time_the_new_version(seen, serves)
             self._journal.resolved(SAVING)
         except AgentError as error:
@@ -115,11 +145,13 @@ class Upgrades:
         elif is_served and isinstance(seen.server, Server) and seen.server.streaming:
             self.save(step="done", failure="")
         elif seen.held_lease is not None:
-            self.save("promote" if i_am_a_standby(seen) or not g.no_epoch_has_begun_since(seen) else "start")
+            has_started = i_am_a_standby(seen) or not g.no_epoch_has_begun_since(seen)
+            self.save("promote" if has_started else "start")
 
 
 def _after_a_restart(me: str, part: Upgrading) -> Upgrading:
     """Give up an interrupted part. A standby that is built needs nothing more from its agent."""
-    if part.can_fail and not part.failure and (part.by == me or part.step != "built"):
+    is_built_standby = part.by != me and part.step == "built"
+    if part.can_fail and not part.failure and not is_built_standby:
         return part.but(failure=f"the agent of {me} was restarted")
     return part
