@@ -34,7 +34,8 @@ When a renewal's result is unknown
     - It is refused, and DynamoDB shows another item or none. The lease is dropped at once.
     - The lease runs out first, and is dropped. An answer that arrives later is ignored (N7).
     Only promises extend a lease without a renewal: while DynamoDB is unavailable, every node that may claim
-    can promise not to for one ttl. If all do, the lease's end moves and the gate stays open (P1 to P3).
+    can promise not to for one ttl. If all do, the lease's end moves (P1 to P3), and the gate's deadline
+    follows as far as its other limits allow.
 
 `state.py` sends the writes and computes the deadline; `gate.py` drives the kernel.
 """
@@ -77,7 +78,7 @@ from failover_agent.runtime.lease.state import RETRY_S, Change, LeaseState, Sync
 
 
 class LeaseKeeper:
-    """The rest of the agent's way to the lease and the gate.
+    """Holds this node's lease and drives its gate, on behalf of the rest of the agent.
 
     It owns the `LeaseState` (the held lease and the one pending write), the `Gatekeeper`, this node's
     `promises` to other holders, and `clients`, which passes the clients between generations.
