@@ -140,7 +140,7 @@ PLANTED = {
     bug(ClientTurns.give, "stop.token != token or ", "", "a give of an earlier stop is accepted"): 1,
     bug(
         Turn._reopen,
-        "mine.item.clients and not context.keeper.clients.are_ours()",
+        "held_lease.item.clients and not context.keeper.clients.are_ours()",
         "False",
         "reopen ignores a pending write",
     ): 2,
