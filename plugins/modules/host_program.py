@@ -54,14 +54,13 @@ def programs() -> dict[str, Callable[..., Any]]:
     from ..module_utils.primacy.hosts.update import host as update
 
     return {
-        "fit_settings": sizing.apply,
+        "fit_settings": sizing.fit,
         "grow_filesystem": filesystem.grow_to,
         "inspect_server": inspect_server.inspect,
         "load_cib": load_cib.load,
         "make_locales": make_locales.make_locales,
         "pgbouncer_auth": pgbouncer_auth.prepare,
         "plain_server": plain_server.convert,
-        "preview_settings": sizing.preview,
         "read_node": read_node.read,
         "reload_corosync": reload_corosync.run_step,
         "resize_settings": sizing.resize,

@@ -22,7 +22,7 @@
 
 - name: Fit the settings to the instance and the data volume
   primacy.primacy.host_program:
-    name: "{{ 'preview_settings' if ansible_check_mode else 'fit_settings' }}"
-    arguments: "{{ {'request': postgresql__sizing | combine(primacy_instance_size)} if ansible_check_mode else {} }}"
+    name: fit_settings
+    arguments: "{{ {'planned': postgresql__sizing | combine(primacy_instance_size)} if ansible_check_mode else {} }}"
   check_mode: false
   when: postgresql__is_sized

@@ -11,7 +11,7 @@ import json
 import math
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -62,6 +62,11 @@ def backup_processes(vcpus: int) -> dict[str, int]:
 
 def _within(least: int, value: int, most: int) -> int:
     return max(least, min(value, most))
+
+
+def fit(planned: dict[str, Any] | None = None) -> Mapping[str, object]:
+    """Run for the role. Check mode has not written sizing.json, so it passes its content as `planned`."""
+    return preview(planned) if planned else apply()
 
 
 def apply(root: str = "/", run: Callable[..., Finished] = system.run) -> dict[str, bool]:

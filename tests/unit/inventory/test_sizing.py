@@ -105,6 +105,17 @@ def test_a_node_that_was_shrunk_in_the_console_boots_with_settings_that_fit(node
     assert node.setting() == "1000MB"
 
 
+def test_a_preview_has_the_new_settings_and_writes_none(node: Node) -> None:
+    node.boot(32)
+    request = json.loads((node.root / sizing.REQUEST).read_text())
+    before = node.setting()
+
+    same, smaller = (sizing.preview(request | edit, str(node.root)) for edit in ({}, {"memory_mib": 4096}))
+
+    assert (same["changed"], smaller["changed"], node.setting()) == (False, True, before)
+    assert "shared_buffers = '1024MB'" in smaller["diff"][0]["after"]
+
+
 def test_a_resize_changes_only_the_sized_processes_of_pgbackrest(node: Node) -> None:
     text = "[global]\nprocess-max=2\n[global:backup]\nprocess-max={}\n[global:restore]\nprocess-max={}\n"
     (node.root / sizing.BACKUP).write_text(text.format(2, 8))
