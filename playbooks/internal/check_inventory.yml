@@ -111,7 +111,9 @@
       ansible.builtin.include_role:
         name: primacy
         tasks_from: compare_software
-      when: not hostvars[primacy_controller].check_is_repeated | default(false) and (primacy_has_pacemaker or primacy_rotated_roles is truthy)
+      when:
+        - not hostvars[primacy_controller].check_is_repeated | default(false)
+        - primacy_has_pacemaker or primacy_rotated_roles is truthy
 
 - name: Compare the cluster with its partner
   hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"

@@ -70,7 +70,8 @@ primacy_reader_balancer_names: >-
   {{ [lookup('ansible.builtin.file', primacy_reader_balancer_file)] | select | list
   if primacy_has_reader_balancer and primacy_reader_balancer_file is file else [] }}
 primacy_reader_balancer_services: >-
-  {{ [{'name': 'balancer', 'vip': primacy_reader_balancer_names[0], 'port': postgresql_port | default(primacy_defaults.postgresql_port) | int, 'leads_to': 'reader'}]
+  {{ [{'name': 'balancer', 'vip': primacy_reader_balancer_names[0],
+  'port': postgresql_port | default(primacy_defaults.postgresql_port) | int, 'leads_to': 'reader'}]
   if primacy_reader_balancer_names else [] }}
 # The same for the writer's load balancer.
 primacy_has_writer_balancer: "{{ primacy_writer_balancer | default(false) | bool }}"
@@ -79,7 +80,8 @@ primacy_writer_balancer_names: >-
   {{ [lookup('ansible.builtin.file', primacy_writer_balancer_file)] | select | list
   if primacy_has_writer_balancer and primacy_writer_balancer_file is file else [] }}
 primacy_writer_balancer_services: >-
-  {{ [{'name': 'writer-balancer', 'vip': primacy_writer_balancer_names[0], 'port': postgresql_port | default(primacy_defaults.postgresql_port) | int}]
+  {{ [{'name': 'writer-balancer', 'vip': primacy_writer_balancer_names[0],
+  'port': postgresql_port | default(primacy_defaults.postgresql_port) | int}]
   if primacy_writer_balancer_names else [] }}
 # Its name once clients can use it, or empty. playbooks/internal/balancer.yml writes the file.
 primacy_verified_writer_balancer: >-
@@ -158,7 +160,8 @@ primacy_backup_bucket_name: >-
 primacy_controller: "{{ groups | primacy.primacy.controller_host }}"
 primacy_route_table_ids: >-
   {{ hostvars[primacy_controller].provision_route_table_ids
-  | default(undef('the route tables are looked up at the start of a playbook. HINT: run it without --start-at-task; it repeats nothing.')) }}
+  | default(undef('the route tables are looked up at the start of a playbook. HINT: run it without --start-at-task; it repeats nothing.'))
+  }}
 primacy_fence_acl_id: "{{ hostvars[primacy_controller].provision_fence_acl_id | default('') }}"
 # Issued only until the controller has recorded the cluster. After that, a missing lease raises an alarm and never leads to a new database
 # (L6).
@@ -169,7 +172,9 @@ primacy_has_aws_s3: >-
   {{ (primacy_s3_import_buckets + primacy_s3_export_buckets) | length > 0
   or postgresql_extensions | default([], true) | map(attribute='name') | intersect(['aws_s3', 'aws_commons']) | length > 0 }}
 primacy_s3_statements: "{{ primacy_s3_import_buckets | primacy.primacy.s3_statements(primacy_s3_export_buckets, primacy_s3_kms_keys) }}"
-primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(primacy_defaults.postgresql_version) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"
+primacy_audit_packages: >-
+  {{ ['postgresql-' ~ postgresql_version | default(primacy_defaults.postgresql_version) | int ~ '-pgaudit']
+  if primacy_audit | bool else [] }}
 # `primacy maintain` gives update.yml the end of its window, in seconds since 1970. Each use reads the clock again.
 primacy_window_has_closed: "{{ 0 < update_until | default(0) | int <= now().timestamp() }}"
 primacy_is_sized: "{{ primacy_sizing | default(primacy_defaults.primacy_sizing) == 'auto' }}"
@@ -178,7 +183,8 @@ primacy_instance_size: >-
   {{ hostvars[primacy_controller].check_types.result[ec2_instance_type | default(primacy_instance_types.db)].size
   | default({'memory_mib': 0, 'vcpus': 0}) }}
 primacy_extension_packages: >-
-  {{ postgresql_extensions | default([], true) | primacy.primacy.extension_packages(postgresql_version | default(primacy_defaults.postgresql_version) | int,
+  {{ postgresql_extensions | default([], true)
+  | primacy.primacy.extension_packages(postgresql_version | default(primacy_defaults.postgresql_version) | int,
   postgresql_extension_packages | default([], true)) if primacy_is_sized else [] }}
 # While this file exists, some node's pg_hba.conf may require certificates for replication, so every node must offer one.
 primacy_certificates_marker: "{{ primacy_secrets_dir }}/replication-by-certificate"
