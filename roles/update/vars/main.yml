@@ -16,21 +16,3 @@ update__request:
   accept_collations: "{{ update_accept_collations | bool }}"
   lower: "{{ update__lower | default(false) }}"
 update__result: "{{ update__ran.result }}"
-
-# For tasks/consent.yml.
-update__only_warns: "{{ ansible_check_mode and not check_is_strict | default(false) | bool }}"
-update__keeps_serving: >-
-  {{ update_without_standby | bool or not (update__found.due or update__found.lower)
-  or primacy_node_hosts | length > (2 if primacy_mode | default('') == 'strict' else 1) }}
-update__lost: >-
-  {{ (update__slots.stdout | from_json).members | map(attribute='lost_logical_slots', default=[]) | flatten | unique
-  if update__slots.rc | default(1) == 0 else [] }}
-update__objections: "{{ ([] if update__keeps_serving else [update__no_standby]) + ([update__slots_lost] if update__lost else []) }}"
-update__no_standby: >-
-  NoStandby: {{ inventory_hostname ~ ' is the only node, so the database is unavailable' if primacy_node_hosts | length == 1 else
-  'in strict mode with two nodes, commits wait' }} while PostgreSQL or a host restarts. Nothing was installed or restarted. HINT: add a
-  node (primacy_node_count), or accept the outage with -e update_without_standby=true.
-update__slots_lost: >-
-  LogicalSlotsLost: the switchover would lose the logical replication slots {{ update__lost | join(', ') }}, whose consumers would have
-  to resynchronize. Nothing was installed or restarted. HINT: from PostgreSQL 17 on, create them with failover = true. Or accept the
-  loss with -e update_lose_logical_slots=true.

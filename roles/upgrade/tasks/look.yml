@@ -35,12 +35,6 @@
       Nothing was changed.
   run_once: true
 
-- name: Warn of what the upgrade itself would refuse
-  ansible.builtin.debug:
-    msg: "{{ upgrade__plan.warnings }}"
-  run_once: true
-  when: upgrade__plan.warnings | length > 0
-
 - name: Wait for the read replicas
   ansible.builtin.include_role: {name: failover_agent, tasks_from: await_replicas}
   when: upgrade__plan.step == 'upgrade'

@@ -30,7 +30,6 @@ upgrade__request:
   backup: "{{ primacy_backup | bool }}"
   extension_packages: "{{ postgresql_extension_packages | default([], true) }}"
   check_only: "{{ upgrade_check_only | bool or ansible_check_mode }}"
-  is_strict: "{{ check_is_strict | default(false) | bool }}"
   without_backup: "{{ upgrade_without_backup | bool }}"
   hold_back: "{{ upgrade_hold_back }}"
   join: "{{ upgrade_join }}"

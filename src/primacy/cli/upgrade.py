@@ -25,7 +25,7 @@ from primacy.common import session_options
 from primacy.common.cluster_status import ClusterStatus, pair_state
 
 PLAYBOOK = "upgrade_postgresql"
-CHECK_ONLY = ("-e", "upgrade_check_only=true check_is_strict=true")
+CHECK_ONLY = ("-e", "upgrade_check_only=true")
 SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
 PLAYBOOKS_S = 600.0
 BYTES_PER_S = 50 << 20  # assumed for the backup and the copy; the default of upgrade_verify_max_rate

@@ -31,7 +31,6 @@ class Request:
     backup: bool = False
     extension_packages: Sequence[str] = ()
     check_only: bool = False
-    is_strict: bool = False  # a check also fails for the lack of a fallback
     without_backup: bool = False
     hold_back: str = ""
     join: str = ""
@@ -52,7 +51,6 @@ class Plan:
     held: str = ""  # the standby that keeps the old version
     finishes: bool = False  # this run changes the cluster, and waits for the result
     problems: Sequence[str] = ()
-    warnings: Sequence[str] = ()  # what only the real run would refuse
 
 
 def plan(fields: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
@@ -76,11 +74,8 @@ def plan(fields: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
         problems = _upgraded(request, nodes, held)
     began = [n["plan"]["from_version"] for n in nodes.values() if n["plan"] and step != "upgrade"]
     finishes = step not in ("nothing", "copy") and not request.check_only
-    found = [*_other_part(request, nodes)] or [*problems]
-    is_lenient = step == "upgrade" and request.check_only and not request.is_strict
-    warnings = [str(one) for one in found if is_lenient and one.name == "NoFallback"]
-    refusals = [str(one) for one in found if str(one) not in warnings]
-    return asdict(Plan(step, min([*versions, *began]), primary, held, finishes, refusals, warnings))
+    found = [*map(str, _other_part(request, nodes))] or [*map(str, problems)]
+    return asdict(Plan(step, min([*versions, *began]), primary, held, finishes, found))
 
 
 def _other_part(request: Request, nodes: Nodes) -> Iterator[Failure]:

@@ -112,7 +112,7 @@ def test_the_step_follows_from_the_nodes(nodes: Any, arguments: Any, step: str, 
         (three(), {"extension_packages": ["postgresql-17-cron"]}, "ExtensionPackagesOutdated"),
         (three(has_backups=False), {}, "BackupsDiffer"),
         (three(has_backups=False), {"backup": False}, "NoFallback"),
-        (three(has_backups=False), {"backup": False, "check_only": True, "is_strict": True}, "NoFallback"),
+        (three(has_backups=False), {"backup": False, "check_only": True}, "NoFallback"),
         (three(), {"hold_back": "db1"}, "HoldBackRefused"),
         (three(), {"hold_back": "db9"}, "HoldBackRefused"),
         (three() | {"read1": node()}, {"hold_back": "read1"}, "HoldBackRefused"),
@@ -136,12 +136,6 @@ def test_the_step_follows_from_the_nodes(nodes: Any, arguments: Any, step: str, 
 )
 def test_an_upgrade_that_cannot_work_is_refused(nodes: Any, arguments: Any, refusal: str) -> None:
     assert [text.split(":")[0] for text in planned(nodes, **arguments)["problems"]] == [refusal]
-
-
-def test_a_check_without_backups_only_warns() -> None:
-    found = planned(three(has_backups=False), backup=False, check_only=True)
-
-    assert (found["problems"], [text.split(":")[0] for text in found["warnings"]]) == ([], ["NoFallback"])
 
 
 def test_outdated_agents_are_named_before_anything_else() -> None:

@@ -1,4 +1,4 @@
-"""update.yml refuses an outage that was not accepted, and its check mode only warns of one."""
+"""update.yml refuses an outage that was not accepted, also in check mode."""
 
 from __future__ import annotations
 
@@ -28,8 +28,7 @@ SINGLE_NODE = {
     ("options", "passes", "objects"),
     [
         ("", False, True),
-        ("--check", True, True),
-        ("--check -e check_is_strict=true", False, True),
+        ("--check", False, True),
         ("-e update_without_standby=true", True, False),
     ],
 )
