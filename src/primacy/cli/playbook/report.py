@@ -34,7 +34,7 @@ class Report:
         *,
         is_dry_run: bool = False,
     ) -> None:
-        """`say` prints the playbook's messages. Without it, they and the warnings are left out."""
+        """`say` prints the playbook's messages. Without it, they are left out."""
         self.changes = 0
         self.tasks = 0
         self.summary: list[str] = []
@@ -103,7 +103,7 @@ class Report:
             self._screen.line(hints.addressed(message, self.sources), self._say)
 
     def _warn(self, warning: str) -> None:
-        if self._screen and self._say and self._is_new(warning):
+        if self._screen and self._is_new(warning):
             self._screen.line(f"WARNING: {hints.addressed(warning, self.sources)}")
 
     def _is_new(self, text: str) -> bool:
