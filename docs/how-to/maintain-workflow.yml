@@ -16,7 +16,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
-        with: {python-version: "3.13"}
+        with: {python-version: "3.15"}
       - name: Install the package and the collection from one commit, with the dependencies that it was tested with
         working-directory: ${{ runner.temp }}
         run: |
