@@ -90,6 +90,16 @@
   any_errors_fatal: true
   gather_facts: false
   module_defaults: *region
+  pre_tasks:
+    - name: Warn that the limit has left out the final backup
+      ansible.builtin.debug:
+        msg: No final backup was taken, because --limit leaves out every database node. The earlier backups remain.
+      when:
+        - teardown_final_snapshot | default(primacy_backup) | bool
+        - teardown__running | length > 0
+        - teardown__running | map('extract', hostvars) | selectattr('teardown_status', 'defined') | length == 0
+      vars:
+        teardown__running: "{{ groups['db'] | default([]) | intersect(groups['up'] | default([])) }}"
   roles:
     - role: teardown
 
