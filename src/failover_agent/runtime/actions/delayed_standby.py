@@ -23,6 +23,7 @@ def give_way_when_ready(context: AgentContext, restoring: Restoring) -> None:
     """Poll the standby and hand over if it is ready. After a refusal, resume service. Raises AgentError."""
     held_lease = context.keeper.held_lease()
     assert held_lease is not None, "called only under i_hold_the_lease"
+
     try:
         _refuse_what_changed(restoring, held_lease)
         if restoring.epoch != held_lease.epoch:
@@ -32,9 +33,11 @@ def give_way_when_ready(context: AgentContext, restoring: Restoring) -> None:
     except AgentError as error:
         context.restores.save(restoring.but(step="refused", why=str(error.args[0])))
         raise
+
     crash_point("late-ready-before-stop")
     context.ports.postgres.stop(STOP_S, archives=False)  # all WAL is archived; no client has written since
     crash_point("stopped-before-handing")
+
     context.restores.save(restoring.but(step="handed"))
     crash_point("handed-before-release")
     context.keeper.release(restoring.by)
@@ -44,17 +47,18 @@ def give_way_when_ready(context: AgentContext, restoring: Restoring) -> None:
 
 def fetch_roles(context: AgentContext, restoring: Restoring) -> None:
     """On the standby: fetch the roles that the waiting primary saved, if it did. Raises AgentError."""
-    item, roles = context.keeper.latest(), context.restores.roles
-    if (
-        roles.saved.get("key") == restoring.left
-        or not (item and item.holder)
-        or item.holder.name == context.me
-    ):
+    item = context.keeper.latest()
+    roles = context.restores.roles
+    if roles.saved.get("key") == restoring.left:
         return
+    if item is None or item.holder is None or item.holder.name == context.me:
+        return
+
     request = OperatorRequest("go-back", {"by": item.holder.name, "carry_over": True})
     answer = context.ports.peers.forward(item.holder.name, request, ASK_S, again=True)
     if isinstance(answer, Unknown):
         raise _refused(restoring, f"{item.holder.name} does not send its roles ({answer.why})", "an answer")
+
     if answer.get("key") == restoring.left and "before" in answer:
         roles.save({"key": restoring.left, "before": answer["before"]})
 
@@ -66,15 +70,15 @@ def _refuse_what_changed(restoring: Restoring, held_lease: HeldLease) -> None:
 
 
 def _is_ready(context: AgentContext, restoring: Restoring) -> bool:
-    answer = context.ports.peers.forward(
-        restoring.by, OperatorRequest("go-back", restoring.plain()), ASK_S, again=True
-    )
+    request = OperatorRequest("go-back", restoring.plain())
+    answer = context.ports.peers.forward(restoring.by, request, ASK_S, again=True)
     refuses = not isinstance(answer, Unknown) and "error" in answer
     if isinstance(answer, Unknown) or not (refuses or answer.get("ok")):  # or the request failed there
         why = answer.why if isinstance(answer, Unknown) else str(answer.get("why"))
         if context.restores.since_contact_s() > SILENT_S:
             raise _refused(restoring, f"{restoring.by} does not answer ({why})", "an answer")
         return False
+
     context.restores.record_contact()
     if refuses:
         raise _refused(restoring, str(answer.get("why")), "a standby that can replay up to the target time")

@@ -43,24 +43,28 @@ CLIENTS_FIRST_S = 0.05  # for waiting clients to log in, before standbys and the
 
 
 class Executor:
+    """Executes the actions of a decision, and starts the slow ones as background jobs.
+
+    Only the loop's thread calls `do`. There is no lock: `_refused_rewinds` and `_cloned_in` belong to the
+    jobs, which run one at a time, and the other fields belong to the loop.
+    """
+
     def __init__(self, context: AgentContext, observer: Observer) -> None:
         self._context = context
         self._observer = observer
         self._refused_rewinds = 0
         self._cloned_in = 0  # the epoch of the last attempt
-        regions = context.regions
-        self._numbers = TimelineNumbers(
-            context.me, context.keeper, regions.view().parity if regions else None
-        )
+        parity = context.regions.view().parity if context.regions else None
+        self._numbers = TimelineNumbers(context.me, context.keeper, parity)
         self._seen: s.Snapshot | None = None  # input of the current decision
         self._upgrade = UpgradeSteps(context, observer.expect_primary)
-        self._hands: dict[type, Callable[[Any], object]] = {
-            s.ResetState: self._drop_beliefs,
+        self._handlers: dict[type, Callable[[Any], object]] = {
+            s.ResetState: self._reset_state,
             s.ShutGate: lambda _: context.keeper.shut_and_disconnect(),
             s.UnbindVips: lambda _: context.unbind_vips(),
             s.StopPostgres: lambda _: context.ports.postgres.stop(FENCE_STOP_S),
             s.Claim: self._claim,
-            s.ChangePair: lambda a: change_pair(context, a, self._seen) if self._seen else None,
+            s.ChangePair: self._change_pair,
             s.GatherSeals: lambda a: context.seal_collector.gather(a.seen, a.members),
             s.Release: self._release,
             s.Init: self._init,
@@ -73,7 +77,7 @@ class Executor:
             s.SwitchOver: lambda a: switch_over(context, a.request),
             s.StepDown: lambda _: step_down(context),
             s.Restore: lambda _: restore(context),
-            s.Upgrade: lambda a: self._upgrade.do(a, self._seen) if self._seen else None,
+            s.Upgrade: self._upgrade_step,
             s.AllowClaim: lambda action: let_claim(context, action.names),
             s.FollowAgain: lambda _: context.restores.leave(),
             s.LeaveHungStorage: lambda _: leave_hung_storage(context),
@@ -88,24 +92,34 @@ class Executor:
     def do(self, action: s.Action, seen: s.Snapshot) -> None:
         """Execute one action. Raises AgentError, which leaves the remaining actions to the next round."""
         self._seen = seen
-        self._hands[type(action)](action)
+        self._handlers[type(action)](action)
 
-    def _drop_beliefs(self, _: s.ResetState) -> None:
+    def _change_pair(self, action: s.ChangePair) -> None:
+        if self._seen:
+            change_pair(self._context, action, self._seen)
+
+    def _upgrade_step(self, action: s.Upgrade) -> None:
+        if self._seen:
+            self._upgrade.do(action, self._seen)
+
+    def _reset_state(self, _: s.ResetState) -> None:
         self._context.keeper.drop("slept longer than the lease")
         self._observer.forget()
         self._context.wake()
 
     def _claim(self, action: s.Claim) -> None:
         is_early = self._seen is not None and a_claim_would_be_early(self._seen)
-        if is_early and action.seen is not None and not self._context.sealer.renounce(action.seen):
-            return
         if action.seen is not None:
+            if is_early and not self._context.sealer.renounce(action.seen):
+                return
             self._context.journal.phase("detected", action.seen.item.epoch)
             self._numbers.record_claim(action.seen.item)
+
         if self._context.sealer.against():
             crash_point("sealed-before-claim")
         view = self._seen.partner if self._seen and action.follows else None
-        self._context.keeper.claim(action.seen, partial(joined, view=view) if view else None)
+        change = partial(joined, view=view) if view else None
+        self._context.keeper.claim(action.seen, change)
         self._context.wake()
 
     def _release(self, action: s.Release) -> None:
@@ -117,18 +131,19 @@ class Executor:
         context = self._context
         crash_point("claimed-before-bind")
         context.bind_vips()
+
         held_lease = context.keeper.held_lease()
-        if (
-            held_lease is None
-            or held_lease.epoch != action.epoch
-            or context.keeper.serving_epoch() == action.epoch
-        ):
+        if held_lease is None or held_lease.epoch != action.epoch:
+            return
+        if context.keeper.serving_epoch() == action.epoch:
             return  # already serving: a hung PostgreSQL still appears as the standby it was
+
         context.fencer.ensure(held_lease)
         timeline = self._observer.timeline()
         above = self._numbers.take(held_lease.item, timeline)
         if above is None:
             return
+
         self._observer.expect_primary()
         try:
             context.keeper.prepare_role_change(action.epoch)
@@ -146,33 +161,41 @@ class Executor:
             raise
         context.jobs.failed_starts = 0
         context.journal.phase("promoted", action.epoch)
+
         crash_point("promoted-before-publish")
         server = self._publish()
         if server is None:
             return  # the rule `publish` continues from here
+
         crash_point("published-before-open")
-        if opens := self._may_open(action.epoch, server):
+        may_open = self._may_open(action.epoch, server)
+        if may_open:
             self._open(action.epoch)
             crash_point("opened-before-record")
             context.ports.clock.wait(threading.Event(), CLIENTS_FIRST_S)
-        if not opens or held_lease.item.mode == "quorum":
+
+        needs_standbys = not may_open or held_lease.item.mode == "quorum"
+        if needs_standbys:
             for member in context.settings.others:  # so that standbys follow and acknowledge commits sooner
                 context.ports.peers.wake(member.name)
         context.workers.start("after-promotion", lambda: self._after_promotion(action.epoch))
 
     def _unarchived(self) -> Unarchived | None:
         server = self._seen.server if self._seen else None
-        accepts = self._context.settings.archive_accepts_repeats
+        if not self._context.settings.archive_accepts_repeats or not isinstance(server, Server):
+            return None
         # Restored WAL came from the archive, and later WAL of the old timeline is not part of this one.
-        if not accepts or not isinstance(server, Server) or self._context.restores.is_half_made():
+        if self._context.restores.is_half_made():
             return None
         return unarchived(server, self._context.archived.segment)
 
     def _publish(self) -> Server | None:
         """Write the timeline to the lease item. Return the server's state once it is there, else None."""
-        keeper, server = self._context.keeper, self._context.ports.postgres.observe()
+        keeper = self._context.keeper
+        server = self._context.ports.postgres.observe()
         if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
             return None
+
         self._context.restores.reapply_roles()
         keeper.set_server_state(server)
         for _ in range(2):  # the first try may only complete an earlier renewal, which lacks the timeline
@@ -189,6 +212,7 @@ class Executor:
         held_lease = context.keeper.held_lease()
         if held_lease is None or self._seen is None:
             return False
+
         progress = context.sync_set.round(self._seen, server)
         is_open = context.keeper.serving_epoch() == epoch
         return is_open or progress.in_place or held_lease.item.mode == "async"
@@ -204,9 +228,11 @@ class Executor:
     def _serve(self, action: s.Serve | s.AwaitSyncSet) -> None:
         self._context.restores.mark_done()  # before clients connect, or a restart would redo the restore
         self._context.bind_vips()
+
         server = self._seen.server if self._seen else None
         if isinstance(server, Server) and self._may_open(action.epoch, server):
             self._open(action.epoch)
+
         self._context.promotions.record(action.epoch)
         self._context.ports.bootstrap_token.spend()
 
@@ -215,9 +241,11 @@ class Executor:
         context.keeper.record_primary_role()
         if context.keeper.serving_epoch() == epoch or not context.keeper.holds(epoch):
             return
+
         context.keeper.serve(epoch)
         if context.keeper.serving_epoch() != epoch:
             return  # the last renewal is too old; retry after the next one
+
         context.journal.phase("opened", epoch)
         context.routes_waker.set()  # the EC2 API may be slow or fail; clients that reach us are served
         context.endpoints_waker.set()
@@ -225,7 +253,8 @@ class Executor:
 
     def _follow(self, action: s.Follow) -> None:
         """Follow the upstream, unless sealed against it. Only a read of the lease ends a seal (F4)."""
-        if not action.upstream or action.upstream != self._context.sealer.against():
+        is_sealed_against = bool(action.upstream) and action.upstream == self._context.sealer.against()
+        if not is_sealed_against:
             self._context.ports.postgres.follow(action.upstream, action.slot)
 
     # Background jobs
@@ -248,8 +277,9 @@ class Executor:
         def start(_: Progress) -> None:
             try:
                 context.promotions.forget_what_never_came(context.ports.postgres.observe())
-                sealed = action.upstream == context.sealer.against()
-                context.ports.postgres.start_standby("" if sealed else action.upstream)  # F3
+                is_sealed_against = action.upstream == context.sealer.against()
+                upstream = "" if is_sealed_against else action.upstream  # F3
+                context.ports.postgres.start_standby(upstream)
                 if action.upstream:  # without one a promotion follows, and only that resets the count
                     context.jobs.failed_starts = 0
             except AgentError:
@@ -266,21 +296,25 @@ class Executor:
         self._context.jobs.start("remove-slots", remove)
 
     def _rewind(self, action: s.Rewind) -> None:
-        context, postgres = self._context, self._context.ports.postgres
+        context = self._context
+        postgres = self._context.ports.postgres
 
         def rewind(progress: Progress) -> None:
             self._get_permit(action.upstream)
             crash_point("granted-before-stop")
             postgres.stop(FENCE_STOP_S)
+
             context.ports.state_files.save(HALF_REWOUND, {"upstream": action.upstream})
             context.incarnation.end()
             crash_point("noted-before-rewind")
             self._rewind_or_record_failure(action.upstream, progress)
             crash_point("rewound-before-notes")
+
             context.verification.request_after_rewind(context.ports.clock.wall())
             context.promotions.forget()
             context.ports.state_files.forget(HALF_REWOUND)
             crash_point("rewound-before-start")
+
             context.jobs.awaits_holders_wal = not is_qualified(action.upstream)
             postgres.start_standby(action.upstream)
 
@@ -306,7 +340,8 @@ class Executor:
             raise
 
     def _clone(self, action: s.Clone) -> None:
-        context, postgres = self._context, self._context.ports.postgres
+        context = self._context
+        postgres = self._context.ports.postgres
 
         if context.jobs.no_room(MEASURE_S) and not action.requested:
             return
@@ -314,20 +349,27 @@ class Executor:
         def clone(progress: Progress) -> None:
             # A node that waits for space keeps running, and takes no permit. In a new epoch, a restore may
             # have made its data obsolete, which is discarded below.
-            before, self._cloned_in = self._cloned_in, self._observer.last_epoch
+            previous_epoch = self._cloned_in
+            self._cloned_in = self._observer.last_epoch
             if context.jobs.no_room(math.inf):
-                if before == self._cloned_in and not action.requested:
+                if previous_epoch == self._cloned_in and not action.requested:
                     postgres.require_room(action.upstream)
                 context.jobs.clear_no_room()
+
             if action.over_existing:
                 self._get_permit(action.upstream)
                 postgres.stop(FENCE_STOP_S)
+
             crash_point("granted-before-copy")
             context.incarnation.end()
             restoring = context.restores.request
             half_restored = restoring is not None and restoring.is_half_made and not restoring.by
             context.ports.in_place_restore.discard_abandoned(action.upstream, half_restored=half_restored)
-            (self._copy_as_requested if action.requested else self._copy)(action.upstream, progress)
+            if action.requested:
+                self._copy_as_requested(action.upstream, progress)
+            else:
+                self._copy(action.upstream, progress)
+
             crash_point("cloned-before-notes")
             context.promotions.forget()
             context.ports.state_files.forget(HALF_REWOUND)
@@ -349,11 +391,14 @@ class Executor:
 
     def _copy(self, upstream: str, progress: Progress) -> None:
         """Clone from the latest backup if that is faster; otherwise, or if that fails, from the primary."""
-        context, where = self._context, "the copy of the last backup"
+        context = self._context
+        where = "the copy of the last backup"
         item = self._observer.item
-        if context.ports.copies is None or (item and item.follows):  # its own backups are of earlier terms
+        is_standby_cluster = item is not None and item.follows  # its own backups are of earlier terms
+        if context.ports.copies is None or is_standby_cluster:
             context.ports.postgres.clone(upstream, progress)
             return
+
         try:
             source = context.ports.copies.take(upstream, progress)
         except NoRoomForClone:
@@ -368,6 +413,7 @@ class Executor:
             context.journal.problem(where, failed)
             context.ports.postgres.clone(upstream, report_progress)
             return
+
         context.journal.event("copy", source=source.backup or upstream, because=source.because)
         if not source.backup:
             context.ports.postgres.clone(upstream, progress)
@@ -376,19 +422,25 @@ class Executor:
         """Get the holder's permit: only one node at a time may rewind or overwrite its data (N5)."""
         answer: bool | Unknown
         if is_qualified(holder):  # this node is the standby leader, so it gives the permits
-            holder, answer = self._context.me, self._context.rejoin_permit.grant_to_leader()
-        else:  # a read replica's copy never counts, so it takes no turn (S11)
-            answer = self._context.settings.me.replica or self._context.ports.peers.ask_rejoin(holder)
+            holder = self._context.me
+            answer = self._context.rejoin_permit.grant_to_leader()
+        elif self._context.settings.me.replica:  # its copy never counts, so it takes no turn (S11)
+            answer = True
+        else:
+            answer = self._context.ports.peers.ask_rejoin(holder)
+
         if isinstance(answer, Unknown):
             raise PostgresFailed(
                 f"{holder} did not answer the rejoin request of {self._context.me} ({answer.why})",
                 hint="The agent will retry. Check that the agents' port is open between the two nodes.",
             )
         if not answer:
+            if holder == self._context.me:
+                why = "another node may be rejoining"
+            else:
+                why = f"{holder} has not yet allowed {self._context.me} to rejoin"
             raise PeerRefused(
-                "another node may be rejoining: nodes rejoin one at a time"
-                if holder == self._context.me
-                else f"{holder} has not yet allowed {self._context.me} to rejoin: nodes rejoin one at a time",
-                hint="No action is needed; the agent will retry.",
+                f"{why}: nodes rejoin one at a time", hint="No action is needed; the agent will retry."
             )
+
         self._context.jobs.permit_from = holder

@@ -7,7 +7,7 @@ with all of it (after a crash in quorum or strict: every acknowledged commit). N
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from failover_agent.core.facts.peers import candidate_of
@@ -57,8 +57,10 @@ def switch_over(context: AgentContext, request: SwitchoverRequest) -> None:
 
 def _hand_over_leading(context: AgentContext, target: str, epoch: int) -> HandedOver:
     """Make `target` the standby leader once it has all that this node received. Raises AgentError."""
-    since, postgres = context.ports.clock.now(), context.ports.postgres
+    since = context.ports.clock.now()
+    postgres = context.ports.postgres
     postgres.follow("")
+
     server = postgres.observe(fresh=True)
     has_all = isinstance(server, Server) and wait_for(context, [target], server.received_lsn, CATCH_UP_S)
     if not has_all or not context.keeper.release(target):
@@ -66,6 +68,7 @@ def _hand_over_leading(context: AgentContext, target: str, epoch: int) -> Handed
             f"{target} has not caught up within {CATCH_UP_S:g} s, or DynamoDB did not confirm the release",
             hint="Check `failoverctl status`, and run the command again.",
         )
+
     context.ports.peers.wake(target)
     context.journal.event("handed-over", to=target, epoch=epoch)
     return HandedOver(target, epoch, since)
@@ -79,6 +82,7 @@ def pause_poolers(context: AgentContext, hold_s: float = 0.0) -> None:
     except AgentError as error:
         context.journal.problem("pausing the poolers", error)
         return
+
     context.journal.resolved("pausing the poolers")
     if left is not None:
         took_ms = round((context.ports.clock.now() - began) * 1000)
@@ -93,6 +97,7 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
     held_lease = context.keeper.held_lease()
     if held_lease is None:
         raise PeerRefused("cannot switch over: this node has lost the lease", hint="Run the command again.")
+
     since = context.ports.clock.now()
     context.journal.phase("detected", held_lease.epoch)
     context.keeper.shut_and_disconnect()
@@ -100,6 +105,7 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
     leaves_archive = context.settings.archive_accepts_repeats  # to the next primary
     successor = "" if is_needed_as_standby(held_lease.item) else target
     context.ports.postgres.stop(STOP_S, archives=not leaves_archive, successor=successor)
+
     end = context.ports.postgres.wal_end()
     if isinstance(end, Unknown) or not wait_for(context, [target], end, CATCH_UP_S):
         raise PostgresFailed(  # the next round finds a stopped primary and starts it in place
@@ -108,6 +114,7 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
             hint="This node resumes, or a standby with every commit takes over. Check `failoverctl status`,"
             " and retry when it shows little lag.",
         )
+
     if context.keeper.resolve_write_and_check_barred(target):
         raise PeerRefused(
             f"cannot hand over to {target}: it has just left the sync set",
@@ -119,6 +126,7 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
             hint="In a few seconds the lease expires and the best standby takes over. Then check why"
             " DynamoDB did not answer.",
         )
+
     context.ports.peers.wake(target)
     context.journal.event("handed-over", to=target, epoch=held_lease.epoch)
     return HandedOver(target, held_lease.epoch, since)
@@ -154,6 +162,7 @@ def assess(context: AgentContext, to: str) -> tuple[str, dict[str, str]]:
         raise PeerRefused(
             f"cannot switch over to {to}: the other nodes are {', '.join(names)}", hint="Name one of them."
         )
+
     reasons = dict.fromkeys([to] if to else names, "it does not answer")
     streaming: list[Candidate] = []
     for name in reasons:
@@ -163,9 +172,11 @@ def assess(context: AgentContext, to: str) -> tuple[str, dict[str, str]]:
         reasons[name] = _why_not_streaming(peer.report, context.me)
         if not reasons[name]:
             streaming.append(candidate_of(peer.report))
+
     if held_lease is None:
         return "", reasons
-    lease, limit = _at_my_end(context, held_lease.item), context.settings.lag_limit_bytes
+    lease = _at_my_end(context, held_lease.item)
+    limit = context.settings.lag_limit_bytes
     reasons |= {candidate.name: unfit(candidate, lease, limit) for candidate in streaming}
     return elect_successor(streaming, lease, limit), reasons
 
@@ -194,9 +205,11 @@ def recover_primary(
     was_serving = context.keeper.serving_epoch() != 0  # so no start is under way
     if held_lease is not None and was_serving:
         context.journal.phase("detected", held_lease.epoch)
+
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
     context.ports.postgres.kill(may_linger=was_serving)  # backends and walsenders outlive a postmaster
+
     may_move = context.jobs.failed_starts == 0 and not in_place
     if may_move:
         _offer_lease(context)
@@ -204,6 +217,7 @@ def recover_primary(
         context.ports.postgres.kill()  # only now wait for its memory to be freed
         if may_move and context.keeper.held_lease() is not None:
             _offer_lease(context)  # a slow standby may have flushed the rest meanwhile
+
     if context.keeper.held_lease() is not None:
         why = "failover is paused" if in_place else "no standby is known to have every commit"
         context.journal.event("restart-in-place", because=why)
@@ -213,15 +227,13 @@ def recover_primary(
 
 def _offer_lease(context: AgentContext) -> None:
     successor = _successor(context)
-    if (
-        successor
-        and not context.keeper.resolve_write_and_check_barred(successor)
-        and context.keeper.release(successor)
-    ):
+    if not successor or context.keeper.resolve_write_and_check_barred(successor):
+        return
+
+    if context.keeper.release(successor):
         context.ports.peers.wake(successor)
-        context.journal.event(
-            "handed-over", to=successor, because="PostgreSQL died; successor has all commits"
-        )
+        because = "PostgreSQL died; successor has all commits"
+        context.journal.event("handed-over", to=successor, because=because)
 
 
 def _successor(context: AgentContext) -> str:
@@ -233,11 +245,13 @@ def _successor(context: AgentContext) -> str:
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
         return ""
+
     reports = (peers.report for peers in context.peer_reports())
     names = [r.name for r in reports if _may_inherit(r, context.me) and not r.differs]
     held_lease = context.keeper.held_lease()
     if held_lease is None or not held_lease.item.sync.k:
         return best_of(context, wait_for(context, names, end, LAST_BYTES_S, while_streaming=True))
+
     # In strict, commits would wait for the rewind of a standby that gets more WAL than the successor.
     limit_s = LAST_BYTES_S if held_lease.item.mode == "strict" else LAST_ACKNOWLEDGED_S
     complete = wait_for(context, names, end, limit_s, while_streaming=True)
@@ -250,13 +264,16 @@ def _has_the_commits(context: AgentContext) -> str:
     A primary that crashes under load has WAL that no standby received. That WAL was never acknowledged, so
     clients need not wait for crash recovery; this node is rewound when it returns.
     """
-    held_lease, syncs = context.keeper.held_lease(), context.keeper.sync_sets_in_force()
+    held_lease = context.keeper.held_lease()
+    syncs = context.keeper.sync_sets_in_force()
     if held_lease is None:
         return ""
-    peer = [h.report for h in (context.ask(name) for name in held_lease.item.sync.members) if h is not None]
-    streaming = [r for r in peer if _may_inherit(r, context.me)]
+
+    reports = _ask_each(context, held_lease.item.sync.members)
+    streaming = [r for r in reports if _may_inherit(r, context.me)]
     if held_lease.item.mode == "strict" and len(streaming) <= held_lease.item.sync.k:
         return ""  # its commits would wait for this node's rewind; restarting here is faster
+
     fit = have_every_commit(held_lease.item, syncs, streaming)
     return best_of(context, [r for r in streaming if r.name in fit and not r.differs])
 
@@ -272,7 +289,8 @@ def best_of(context: AgentContext, reports: list[NodeReport]) -> str:
 
 
 def _may_inherit(report: NodeReport, me: str) -> bool:
-    server, health = report.server, report.health
+    server = report.server
+    health = report.health
     if health.hung or health.full:
         return False
     return isinstance(server, Server) and server.state is ServerState.STANDBY and server.upstream == me
@@ -288,13 +306,20 @@ def wait_for(
     clock = context.ports.clock
     until = clock.now() + limit_s
     while names:
-        peers = [h for h in (context.ask(name) for name in names) if h is not None]
-        complete = [h.report for h in peers if _has(h.report, end)]
-        stopped = [h for h in peers if isinstance(h.report.server, Server) and not h.report.server.streaming]
-        if complete or clock.now() >= until or (while_streaming and len(stopped) == len(names)):
+        reports = _ask_each(context, names)
+        complete = [r for r in reports if _has(r, end)]
+        stopped = [r for r in reports if isinstance(r.server, Server) and not r.server.streaming]
+        no_more_can_arrive = while_streaming and len(stopped) == len(names)
+        if complete or clock.now() >= until or no_more_can_arrive:
             return complete
         clock.wait(threading.Event(), ASK_S)
     return []
+
+
+def _ask_each(context: AgentContext, names: Iterable[str]) -> list[NodeReport]:
+    """Ask the nodes one after another, and return the reports of those that answer."""
+    answers = [context.ask(name) for name in names]
+    return [peer.report for peer in answers if peer is not None]
 
 
 def _has(report: NodeReport, end: int) -> bool:

@@ -25,6 +25,13 @@ READ_AGAIN_S = 0.5  # while the history lacks the epoch: its holder serves clien
 
 
 class Promotions:
+    """Owns the state file of this node's last promotion, and a cache of the history in DynamoDB.
+
+    The loop calls `record_intent` and `judge`. Both the loop and the worker that follows a promotion call
+    `record`, jobs call the `forget` methods, and other threads only read `recorded` and `reported`. There is
+    no lock: only the loop uses the cache, and recording a promotion twice writes the same entry.
+    """
+
     def __init__(
         self,
         me: str,
@@ -54,27 +61,32 @@ class Promotions:
         A second promotion in the same epoch starts another timeline, so it must be recorded again. Otherwise
         the history would name the first one, and this node would be cloned.
         """
-        self._recorded, self._next_try = 0, 0.0
+        self._recorded = 0
+        self._next_try = 0.0
         self._save(OwnPromotion(epoch, from_timeline))
 
     def record(self, epoch: int) -> None:
         """Record the start of this epoch's timeline, once. Call repeatedly: DynamoDB may be unavailable."""
         if self._recorded == epoch or self._clock.now() < self._next_try:
             return
+
         self._next_try = self._clock.now() + RETRY_S
         began = self._postgres.timeline_start()
         if isinstance(began, Unknown):
             self._journal.problem("recording the promotion", began)
             return
+
         own = self._own()
         if own is not None and own.epoch == epoch:
             if own.began and replace(own.began, digest="") == began:
                 began = own.began  # the agent has restarted, and that WAL was recycled
             self._save(OwnPromotion(epoch, own.from_timeline, began))
+
         answer = self._store.put_record(f"{HISTORY}{epoch}", to_record(Promotion(epoch, self._me, began)))
         if isinstance(answer, Unknown):
             self._journal.problem("recording the promotion", answer)
             return
+
         self._recorded = epoch
         self._journal.resolved("recording the promotion")
         self._journal.event("recorded", epoch=epoch, timeline=began.timeline, digest=began.digest[:12])
@@ -92,15 +104,20 @@ class Promotions:
             self.reported = ReportedPromotion(own.epoch, began.timeline, began.fork, began.digest)
         else:
             self.reported = None
+
         if own is None:
             return PromotionStatus.IN_LINE
         if not isinstance(lease, LeaseSeen) or not isinstance(server, Server):
             return PromotionStatus.UNJUDGED
         if server.state is ServerState.ABSENT:
             return PromotionStatus.IN_LINE
-        epoch, last = lease.item.epoch, lease.item.last_holder
-        if own.epoch >= epoch or 0 < server.timeline <= own.from_timeline:
+
+        epoch = lease.item.epoch
+        last = lease.item.last_holder
+        is_on_old_timeline = 0 < server.timeline <= own.from_timeline
+        if own.epoch >= epoch or is_on_old_timeline:
             return promotion_status(own, self._me, server.timeline, epoch, last, {})
+
         follows = lease.item.follows  # a standby cluster's epoch gets no entry
         history = self._read(epoch, awaited=own.epoch if follows else epoch)
         return promotion_status(own, self._me, server.timeline, epoch, last, history, follows=follows)
@@ -110,9 +127,12 @@ class Promotions:
         in_epoch, cached = self._history
         if in_epoch == epoch and (awaited in cached or self._clock.now() < self._incomplete_until):
             return cached
-        if isinstance(found := from_records(self._store.records(HISTORY)), Unknown):
+
+        found = from_records(self._store.records(HISTORY))
+        if isinstance(found, Unknown):
             return found
-        self._history, self._incomplete_until = (epoch, found), self._clock.now() + READ_AGAIN_S
+        self._history = (epoch, found)
+        self._incomplete_until = self._clock.now() + READ_AGAIN_S
         return found
 
     def forget_what_never_came(self, server: Server | Unknown) -> None:
@@ -129,11 +149,12 @@ class Promotions:
         saved = self._state_files.load(STATE_FILE)
         if saved is None:
             return None
-        whole = {key: int(str(saved[key])) for key in ("epoch", "from_timeline", "timeline", "fork")}
-        began = TimelineStart(whole["timeline"], whole["fork"], str(saved["digest"]))
+
+        numbers = {key: int(str(saved[key])) for key in ("epoch", "from_timeline", "timeline", "fork")}
+        began = TimelineStart(numbers["timeline"], numbers["fork"], str(saved["digest"]))
         # Releases up to 0.1.2 erase the digest, here and in the history, once its WAL is recycled.
         is_complete = began.digest or began.timeline > 1
-        return OwnPromotion(whole["epoch"], whole["from_timeline"], began if is_complete else None)
+        return OwnPromotion(numbers["epoch"], numbers["from_timeline"], began if is_complete else None)
 
     def _save(self, own: OwnPromotion) -> None:
         began = own.began or TimelineStart(0, 0, "")

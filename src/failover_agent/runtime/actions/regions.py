@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from functools import partial
 
 from failover_agent.core.model import Fork, Server, ServerState, Unknown
 from failover_agent.core.regions import readiness, terms
@@ -40,9 +41,11 @@ _BECAUSE = {
 
 def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> None:
     """Execute one step. Raises AgentError."""
-    view, held_lease = seen.partner, seen.held_lease
+    view = seen.partner
+    held_lease = seen.held_lease
     assert held_lease is not None, "only a holder changes the pair"
     assert held_lease.item.pairing is not None, "only a paired lease has one"
+
     if action.step == "disable-subscriptions":
         context.journal.event("subscriptions-disabled", count=context.ports.postgres.disable_subscriptions())
     elif action.step == "end":
@@ -52,8 +55,11 @@ def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> No
     elif action.step == "hand-over":
         _switch_over(context, seen, action)
     elif action.step == "follow":
-        change = lambda item: terms.following(item, action.term, view.parity)  # noqa: E731  # as the others
-        (_write if held_lease.item.follows else _release)(context, seen, action, change)
+        change = partial(terms.following, term=action.term, parity=view.parity)
+        if held_lease.item.follows:
+            _write(context, seen, action, change)
+        else:
+            _release(context, seen, action, change)
     elif action.step == "write":
         _release(context, seen, action, lambda item: terms.leading_ended(item, "writer", action.term, view))
     else:
@@ -83,13 +89,16 @@ def _release(context: AgentContext, seen: Snapshot, action: ChangePair, change: 
 def _log_new_term(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> None:
     """Log the new term, and have the partner read it."""
     assert seen.held_lease is not None
-    before, own = seen.held_lease.item.pairing, change(seen.held_lease.item).pairing
+    before = seen.held_lease.item.pairing
+    own = change(seen.held_lease.item).pairing
     assert before is not None
     assert own is not None
+
     writer = own.partner if own.state == "standby" else context.settings.cluster
     was_handed = action.step == "write" and before.state == "standby"
     because = _BECAUSE["hand-over" if was_handed else action.step]
     context.journal.event("term", term=own.term, state=own.state, writer=writer, because=because)
+
     if regions := context.regions:
         context.workers.start("tell-partner", lambda: _ignore(regions.poll(wake=True)))
     context.wake()
@@ -115,11 +124,14 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
     assert seen.held_lease is not None
     assert seen.partner is not None
     assert isinstance(seen.server, Server)
-    view, timeline = seen.partner, seen.server.timeline
+    view = seen.partner
+    timeline = seen.server.timeline
+
     pause_poolers(context)
     since = context.ports.clock.now()
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
+
     end, answer = _stop(context, timeline)
     if not isinstance(end, Unknown) and _missed(answer, end) and _streams_again(context, end):
         end, answer = _stop(context, timeline)
@@ -129,11 +141,13 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
             f"{end.why if isinstance(end, Unknown) else show(end.lsn)} within {CATCH_UP_S:g} s",
             hint="This cluster remains the writer. Retry when `failoverctl status` shows little lag.",
         )
+
     if found := readiness.obstacle(answer):
         raise PeerRefused(
             f"{view.cluster} can no longer serve: {found.why}",
             hint=f"This cluster remains the writer. In {view.cluster}, {found.remedy}.",
         )
+
     if not _release(context, seen, action, lambda item: terms.handed_over(item, view.parity, end)):
         raise PeerRefused(
             f"DynamoDB did not confirm that the next term was given to {view.cluster}",
@@ -146,6 +160,7 @@ def _stop(context: AgentContext, timeline: int) -> tuple[Fork | Unknown, Partner
     """Stop PostgreSQL. Return the end of its WAL, and the partner's answer once it has that or is late."""
     context.ports.postgres.stop(STOP_S)  # with the last segment: the partner archives to another repository
     crash_point("stopped-before-term")
+
     lsn = context.ports.postgres.wal_end()
     if isinstance(lsn, Unknown):
         return lsn, lsn
@@ -162,6 +177,7 @@ def _streams_again(context: AgentContext, end: Fork) -> bool:
     server = context.ports.postgres.observe(fresh=True)
     if not isinstance(server, Server) or not server.clean:  # a local standby is faster than crash recovery
         return False
+
     context.journal.event("switchover-repeats", because="the partner's WAL receiver missed the shutdown")
     context.sync_set.forget()
     context.jobs.start("start", lambda _: start_primary(context))
@@ -180,11 +196,13 @@ def _ask_until(
     assert context.regions is not None
     clock = context.ports.clock
     until = clock.now() + limit_s
-    while isinstance(answer := context.regions.poll(), Unknown) or not is_ready(answer):
+    while True:
+        answer = context.regions.poll()
+        if not isinstance(answer, Unknown) and is_ready(answer):
+            return answer
         if clock.now() >= until:
-            break
+            return answer
         clock.wait(threading.Event(), ASK_S)
-    return answer
 
 
 def _missed(answer: PartnerAnswer | Unknown, end: Fork) -> bool:

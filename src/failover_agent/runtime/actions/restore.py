@@ -22,15 +22,19 @@ ARCHIVE_S = 60.0  # for archiving the last segment; clients are locked out meanw
 
 
 def restore(context: AgentContext) -> None:
-    request, held_lease = context.restores.request, context.keeper.held_lease()
+    request = context.restores.request
+    held_lease = context.keeper.held_lease()
     assert request is not None, "called only during a restore"
+
     if request.step == "waits":
         give_way_when_ready(context, request)
     elif request.step != "failed":
         context.jobs.start("restore", lambda progress: _attempt(context, progress))
-    elif held_lease is not None and context.restores.resume_failover(held_lease.epoch, context.pacemaker):
-        context.journal.event("resumed", by=context.me, before=held_lease.item.paused)
-        context.wake()
+    elif held_lease is not None:
+        has_resumed = context.restores.resume_failover(held_lease.epoch, context.pacemaker)
+        if has_resumed:
+            context.journal.event("resumed", by=context.me, before=held_lease.item.paused)
+            context.wake()
 
 
 def let_claim(context: AgentContext, names: tuple[str, ...]) -> None:
@@ -65,18 +69,20 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
         request = context.restores.save(request.but(step="files"))
     if request.step == "waits":
         return
+
     try:
         _recover(context, request, report_progress)
     except AgentError as error:
         _record_failure(context, request, error)
         raise
+
     crash_point("ready-before-release")
     if context.keeper.held_lease() is not None:
         context.keeper.release("")  # while paused, only this node can claim it, in the next epoch
 
 
 def _recover(context: AgentContext, request: Restoring, progress: Progress) -> None:
-    back = context.ports.in_place_restore
+    in_place_restore = context.ports.in_place_restore
     if request.step == "files":
         progress("restore")
         if request.by:
@@ -84,27 +90,31 @@ def _recover(context: AgentContext, request: Restoring, progress: Progress) -> N
         crash_point("left-before-stop")
         context.ports.postgres.stop(STOP_S)
         crash_point("stopped-before-restore")
+
         context.incarnation.end()
         if not request.by:
             context.promotions.forget()
-        item = context.keeper.held_lease()
-        back.restore(request, max(request.left_timeline, item.item.timeline if item else 0), progress)
+        held_lease = context.keeper.held_lease()
+        lease_timeline = held_lease.item.timeline if held_lease else 0
+        in_place_restore.restore(request, max(request.left_timeline, lease_timeline), progress)
         crash_point("restored-before-replay")
         request = context.restores.advance(request.but(step="replay"))
+
     if request.step == "replay":
-        back.replay(request, progress)
+        in_place_restore.replay(request, progress)
         crash_point("replayed-before-ready")
         held_lease = context.keeper.held_lease()
-        context.restores.advance(
-            request.but(step="ready", epoch=held_lease.epoch if held_lease else request.epoch)
-        )
+        epoch = held_lease.epoch if held_lease else request.epoch
+        context.restores.advance(request.but(step="ready", epoch=epoch))
 
 
 def _record_failure(context: AgentContext, began: Restoring, error: AgentError) -> None:
     """Record a failed attempt. A delayed standby gives up at once while the primary still has all data."""
-    request, why = context.restores.request, str(error.args[0])
+    request = context.restores.request
+    why = str(error.args[0])
     if request is None or request.ordered_at != began.ordered_at:
         return
+
     if request.by and context.keeper.held_lease() is None:
         context.ports.postgres.stop(STOP_S)
         context.restores.advance(request.but(step="refused", why=why, pauses=False))
@@ -137,6 +147,7 @@ def _leave(context: AgentContext, request: Restoring) -> Restoring:
                 expected=f"epoch {request.epoch}, and failover paused",
                 hint="Nothing was changed. Run the command again.",
             )
+
         pause_poolers(context)
         context.keeper.shut_and_disconnect()
         context.unbind_vips()
@@ -145,6 +156,7 @@ def _leave(context: AgentContext, request: Restoring) -> Restoring:
     except AgentError as error:
         context.restores.save(request.but(step="refused", why=str(error.args[0])))
         raise
+
     step: Step = "waits" if request.by else "files"
     return context.restores.save(
         request.but(step=step, left=left, left_lsn=left_lsn, left_timeline=held_lease.item.timeline)

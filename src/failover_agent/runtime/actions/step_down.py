@@ -16,19 +16,23 @@ def step_down(context: AgentContext) -> None:
     held_lease = context.keeper.held_lease()
     if held_lease is None:
         return
+
     context.journal.phase("detected", held_lease.epoch)
     pause_poolers(context)
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
     context.ports.postgres.stop(STOP_S)
     crash_point("stopped-before-release")
-    end, clock = context.ports.postgres.wal_end(), context.ports.clock
+
+    end = context.ports.postgres.wal_end()
+    clock = context.ports.clock
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
     else:
         until = clock.now() + CATCH_UP_S
         for name in _standbys(context):
             wait_for(context, [name], end, until - clock.now())
+
     if context.keeper.release(""):
         for member in context.settings.others:
             context.ports.peers.wake(member.name)

@@ -26,20 +26,24 @@ def leave_hung_storage(context: AgentContext) -> None:
     held_lease = context.keeper.held_lease()
     if held_lease is not None and context.keeper.serving_epoch():
         context.journal.phase("detected", held_lease.epoch)
+
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
     successor = _successor_of(context, context.ports.postgres.observe(fresh=True))
+
     crash_point("shut-before-kill")
     try:
         context.ports.postgres.kill(KILL_HUNG_S)
         context.journal.resolved("killing PostgreSQL on a hung volume")
     except AgentError as error:
         context.journal.problem("killing PostgreSQL on a hung volume", error)
+
     crash_point("killed-before-release")
     context.jobs.give_up()
     if context.keeper.release(successor):
         context.journal.event("handed-over", to=successor or "anybody", because="the storage is hung")
-        for name in [successor] if successor else [m.name for m in context.settings.others]:
+        to_wake = [successor] if successor else [member.name for member in context.settings.others]
+        for name in to_wake:
             context.ports.peers.wake(name)
 
 
@@ -59,6 +63,7 @@ def leave_full_disk(context: AgentContext) -> None:
     if not target:
         context.jobs.begin_backoff()
         raise PostgresFailed("no standby with free space can take over", hint="Free space on this volume.")
+
     try:
         hand_over(context, target)
     except AgentError:

@@ -23,20 +23,25 @@ class _Next(NamedTuple):
 class TimelineNumbers:
     def __init__(self, me: str, keeper: LeaseKeeper, parity: int | None = None) -> None:
         """With a partner, this cluster's timelines have the `parity` (X4)."""
-        self._me, self._keeper, self._parity = me, keeper, parity
+        self._me = me
+        self._keeper = keeper
+        self._parity = parity
         self._next: _Next | None = None
 
     def record_claim(self, old: LeaseItem) -> None:
         # A partner's standby leader may still point to this node, however long ago it was the primary.
-        self._next = _Next(old.epoch + 1, old.highest_timeline, old.last_holder == self._me or old.is_paired)
+        is_followed = old.last_holder == self._me or old.is_paired
+        self._next = _Next(old.epoch + 1, old.highest_timeline, is_followed)
 
     def take(self, item: LeaseItem, own: int) -> int | None:
         """Return the ID to start above, once; None until DynamoDB has confirmed the reservation."""
         if self._next is None or self._next.epoch != item.epoch:
             self._next = _Next(item.epoch, item.highest_timeline, is_followed=True)
+
         above = max(self._next.above, item.timeline, own)
         if self._parity is not None:
             above = next_own(above, self._parity) - 1
+
         lacking = self._next.is_followed and item.reserved_timeline <= above
         if lacking and not self._keeper.reserve_timeline(item.epoch, above + 1):
             return None

@@ -25,6 +25,11 @@ SWITCH_AGAIN_S = 10.0
 
 
 class UpgradeSteps:
+    """Executes the steps of an upgrade. It has no state of its own, and no lock: see `context.upgrades`.
+
+    The loop calls `do`. Steps that write the lease run on its thread, and the others as background jobs.
+    """
+
     def __init__(self, context: AgentContext, expect_primary: Callable[[], None]) -> None:
         self._context = context
         self._upgrades = context.upgrades
@@ -55,7 +60,8 @@ class UpgradeSteps:
 
         def job(progress: Progress) -> None:
             def report_progress(text: str) -> None:
-                if (part := self._upgrades.part) and part.failure:
+                part = self._upgrades.part
+                if part and part.failure:
                     raise _failed(part.failure, "a complete upgrade")
                 progress(f"upgrade: {text}")
 
@@ -91,15 +97,19 @@ class UpgradeSteps:
             context.ports.postgres.pause_poolers(POOLERS_S, hold_s=HOLD_S)
         except AgentError as error:  # the gate disconnects their clients instead
             context.journal.event("poolers-not-paused", why=str(error.args[0]))
-        if any(slot.logical and slot.active for slot in context.slots.retained_wal.slots):
+
+        has_consumers = any(slot.logical and slot.active for slot in context.slots.retained_wal.slots)
+        if has_consumers:
             # pg_upgrade needs them drained. A fast shutdown ends all other sessions, and waits for these.
             context.ports.postgres.stop(CONSUMERS_S, archives=False)
+
         context.keeper.shut_and_disconnect()
         context.unbind_vips()
         crash_point("upgrade-shut-before-stop")
         context.ports.postgres.stop(STOP_S, archives=False)  # the next primary archives the rest
         self._upgrades.save("pg_upgrade", step="stopped", checkpoint=self._port.checkpoint())
         self._wake_all()
+
         crash_point("upgrade-stopped-before-run")
         identifier = self._port.upgrade(progress)
         crash_point("upgrade-run-before-note")
@@ -109,9 +119,10 @@ class UpgradeSteps:
         """Write the point of no return. The keeper resends an unanswered write, and blocks others (S4)."""
         part = _part(seen)
         crash_point("upgrade-built-before-commit")
-        if self._context.keeper.write_change(
+        is_committed = self._context.keeper.write_change(
             part.plan.epoch, lambda item: writes.upgrade_committed(item, part.identifier, part.links)
-        ):
+        )
+        if is_committed:
             crash_point("upgrade-committed-before-switch")
             self._wake_all()
 
@@ -129,7 +140,8 @@ class UpgradeSteps:
         def stop(progress: Progress) -> None:
             progress("stopping")
             self._context.ports.postgres.stop(STOP_S, archives=False)  # ends with the restartpoint
-            if (own := self._port.checkpoint()) != primary.checkpoint:  # its rows would differ, undetected
+            own = self._port.checkpoint()
+            if own != primary.checkpoint:  # its rows would differ, undetected
                 raise _failed(
                     f"it stopped at checkpoint {show(own)}", f"{show(primary.checkpoint)}, as {primary.by}"
                 )
@@ -140,7 +152,8 @@ class UpgradeSteps:
         self._job(stop)
 
     def _link(self, seen: Snapshot) -> None:
-        primary, bundles = g.primarys_part(seen), self._context.ports.bundles
+        primary = g.primarys_part(seen)
+        bundles = self._context.ports.bundles
         assert primary is not None, "called only under i_have_to_link"
         assert bundles is not None, "an agent without it refuses the request"
 
@@ -158,11 +171,13 @@ class UpgradeSteps:
 
     def _cancel(self, seen: Snapshot) -> None:
         """Make the commit impossible. Nothing is undone until the lease shows that."""
-        keeper, item = self._context.keeper, seen.item()
+        keeper = self._context.keeper
+        item = seen.item()
         if seen.held_lease is not None:
             keeper.write_change(seen.held_lease.epoch, writes.upgrade_canceled)
         elif item is not None:
             keeper.write_without_holder(item, writes.upgrade_canceled(item))
+
         crash_point("upgrade-canceled-before-undo")
         for member in self._context.settings.others:
             self._context.ports.peers.wake(member.name)
@@ -175,22 +190,23 @@ class UpgradeSteps:
             self._port.undo()
             crash_point("upgrade-undone-before-note")
             self._upgrades.save(step="undone")
-            held_lease, server = context.keeper.held_lease(), context.ports.postgres.observe()
-            if (
-                held_lease
-                and held_lease.was_primary
-                and isinstance(server, Server)
-                and server.state is ServerState.STOPPED
-            ):
+
+            held_lease = context.keeper.held_lease()
+            server = context.ports.postgres.observe()
+            is_stopped = isinstance(server, Server) and server.state is ServerState.STOPPED
+            if held_lease and held_lease.was_primary and is_stopped:
                 self._expect_primary()
                 start_primary(context)  # in place: nothing is wrong with this node
 
         context.jobs.start("undo-upgrade", undo)
 
     def _switch(self, seen: Snapshot) -> None:
-        context, plan, item = self._context, g.plan(seen), g.lease_item(seen)
+        context = self._context
+        plan = g.plan(seen)
+        item = g.lease_item(seen)
         assert plan is not None, "called only under i_run_the_old_version"
         assert item is not None, "likewise"
+
         if seen.now < self._upgrades.switched_at + SWITCH_AGAIN_S:
             return
         self._upgrades.switched_at = seen.now
@@ -206,6 +222,7 @@ class UpgradeSteps:
                 context.promotions.forget()
                 context.ports.state_files.forget(HALF_REWOUND)
                 self._upgrades.save("switch", step="switching", failure="")
+
             crash_point("upgrade-noted-before-switch")
             self._port.switch()
 

@@ -30,7 +30,11 @@ class CommandContext:
 
 
 class Command(ABC):
-    """One kind of operator command. By default the lease holder executes it."""
+    """One kind of operator command. By default the lease holder executes it.
+
+    One instance serves all requests. A request's thread calls `give`, and may block in `execute`; the loop
+    calls `in_round` after each decision. `wait_for_round` passes a request from the one to the other.
+    """
 
     kind: str
     only_here = False  # True: never accepted from another node
@@ -77,12 +81,15 @@ class Command(ABC):
         try:
             self._refuse_a_replica(call)
             self._refuse_in_a_pair(call)
-            return self.execute(call) if self.acts_here(call) else self._pass_on(call)
+            if self.acts_here(call):
+                return self.execute(call)
+            return self._pass_on(call)
         except AgentError as error:
             return error.refusal(self.does(call.request))
 
     def _refuse_a_replica(self, call: CommandContext) -> None:
-        name, members = call.request.text(self.promotes), call.context.settings.members()
+        name = call.request.text(self.promotes)
+        members = call.context.settings.members()
         if any(member.replica and member.name == name for member in members):
             names = ", ".join(member.name for member in members if not member.replica)
             raise self.refused(
@@ -94,7 +101,8 @@ class Command(ABC):
 
     def refuse_outside_pacemaker(self, call: CommandContext) -> None:
         """Refuse on a replica what must also reach Pacemaker, which does not run there."""
-        item, settings = call.seen.item() if call.seen else None, call.context.settings
+        item = call.seen.item() if call.seen else None
+        settings = call.context.settings
         if settings.me.replica and item and item.stack == "pacemaker":
             names = " or ".join(member.name for member in settings.others)
             raise self.refused(
@@ -106,7 +114,9 @@ class Command(ABC):
 
     def _refuse_in_a_pair(self, call: CommandContext) -> None:
         item = call.seen.item() if call.seen else None
-        if item and item.pairing and item.is_paired and not self.works_in_a_pair(call.request):
+        if item is None or item.pairing is None or not item.is_paired:
+            return
+        if not self.works_in_a_pair(call.request):
             raise self.refused(
                 call.request,
                 f"this cluster is paired with {item.pairing.partner}",
@@ -124,6 +134,7 @@ class Command(ABC):
                 hint="Wait until `failoverctl status` shows a primary, then run the command again.",
                 error=self.no_node_error,
             )
+
         answer = call.context.port_to(node).forward(node, call.request, self.within_s, again=self.again)
         if isinstance(answer, Unknown) or "ok" not in answer:
             why = answer.why if isinstance(answer, Unknown) else answer.get("why", "no reason given")
@@ -150,7 +161,8 @@ class Command(ABC):
 
     def wait_for_round(self, call: CommandContext, within_s: float, late: AgentError) -> Ticket:
         """Queue the request for the loop (`in_round` or a rule) and wait. Raises AgentError if refused."""
-        context, request = call.context, call.request
+        context = call.context
+        request = call.request
         ticket = context.pending.place(request)
         if ticket is None:
             raise self.refused(
@@ -159,6 +171,7 @@ class Command(ABC):
                 expected="one at a time",
                 hint="Wait until `failoverctl status` shows that it has finished.",
             )
+
         context.wake()
         if not context.ports.clock.wait(ticket.done, within_s):
             context.pending.withdraw(ticket)

@@ -15,12 +15,13 @@ class ConfirmFenced(Unfence):
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         self.refuse_outside_pacemaker(call)
-        context, name = call.context, call.request.text("name")
+        context = call.context
+        name = call.request.text("name")
         # While Pacemaker waits for the fence, it lets no node take the lease.
-        by_pacemaker = context.pacemaker.decides() and not context.fencer.waits_for(
-            context.keeper.held_lease()
-        )
-        answer = (context.pacemaker_fence if by_pacemaker else context.fencer).confirm(name)
+        if context.pacemaker.decides() and not context.fencer.waits_for(context.keeper.held_lease()):
+            answer = context.pacemaker_fence.confirm(name)
+        else:
+            answer = context.fencer.confirm(name)
         context.wake()
         return answer
 

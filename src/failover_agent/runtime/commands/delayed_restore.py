@@ -28,7 +28,8 @@ class DelayedRestore(Command):
 
     def check(self, request: OperatorRequest, members: Collection[str]) -> None:
         member(request, "by", members)
-        if True not in (request.words.get("look"), request.words.get("carry_over")):
+        only_reads = True in (request.words.get("look"), request.words.get("carry_over"))
+        if not only_reads:
             _wanted(request)
 
     def acts_here(self, call: CommandContext) -> bool:
@@ -39,7 +40,8 @@ class DelayedRestore(Command):
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         """Return the current progress without waiting."""
-        context, request = call.context, call.request
+        context = call.context
+        request = call.request
         if request.words.get("carry_over") is True:
             return {"ok": True, **context.restores.roles.saved}
         if request.words.get("look") is True:
@@ -47,7 +49,9 @@ class DelayedRestore(Command):
             left = max(replayed.left_bytes, _behind_the_primary(context))
             position = {"replayed_lsn": replayed.lsn, "received_lsn": replayed.lsn + replayed.left_bytes}
             return {"ok": True, "replayed_until": replayed.until, "left_bytes": left, **position}
-        wanted, current = _wanted(request), context.restores.request
+
+        wanted = _wanted(request)
+        current = context.restores.request
         if current is None or current.ordered_at != wanted.ordered_at:
             current = self._begin(call, wanted)
         context.restores.record_contact()
@@ -59,10 +63,13 @@ class DelayedRestore(Command):
         context = call.context
         if why := _why_not(context):
             raise self._no(call.request, why)
+
         replayed = context.ports.in_place_restore.replayed()
         by_time = replayed.until >= datetime.fromisoformat(wanted.until).timestamp()
-        if replayed.lsn > wanted.end_lsn if wanted.end_lsn else by_time:
+        is_past_target = replayed.lsn > wanted.end_lsn if wanted.end_lsn else by_time
+        if is_past_target:
             raise self._no(call.request, f"{context.me} has already replayed past the target time")
+
         begun = context.restores.take(wanted.but(step="files", whole_before=replayed.whole_before))
         context.restores.record_contact()  # before the first round checks for a timeout
         context.wake()
@@ -99,7 +106,8 @@ def _behind_the_primary(context: AgentContext) -> int:
 
 
 def _why_not(context: AgentContext) -> str:
-    server, restoring = context.ports.postgres.observe(), context.restores.request
+    server = context.ports.postgres.observe()
+    restoring = context.restores.request
     if not context.settings.replay_delay_min:
         return f"{context.me} is not a delayed standby"
     if not isinstance(server, Server) or server.state is not ServerState.STANDBY:

@@ -35,7 +35,8 @@ class Reliance:
 
     def awaited(self, force: bool) -> str:
         waits = [f"endpoint {name} is still routed to it" for name in self.moving]
-        if not self.left_sync_set and not (force and self.needed):
+        may_stay_in_sync_set = force and self.needed
+        if not self.left_sync_set and not may_stay_in_sync_set:
             waits.append("it is still in the sync set")
         return "; ".join(waits)
 
@@ -54,18 +55,22 @@ class Drain(Command):
         return True
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        context, request = call.context, call.request
+        context = call.context
+        request = call.request
         if request.words.get("end"):
             changed = context.drain.end(because=f"ordered by {request.text('by')}")
             _ask_holder(context)  # so that it need not wait for its next poll
             return {"ok": True, "node": context.me, "drained": False, "changed": changed}
+
         force = request.words.get("force") is True
         if context.keeper.held_lease() is not None:
             raise self._no(request, "it is the primary", "Run `failoverctl switchover` first.")
         if not force:
             self._refuse_if_needed(request, _ask_holder(context))
+
         changed = context.drain.begin(request.text("by"))
         found = self._wait(context, request, force)
+
         context.journal.event("drained", left_sync_set=found.left_sync_set, staying=",".join(found.staying))
         result = {"left_sync_set": found.left_sync_set, "endpoints_left_here": list(found.staying)}
         return {"ok": True, "node": context.me, "drained": True, "changed": changed, **result}
@@ -90,7 +95,8 @@ class Drain(Command):
             )
 
     def _wait(self, context: AgentContext, request: OperatorRequest, force: bool) -> Reliance:
-        clock, timeout_s = context.ports.clock, _timeout_s(request)
+        clock = context.ports.clock
+        timeout_s = _timeout_s(request)
         began = clock.now()
         while True:
             found = _ask_holder(context)
@@ -127,24 +133,32 @@ def _ask_holder(context: AgentContext) -> Reliance | Unknown:
     holders = [h.report for h in context.peer_reports() if h.report.holds_lease]
     if not holders:
         return Unknown("no primary answers")
-    holder, check = max(holders, key=lambda report: report.epoch).name, drain_check.COMMAND
+    holder = max(holders, key=lambda report: report.epoch).name
+
+    check = drain_check.COMMAND
     request = OperatorRequest(check.kind, {"name": context.me})
     answer = context.ports.peers.forward(holder, request, check.within_s, again=check.again)
     if isinstance(answer, Unknown):
         return Unknown(f"the primary {holder} does not answer ({answer.why})")
     if not answer.get("ok"):
         return Unknown(f"the agent on {holder} refuses, and may need an upgrade ({answer.get('why')})")
-    if (peer := context.ask(holder)) is None:
+    peer = context.ask(holder)
+    if peer is None:
         return Unknown(f"the primary {holder} does not answer")
+
     zones = {plan.vip: plan.zones for plan in peer.report.routes}
-    moving, staying = [], []
-    for endpoint in (e for e in context.settings.endpoints if e.leads_to != "primary"):
+    moving = []
+    staying = []
+    other_endpoints = [e for e in context.settings.endpoints if e.leads_to != "primary"]
+    for endpoint in other_endpoints:
         here = [zone for zone in zones.get(endpoint.vip, ()) if zone.node == context.me]
         if not zones.get(endpoint.vip) or any(zone.because != NO_TARGET for zone in here):
             moving.append(endpoint.name)  # also while the holder has yet to read its routes
         elif here:
             staying.append(endpoint.name)
-    left, needed = answer.get("left_sync_set") is True, answer.get("needed") is True
+
+    left = answer.get("left_sync_set") is True
+    needed = answer.get("needed") is True
     return Reliance(left, needed, tuple(moving), tuple(staying))
 
 

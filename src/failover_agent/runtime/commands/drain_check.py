@@ -23,8 +23,10 @@ class DrainCheck(Command):
         member(request, "name", members)
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        context, name = call.context, call.request.text("name")
-        peer, held_lease = context.ask(name), context.keeper.held_lease()
+        context = call.context
+        name = call.request.text("name")
+        peer = context.ask(name)
+        held_lease = context.keeper.held_lease()
         context.wake()
         mode = held_lease.item.mode if held_lease is not None else ""
         has_left = mode == "async" or context.sync_set.has_drained(name)

@@ -46,6 +46,7 @@ def failover(context: AgentContext, seen: Snapshot | None, request: OperatorRequ
         raise _refused(context, "the agent has just started", hint="Run the command again in a few seconds.")
     if why := refusal(seen):
         raise _refused(context, why, hint=_HINT)
+
     lost = loss(seen)
     result: dict[str, object] = {
         "target": context.me,
@@ -54,6 +55,7 @@ def failover(context: AgentContext, seen: Snapshot | None, request: OperatorRequ
     }
     if request.words.get("accept_loss") is not True:
         return {"ok": True, "done": False, **result}
+
     log_request(context, request, lost.epoch)
     _record_loss(context, lost)
     try:

@@ -37,9 +37,9 @@ class LeaseChange(Command):
         """Return why this node cannot make the change without holding the lease, or "" if it can."""
         if call.seen is None:
             return f"the agent on {call.context.me} has just started"
-        return why_not_write_here(call.seen) or (
-            "no node holds the lease" if self.needs_a_holder(call.request) else ""
-        )
+        if why := why_not_write_here(call.seen):
+            return why
+        return "no node holds the lease" if self.needs_a_holder(call.request) else ""
 
     def not_seen(self, request: OperatorRequest) -> AgentError:
         return self.late(request, f"the lease update was not confirmed within {TIMEOUT_S:g} s")

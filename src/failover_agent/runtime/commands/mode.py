@@ -42,7 +42,8 @@ class SwitchMode(Command):
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         """Switch the mode; the result includes the previous one."""
-        mode, context = _mode(call.request), call.context
+        mode = _mode(call.request)
+        context = call.context
         late = ModeRefused.about(
             "replication mode in the lease",
             value=f"the change to {mode} was not confirmed within {TIMEOUT_S:g} s",
@@ -57,11 +58,14 @@ class SwitchMode(Command):
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
-        held_lease, mode = context.keeper.held_lease(), _mode(ticket.request)
+
+        held_lease = context.keeper.held_lease()
+        mode = _mode(ticket.request)
         if held_lease is None:
             context.pending.close(ticket, error=self._not_by(ticket.request, context.me, "lost the lease"))
-        elif held_lease.item.follows and (own := held_lease.item.pairing):
+        elif held_lease.item.follows and held_lease.item.pairing:
             # It applies once this cluster writes.
+            own = held_lease.item.pairing
             ticket.before = ticket.before or own.mode
             if own.mode == mode:
                 context.pending.close(ticket)

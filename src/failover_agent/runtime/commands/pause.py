@@ -69,7 +69,9 @@ class Pause(LeaseChange):
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
-        held_lease, pause = context.keeper.held_lease(), _pauses(ticket.request)
+
+        held_lease = context.keeper.held_lease()
+        pause = _pauses(ticket.request)
         if held_lease is None:
             context.pending.close(ticket, error=self.late(ticket.request, f"{context.me} lost the lease"))
         elif bool(held_lease.item.paused) == pause:
@@ -84,7 +86,8 @@ class Pause(LeaseChange):
 
     def _execute_without_holder(self, call: CommandContext) -> dict[str, object]:
         self.refuse_outside_pacemaker(call)
-        context, old = call.context, self.ended_item(call)
+        context = call.context
+        old = self.ended_item(call)
         if old.paused:
             self.write_without_holder(call, old, with_pause(old, ""))
             context.journal.event("resumed", by=context.me, before=old.paused)

@@ -23,7 +23,7 @@ class Ticket:
 
 
 class Pending:
-    """Pending requests, at most one of each kind."""
+    """Pending requests, at most one of each kind. `_lock` guards changes of `_open` and `_number`."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -37,7 +37,8 @@ class Pending:
             if request.kind in self._open:
                 return None
             self._number += 1
-            ticket = self._open[request.kind] = Ticket(request, self._number)
+            ticket = Ticket(request, self._number)
+            self._open[request.kind] = ticket
             return ticket
 
     def open(self, kind: str) -> Ticket | None:
@@ -46,7 +47,8 @@ class Pending:
     def close(self, ticket: Ticket, result: object = None, error: AgentError | None = None) -> None:
         """Deliver the result to the requester, unless it has already withdrawn the request."""
         self.withdraw(ticket)
-        ticket.result, ticket.error = result, error
+        ticket.result = result
+        ticket.error = error
         ticket.done.set()
 
     def withdraw(self, ticket: Ticket) -> None:

@@ -48,7 +48,9 @@ class Region(Command):
         ticket = context.pending.open(self.kind)
         if ticket is None or ticket.request.text("step") != "switchover":
             return
-        if (held_lease := context.keeper.held_lease()) is None or held_lease.item.follows:
+
+        held_lease = context.keeper.held_lease()
+        if held_lease is None or held_lease.item.follows:
             why = f"{context.me} is no longer the primary"
             error = self.refused(
                 ticket.request, why, expected="a primary", hint=CHECK_STATUS_FIRST, error=RegionRefused
@@ -64,7 +66,9 @@ class Region(Command):
                 hint="Set primacy_partner in both inventories, and run playbooks/site.yml.",
                 error=RegionRefused,
             )
-        return {"ok": True, **STEPS[call.request.text("step")][1](Step(self, call, call.context.regions))}
+
+        _, run = STEPS[call.request.text("step")]
+        return {"ok": True, **run(Step(self, call, call.context.regions))}
 
 
 COMMAND = Region()

@@ -44,9 +44,11 @@ class ReinitCommand(Command):
         return f"Check that {node} is up, and `systemctl status failover-agent` there. Then run it again."
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        context, step = call.context, call.request.text("step")
+        context = call.context
+        step = call.request.text("step")
         if step == "look" or context.reinit.open_epoch():
             return _progress(call)
+
         single_copy = call.request.words.get("accept_single_copy") is True
         seen = self._checked(call, single_copy)
         item = seen.item()
@@ -54,6 +56,7 @@ class ReinitCommand(Command):
         context.ports.postgres.verify_upstream(_source(call), to_clone=True)
         if step == "check":
             return _progress(call) | {"step": "checked", "warnings": consequences(seen)}
+
         context.reinit.take(item.epoch, single_copy)
         context.wake()
         return _progress(call) | {"warnings": consequences(seen)}
@@ -63,12 +66,14 @@ class ReinitCommand(Command):
 
     def _checked(self, call: CommandContext, single_copy: bool) -> Snapshot:
         """Return the snapshot in which nothing is in the way. Raises ReinitRefused."""
-        seen, context = call.seen, call.context
+        seen = call.seen
+        context = call.context
         if seen is None:
             raise self._no(call, Obstacle("its agent has just started", "Run the command again shortly."))
         if found := obstacle(seen, single_copy):
             raise self._no(call, found)
-        if (job := context.jobs.doing()) not in ("", "start"):
+        job = context.jobs.doing()
+        if job not in ("", "start"):
             raise self._no(call, Obstacle(f"it is busy: {job}", "`failoverctl status` shows the progress."))
         if against := context.sealer.against():
             why = f"it has stopped replicating from {against} for a failover"
@@ -76,7 +81,8 @@ class ReinitCommand(Command):
         return seen
 
     def _no(self, call: CommandContext, found: Obstacle) -> AgentError:
-        expected, hint = "a standby that the cluster can spare", f"{found.hint} Nothing was changed."
+        expected = "a standby that the cluster can spare"
+        hint = f"{found.hint} Nothing was changed."
         return self.refused(call.request, found.why, expected=expected, hint=hint, error=ReinitRefused)
 
 
@@ -88,18 +94,21 @@ def _source(call: CommandContext) -> str:
 def _progress(call: CommandContext) -> dict[str, object]:
     context = call.context
     request = context.reinit.request  # first: `copied` must not be paired with the old server's streaming
-    doing, server = context.jobs.doing(), context.ports.postgres.observe(fresh=True)
+    doing = context.jobs.doing()
+    server = context.ports.postgres.observe(fresh=True)
     follows = (
         isinstance(server, Server)
         and server.upstream == _source(call)
         and (server.streaming or delayed_first(context.settings.replay_delay_min, server))
     )
+    is_complete = request.step == "copied" and follows and not doing
+    awaits_permit = request.step == "requested" and not context.jobs.permit_from
     return {
         "ok": True,
         "node": context.me,
         "source": _source(call),
-        "step": "streaming" if request.step == "copied" and follows and not doing else request.step,
-        "doing": doing if request.step != "requested" or context.jobs.permit_from else "",
+        "step": "streaming" if is_complete else request.step,
+        "doing": "" if awaits_permit else doing,
         "failure": request.why if request.step == "failed" else "",
         "warnings": [],
     }

@@ -29,17 +29,21 @@ class Restore(Command):
         return f"restore the cluster to {request.text('until')}"
 
     def check(self, request: OperatorRequest, members: Collection[str]) -> None:
-        by_whom = member(request, "by", members) if request.text("by") else ""
-        for word in WORDS if by_whom else (*WORDS, "backup"):
+        if request.text("by"):
+            member(request, "by", members)
+            required = [*WORDS]
+        else:
+            required = [*WORDS, "backup"]
+        for word in required:
             if not request.text(word):
                 raise impossible(word, "missing", "the value that `failoverctl restore` sends")
+
         for word, kind in PLAN.items():
-            if (word in request.words or word == "timeline") and not isinstance(
-                request.words.get(word), kind
-            ):
-                raise impossible(
-                    word, repr(request.words.get(word)), "a number" if kind is int else kind.__name__
-                )
+            if word not in request.words and word != "timeline":
+                continue
+            value = request.words.get(word)
+            if not isinstance(value, kind):
+                raise impossible(word, repr(value), "a number" if kind is int else kind.__name__)
 
     def acts_elsewhere(self, call: CommandContext) -> str:  # noqa: ARG002  # never forwarded
         return ""
@@ -49,12 +53,16 @@ class Restore(Command):
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         """Return once the restore has started and failover is paused."""
-        context, held_lease = call.context, call.context.keeper.held_lease()
+        context = call.context
+        held_lease = call.context.keeper.held_lease()
         arguments = {word: call.request.words[word] for word in PLAN if word in call.request.words}
         new = from_plain({"backup": "", **arguments}).but(
             epoch=held_lease.epoch if held_lease else 0, ordered_at=context.ports.clock.wall()
         )
-        if not (held_lease and held_lease.item.paused and not new.by and context.restores.replace(new)):
+
+        may_replace = held_lease is not None and bool(held_lease.item.paused) and not new.by
+        has_replaced = may_replace and context.restores.replace(new)
+        if not has_replaced:
             self._begin(call, new)
         context.wake()
         return {"ok": True, "begun": True}
@@ -69,6 +77,7 @@ class Restore(Command):
                 hint="Nothing was changed. `failoverctl status` shows the cluster's state.",
                 error=RestoreRefused,
             )
+
         held_lease = context.keeper.held_lease()
         pauses = held_lease is not None and not held_lease.item.paused
         if pauses:
@@ -81,7 +90,8 @@ class Restore(Command):
 
 
 def _why_not(context: AgentContext, new: Restoring) -> str:
-    held_lease, restoring = context.keeper.held_lease(), context.restores.request
+    held_lease = context.keeper.held_lease()
+    restoring = context.restores.request
     if restoring is not None and not restoring.is_over:
         return f"a restore to {restoring.until} is already in progress"
     if held_lease is None or context.keeper.serving_epoch() != held_lease.epoch:

@@ -43,7 +43,8 @@ class SwitchStack(LeaseChange):
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         """Switch the stack; the result includes the previous one."""
-        stack, context = _stack(call.request), call.context
+        stack = _stack(call.request)
+        context = call.context
         if not context.keeper.held_lease():
             return self._execute_without_holder(call)
         if stack == "pacemaker":
@@ -56,7 +57,9 @@ class SwitchStack(LeaseChange):
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
-        held_lease, stack = context.keeper.held_lease(), _stack(ticket.request)
+
+        held_lease = context.keeper.held_lease()
+        stack = _stack(ticket.request)
         if held_lease is None:
             context.pending.close(ticket, error=self.late(ticket.request, f"{context.me} lost the lease"))
         elif held_lease.item.stack == stack:
@@ -75,7 +78,8 @@ class SwitchStack(LeaseChange):
                 context.wake()
 
     def _execute_without_holder(self, call: CommandContext) -> dict[str, object]:
-        context, old = call.context, self.ended_item(call)
+        context = call.context
+        old = self.ended_item(call)
         if old.stack != "agents":
             self.write_without_holder(call, old, with_stack(old, "agents"))
             context.journal.event("stack", stack="agents", before=old.stack)

@@ -45,28 +45,31 @@ class Switchover(Command):
         held_lease = context.keeper.held_lease()
         log_request(context, call.request, held_lease.epoch if held_lease else 0)
         if not context.keeper.leading_epoch():
-            checkpoint_first(context, held_lease is not None and is_needed_as_standby(held_lease.item))
+            stops_cleanly = held_lease is not None and is_needed_as_standby(held_lease.item)
+            checkpoint_first(context, stops_cleanly)
         lost = logical_slots_at_risk(call.seen) if call.seen is not None else {}
+
         late = self.refused(
             call.request,
             f"the handover has not ended after {HANDOVER_TIMEOUT_S:g} s",
             expected="the lease to be handed over",
             hint=CHECK_STATUS_FIRST,
         )
+
         with context.pacemaker.hands_free():
             done = self.wait_for_round(call, HANDOVER_TIMEOUT_S, late).result
             assert isinstance(done, HandedOver), "a request without error has a result"
             served_at = _when_it_serves(context, done)
             context.journal.event("successor-seen", epoch=done.epoch)
+
+        is_quorum = held_lease is not None and held_lease.item.mode == "quorum"
         return {
             "ok": True,
             "from": context.me,
             "target": done.target,
             "outage_s": round(served_at - done.since, 3),
             "lost_logical_slots": list(lost.get(done.target, ())),
-            "replaceable": held_lease is None
-            or held_lease.item.mode != "quorum"
-            or _gets_a_sync_set(context, done),
+            "replaceable": not is_quorum or _gets_a_sync_set(context, done),
         }
 
 
@@ -78,7 +81,9 @@ def checkpoint_first(context: AgentContext, stops_cleanly: bool) -> None:
         context.ports.postgres.checkpoint()
     else:
         context.ports.postgres.checkpoint_before_stop(archives=not context.settings.archive_accepts_repeats)
-    if (took := clock.now() - began) > HANDOVER_TIMEOUT_S:
+
+    took = clock.now() - began
+    if took > HANDOVER_TIMEOUT_S:
         raise PostgresFailed.about(
             "checkpoint before the switchover",
             value=f"took {took:.0f} s",
@@ -93,8 +98,10 @@ def _when_it_serves(context: AgentContext, done: HandedOver) -> float:
     clock.wait(threading.Event(), FIRST_ASK_S)
     while clock.now() < until:
         peer = context.ask(done.target)
-        if peer is not None and (peer.report.serving or peer.report.leads) and peer.report.epoch > done.epoch:
-            return clock.now()
+        if peer is not None:
+            has_taken_over = peer.report.serving or peer.report.leads
+            if has_taken_over and peer.report.epoch > done.epoch:
+                return clock.now()
         clock.wait(threading.Event(), ASK_S)
     raise PeerSilent.about(
         f"switchover to {done.target}",

@@ -28,15 +28,18 @@ class SwitchoverCheck(Switchover):
         return f"Nothing was changed. Check the agent on {call.holder}, and upgrade it if it is older."
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        context, to = call.context, call.request.text("to")
+        context = call.context
+        to = call.request.text("to")
         target, reasons = assess(context, "")
         if to == context.me:
             why_not = f"{to} is already the primary"
         elif to:
-            target, why_not = to, reasons[to] and f"{to} cannot take over: {reasons[to]}"
+            target = to
+            why_not = f"{to} cannot take over: {reasons[to]}" if reasons[to] else ""
         else:
             why_not = "" if target else "no standby can take over"
         why_not = _why_not_now(call) or why_not
+
         lost = logical_slots_at_risk(call.seen) if call.seen is not None else {}
         return {
             "ok": True,
@@ -63,9 +66,9 @@ def _why_not_now(call: CommandContext) -> str:
     if call.seen is None:
         return "the primary's agent has just started"
     decision = decide(replace(call.seen, switchover_request=SwitchoverRequest(0, "")))
-    return (
-        "" if decision.rule.endswith("switchover") else f"{call.context.me} is not ready: {decision.because}"
-    )
+    if decision.rule.endswith("switchover"):
+        return ""
+    return f"{call.context.me} is not ready: {decision.because}"
 
 
 COMMAND = SwitchoverCheck()

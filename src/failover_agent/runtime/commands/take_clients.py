@@ -31,36 +31,43 @@ class TakeClients(Command):
         return "take the clients"
 
     def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
-        if (value := request.words.get("other_is_stopped")) is not True:
+        value = request.words.get("other_is_stopped")
+        if value is not True:
             raise impossible("other_is_stopped", repr(value), "true, once its instances are stopped")
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        context, held_lease = call.context, self._held_lease(call)
+        context = call.context
+        held_lease = self._held_lease(call)
         result: dict[str, object] = {"ok": True, "generation": context.generations.number, "changed": True}
         if held_lease.item.clients:
             return result | {"changed": False}
         if names := context.generations.poll():
             why = f"the other generation is running: {', '.join(names)} answered"
             raise self.refused(call.request, why, expected="stopped instances", hint=_ALIVE)
+
         other = context.generations.read_other()
         if isinstance(other, Unknown):
             raise self._unsure(call, f"the other generation's lease cannot be read: {other.why}")
         if other is not None:
             self._revoke(call, other, held_lease.item)
+
         log_request(context, call.request, held_lease.epoch)
         until = context.ports.clock.now() + STEP_S
-        while not (held_lease := self._held_lease(call)).item.clients:
+        while True:
+            held_lease = self._held_lease(call)
+            if held_lease.item.clients:
+                return result
             if context.ports.clock.now() >= until:
                 raise self._unsure(call, f"the lease update was not confirmed within {STEP_S:g} s")
             if context.generations.read_other() is None:
                 context.keeper.clients.write_taken(held_lease.epoch, held_lease.item.turn + 1)
             context.wake()
             context.ports.clock.wait(threading.Event(), POLL_S)
-        return result
 
     def _revoke(self, call: CommandContext, other: LeaseItem, own: LeaseItem) -> None:
         """Write the other lease, provided that it stays as it is for its ttl (L4)."""
-        context, generations = call.context, call.context.generations
+        context = call.context
+        generations = call.context.generations
         assert generations.other is not None
         context.ports.clock.wait(threading.Event(), other.ttl_s * (1 + 2 * CLOCK_RATE_ERROR))
         new = revoked(other, own, generations.number)
@@ -73,7 +80,8 @@ class TakeClients(Command):
             raise self.refused(call.request, why, expected="an expired lease", hint=_ALIVE)
 
     def _held_lease(self, call: CommandContext) -> HeldLease:
-        if (held_lease := call.context.keeper.held_lease()) is None:
+        held_lease = call.context.keeper.held_lease()
+        if held_lease is None:
             raise self._unsure(call, f"{call.context.me} has lost the lease")
         return held_lease
 

@@ -40,6 +40,8 @@ _AGAIN = "Check `failoverctl status` in both generations, then run the command a
 
 
 class Turn(Command):
+    """The steps of a turn. `give` and `execute` run on the request's thread; `in_round` runs the step."""
+
     kind = "turn"
     within_s = STEP_S + ROUTED_S + 2
     again = True
@@ -56,7 +58,8 @@ class Turn(Command):
         request.text("token")
 
     def give(self, call: CommandContext) -> dict[str, object]:
-        generations, request = call.context.generations, call.request
+        generations = call.context.generations
+        request = call.request
         other = generations.other.number if generations.other else None
         try:
             if other is None or request.words.get("from", other) != other:
@@ -69,7 +72,10 @@ class Turn(Command):
                 return self._ask_other(call)
         except AgentError as error:
             return error.refusal(self.does(request))
-        return generations.report() if request.text("step") == "look" else super().give(call)
+
+        if request.text("step") == "look":
+            return generations.report()
+        return super().give(call)
 
     def _misconfigured(self, call: CommandContext, found: str, expected: str) -> AgentError:
         why = f"agent.yml of {call.context.me} has {found}"
@@ -78,20 +84,26 @@ class Turn(Command):
 
     def _ask_other(self, call: CommandContext) -> dict[str, object]:
         """Send the request to the first node of the other generation that answers."""
-        generations, request = call.context.generations, call.request
+        generations = call.context.generations
+        request = call.request
         words = {word: request.text(word) for word in ("step", "token")}
-        if words["step"] in ("reopen", "give") and self._other_has_given(call.context, read=False):
+        lease_can_answer = words["step"] in ("reopen", "give")
+        if lease_can_answer and self._other_has_given(call.context, read=False):
             return {"ok": True, "clients": False}
-        response, silent = None, []
+
+        response = None
+        silent = []
         for name in generations.holder_first():
             answer = generations.send(name, words, self.within_s + 1)
             if not isinstance(answer, Unknown) and "ok" in answer:
                 response = dict(answer)
                 break
-            silent.append(f"{name}: {answer.why if isinstance(answer, Unknown) else answer.get('why')}")
+            reason = answer.why if isinstance(answer, Unknown) else answer.get("why")
+            silent.append(f"{name}: {reason}")
+
         if response and response["ok"]:
             return response
-        if words["step"] in ("reopen", "give") and self._other_has_given(call.context, read=True):
+        if lease_can_answer and self._other_has_given(call.context, read=True):
             return {"ok": True, "clients": False}
         if response:
             return response
@@ -100,17 +112,22 @@ class Turn(Command):
 
     def _other_has_given(self, context: AgentContext, *, read: bool) -> bool:
         """True if the leases show that. They answer even if the other generation has failed since."""
-        generations, held_lease = context.generations, context.keeper.uncontested_lease()
+        generations = context.generations
+        held_lease = context.keeper.uncontested_lease()
         if held_lease is not None and context.keeper.clients.are_ours():
             return True
-        item = generations.read_other() if read else None
+        if not read:
+            return False
+        item = generations.read_other()
         return isinstance(item, LeaseItem) and item.given_to == generations.number
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        context, request = call.context, call.request
+        context = call.context
+        request = call.request
         takes = request.text("step") == "take"
         if takes:
             self._check_offer(context, request)
+
         late = self._failed(request, f"{context.me} has not completed it within {STEP_S:g} s")
         result = self.wait_for_round(call, STEP_S, late).result
         assert isinstance(result, dict)
@@ -121,11 +138,15 @@ class Turn(Command):
     def _check_offer(self, context: AgentContext, request: OperatorRequest) -> None:
         if context.keeper.clients.are_ours():
             return
-        other, held_lease = context.generations.read_other(), context.keeper.held_lease()
+        other = context.generations.read_other()
+        held_lease = context.keeper.held_lease()
         if isinstance(other, Unknown):
             raise self._failed(request, f"the other generation's lease cannot be read: {other.why}")
-        offered = other and held_lease and may_take(context.generations.number, held_lease.item, other)
-        if held_lease is not None and not held_lease.item.clients and not offered:
+        if held_lease is None:
+            return
+
+        is_offered = other is not None and may_take(context.generations.number, held_lease.item, other)
+        if not held_lease.item.clients and not is_offered:
             raise self._failed(request, "the other generation has not given them up")
 
     def _failed(self, request: OperatorRequest, why: str) -> AgentError:
@@ -139,10 +160,12 @@ class Turn(Command):
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
+
         steps: dict[str, Callable[[AgentContext, HeldLease, OperatorRequest], Result]]
         steps = {"close": self._close, "reopen": self._reopen, "give": self._give, "take": self._take}
         try:
-            if (held_lease := context.keeper.held_lease()) is None:
+            held_lease = context.keeper.held_lease()
+            if held_lease is None:
                 raise self._failed(ticket.request, f"{context.me} has lost the lease")
             result = steps[ticket.request.text("step")](context, held_lease, ticket.request)
         except AgentError as error:
@@ -160,8 +183,10 @@ class Turn(Command):
         if keeper.serving_epoch() != held_lease.epoch:
             raise self._failed(request, f"{context.me} holds the lease, but is not serving yet")
         self._refuse_old_agents(context, request)
+
         if keeper.clients.stopped is None:
             pause_poolers(context, hold_s=STOP_S)
+
         stop = keeper.clients.stop(held_lease.epoch, context.ports.clock.now() + STOP_S)
         try:
             keeper.gate.disconnect()
@@ -170,6 +195,7 @@ class Turn(Command):
         except AgentError:
             _resume(context, "the sessions could not be ended")
             raise
+
         context.journal.event("clients-stopped", epoch=held_lease.epoch, turn=held_lease.item.turn)
         crash_point("clients-stopped-before-give")
         return {"token": stop.token}
@@ -178,7 +204,8 @@ class Turn(Command):
         """Refuse while a member could not read the lease afterwards, and so could never take over."""
         peers = (*context.ports.peers.reports().values(), *context.replica_reports().values())
         reports = (h.report for h in peers if not isinstance(h, Unknown))
-        if old := sorted(r.name for r in reports if r.knows_schema < TURN_SCHEMA_VERSION):
+        old = sorted(r.name for r in reports if r.knows_schema < TURN_SCHEMA_VERSION)
+        if old:
             raise self.refused(
                 request,
                 f"the agent of {', '.join(old)} is too old",
@@ -189,18 +216,23 @@ class Turn(Command):
     def _reopen(self, context: AgentContext, _held_lease: HeldLease, _: OperatorRequest) -> Result:
         _resume(context, "requested")
         held_lease = context.keeper.uncontested_lease()  # else a successor may have given the clients up
-        if held_lease is None or (held_lease.item.clients and not context.keeper.clients.are_ours()):
+        if held_lease is None:
+            return None
+        if held_lease.item.clients and not context.keeper.clients.are_ours():
             return None
         return {"clients": held_lease.item.clients}
 
     def _give(self, context: AgentContext, held_lease: HeldLease, request: OperatorRequest) -> Result:
-        clients, other = context.keeper.clients, context.generations.other
+        clients = context.keeper.clients
+        other = context.generations.other
         assert other is not None
         if clients.are_ours():
             self._refuse_old_agents(context, request)
-            if not clients.give(request.text("token"), other.number) and clients.are_ours():
+            is_given = clients.give(request.text("token"), other.number)
+            if not is_given and clients.are_ours():
                 raise self._failed(request, "the clients have not been stopped without a break since `close`")
             crash_point("given-before-answer")
+
         held_lease = context.keeper.held_lease() or held_lease
         if held_lease.item.clients:
             return None
@@ -210,13 +242,14 @@ class Turn(Command):
         return {"clients": False, "turn": held_lease.item.turn}
 
     def _take(self, context: AgentContext, held_lease: HeldLease, _: OperatorRequest) -> Result:
-        return (
-            {"clients": True, "turn": held_lease.item.turn} if context.keeper.gate.admits_writers() else None
-        )
+        if not context.keeper.gate.admits_writers():
+            return None
+        return {"clients": True, "turn": held_lease.item.turn}
 
 
 def _end_stop_when_due(context: AgentContext) -> None:
-    stop, held_lease = context.keeper.clients.stopped, context.keeper.held_lease()
+    stop = context.keeper.clients.stopped
+    held_lease = context.keeper.held_lease()
     if stop is None:
         return
     if held_lease is None or held_lease.epoch != stop.epoch:
@@ -239,18 +272,23 @@ def _resume(context: AgentContext, because: str) -> None:
 
 
 def _take_what_is_given(context: AgentContext) -> None:
-    generations, held_lease = context.generations, context.keeper.held_lease()
+    generations = context.generations
+    held_lease = context.keeper.held_lease()
     if held_lease is None:
         return
     if not held_lease.item.clients:
         generations.lacked_in = held_lease.epoch
         generations.routed.clear()
-    if (offer := generations.offer) and may_take(generations.number, held_lease.item, offer):
+
+    offer = generations.offer
+    if offer and may_take(generations.number, held_lease.item, offer):
         context.keeper.clients.take(held_lease.epoch, generations.number, offer)
         crash_point("taken-before-bind")
+
     if generations.lacked_in == held_lease.epoch and context.keeper.clients.are_ours():
         generations.lacked_in = 0
-        turn, old = (context.keeper.held_lease() or held_lease).item.turn, offer.last_holder if offer else ""
+        turn = (context.keeper.held_lease() or held_lease).item.turn
+        old = offer.last_holder if offer else ""
         facts = {"turn": turn, "generation": generations.number, "old": old}
         context.journal.event("clients-taken", epoch=held_lease.epoch, **facts)
         _serve(context)

@@ -21,7 +21,10 @@ CHECKPOINT_S = 20.0  # for a standby's restartpoint; without it, its shutdown on
 
 
 class Upgrade(Command):
-    """Starts an upgrade. With `node`, only asks what that node is prepared for; with `check`, only checks."""
+    """Starts an upgrade. With `node`, only asks what that node is prepared for; with `check`, only checks.
+
+    It runs on the request's thread. `_ordering` lets only one of two simultaneous requests save its plan.
+    """
 
     kind = "upgrade"
     within_s = 100.0
@@ -53,16 +56,19 @@ class Upgrade(Command):
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         """Return once the request is saved, or at once if an upgrade is under way."""
-        context, words = call.context, call.request.words
+        context = call.context
+        words = call.request.words
         if call.request.text("node"):
             if words.get("checkpoint") is True:
                 context.ports.postgres.checkpoint()
             return _prepared(context)
+
         if context.upgrades.is_open() and context.upgrades.part is not None:
             return _response(context.upgrades.part, begun=False)
         part = self._planned(call)
         if words.get("check") is True:
             return _response(part, begun=False)
+
         self._write_dirty_pages(call, part)
         part = self._planned(call)
         with self._ordering:
@@ -82,16 +88,22 @@ class Upgrade(Command):
             ready = OperatorRequest(self.kind, {"node": name, "checkpoint": True})
             ports.peers.forward(name, ready, CHECKPOINT_S, again=True)
         ports.postgres.checkpoint()  # for what was written meanwhile
-        if (took_s := ports.clock.now() - began) > self.within_s - 2 * ASK_S:
+
+        took_s = ports.clock.now() - began
+        if took_s > self.within_s - 2 * ASK_S:
             raise self._no(call, [f"the checkpoints took {took_s:.0f} s; wait for a time with fewer writes"])
 
     def _planned(self, call: CommandContext) -> Upgrading:
         """Return the primary's part. Raises UpgradeRefused, with every reason."""
-        context, held_lease = call.context, call.context.keeper.held_lease()
+        context = call.context
+        held_lease = call.context.keeper.held_lease()
         own = _prepared(context)
         if held_lease is None or context.keeper.serving_epoch() != held_lease.epoch:
             raise self._no(call, [f"{context.me} is not serving clients"])
-        found, reports, held = list(_why_not_here(call, held_lease.item, own)), {}, set()
+
+        found = list(_why_not_here(call, held_lease.item, own))
+        reports = {}
+        held = set()
         for name in sorted(other.name for other in context.settings.others):
             peer = context.ask(name) or context.ask(name)
             if peer is None:
@@ -104,19 +116,22 @@ class Upgrade(Command):
                     name, OperatorRequest(self.kind, {"node": name}), ASK_S, again=True
                 )
                 found += _why_not_prepared(name, theirs, own)
-                held |= {name} if not isinstance(theirs, Unknown) and theirs.get("hold_back") else set()
+                if not isinstance(theirs, Unknown) and theirs.get("hold_back"):
+                    held.add(name)
+
         prompt = [name for name, report in reports.items() if not report.replay_delay_min]
         links = tuple(name for name in prompt if name not in held)
-        if found := found or list(
-            _why_not_strict(context, held_lease.item, [reports[name] for name in links])
-        ):
+        if not found:
+            found = list(_why_not_strict(context, held_lease.item, [reports[name] for name in links]))
+        if found:
             raise self._no(call, found)
-        attempt, versions = f"{context.ports.clock.wall():.3f}", context.settings.postgres_version
+
+        attempt = f"{context.ports.clock.wall():.3f}"
         plan = LeaseUpgrade(
             attempt,
             held_lease.epoch,
             held_lease.item.system_identifier,
-            versions,
+            context.settings.postgres_version,
             int(str(own["to_version"])),
         )
         keeps = tuple(name for name in prompt if name in held)
@@ -148,7 +163,8 @@ def _response(part: Upgrading, *, begun: bool) -> dict[str, object]:
 
 
 def _why_not_here(call: CommandContext, item: LeaseItem, own: Mapping[str, object]) -> Iterator[str]:
-    context, restore = call.context, call.context.restores.request
+    context = call.context
+    restore = call.context.restores.request
     if not own["to_version"]:
         yield f"{context.me} is not prepared"
     if own["hold_back"]:
@@ -168,13 +184,16 @@ def _why_not_here(call: CommandContext, item: LeaseItem, own: Mapping[str, objec
 
 
 def _why_not_standby(context: AgentContext, report: NodeReport) -> str:
-    name, server = report.name, report.server
+    name = report.name
+    server = report.server
     if report.knows_schema < UPGRADE_SCHEMA_VERSION:
         return f"the agent of {name} (version {report.version}) is too old: run `upgrade_agent.yml`"
-    if report.doing or (report.upgrading is not None and not report.upgrading.is_over):
+    is_upgrading = report.upgrading is not None and not report.upgrading.is_over
+    if report.doing or is_upgrading:
         return f"{name} is busy: {report.doing or 'it has not finished the last upgrade'}"
     if not report.reads_store:
         return f"{name} cannot reach DynamoDB"
+
     if report.replay_delay_min:
         return ""  # it is cloned or held back
     if not isinstance(server, Server) or not server.streaming or server.upstream != context.me:

@@ -39,7 +39,8 @@ class Verify(Command):
         return f"Check `systemctl status failover-agent` on {self.acts_elsewhere(call)}. Then run it again."
 
     def execute(self, call: CommandContext) -> dict[str, object]:
-        context, step = call.context, call.request.text("step")
+        context = call.context
+        step = call.request.text("step")
         verification = context.verification
         if step == "mark":
             verification.mark(call.request.text("why")[:WHY_CHARACTERS])

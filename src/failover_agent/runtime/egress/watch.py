@@ -47,6 +47,12 @@ NOT_READ = Unknown("not read yet")
 
 
 class EgressWatch:
+    """Owns this node's egress state, and the last observation of the route tables and NAT instances.
+
+    Only the thread that calls `round` changes anything. Other threads read the state for reports, status and
+    routing. They need no lock, because `seen` and `shown` are immutable and replaced as a whole.
+    """
+
     def __init__(
         self,
         me: str,
@@ -70,7 +76,8 @@ class EgressWatch:
         self._journal = journal
         self._failed = 0  # consecutive failed probes
         self._failed_in_contact = 0  # the latest of those, after which a peer still answered
-        self._try_at = self._next_check_at = clock.now() + FIRST_TRY_S
+        self._try_at = clock.now() + FIRST_TRY_S
+        self._next_check_at = self._try_at
         self._patience_s = POLL_CLOSED_S
         self._nats = self._recall()
         self._open_since = clock.now()
@@ -83,12 +90,15 @@ class EgressWatch:
     def egress_state(self) -> EgressState:
         """Return this node's egress state."""
         own_egress = self.seen.ways[self.seen.me]
-        return "" if isinstance(own_egress, Unknown) else "open" if own_egress else "closed"
+        if isinstance(own_egress, Unknown):
+            return ""
+        return "open" if own_egress else "closed"
 
     def reported(self) -> EgressState:
         """Return the state for its report. A node that was cut off knows nothing about its NAT (W1)."""
         state = self.egress_state()
-        return "" if state == "closed" and self._failed_in_contact < CLOSED_AFTER else state
+        was_cut_off = state == "closed" and self._failed_in_contact < CLOSED_AFTER
+        return "" if was_cut_off else state
 
     def problems(self) -> tuple[AgentError, ...]:
         return problems(self.seen, self.shown) if self.kind else ()
@@ -101,8 +111,10 @@ class EgressWatch:
         now = self._clock.now()
         ways = self._ways(self._try(now))
         if _closed(ways) != _closed(self.seen.ways):
-            self._next_check_at, self._patience_s = now, POLL_CLOSED_S
+            self._next_check_at = now
+            self._patience_s = POLL_CLOSED_S
         self.seen = replace(self.seen, now=now, open_since=self._open_since, ways=ways)
+
         if self.kind == "nat-instances" and now >= self._next_check_at:
             self._observe()
             action = decide(self.seen) if self._repairs() else Leave("another generation has the clients")
@@ -114,15 +126,22 @@ class EgressWatch:
         before = self.seen.ways[self.seen.me]
         if now < self._try_at:
             return before
+
         if self._port.is_open():
             if self._failed:
-                self._failed, self._failed_in_contact, self._open_since = 0, 0, now
+                self._failed = 0
+                self._failed_in_contact = 0
+                self._open_since = now
             self._try_at = now + TRY_S
             return True
+
         self._try_at = now + ROUND_S
         self._failed += 1
         in_contact = any(isinstance(peer, PeerReport) for peer in self._peers.reports().values())
-        self._failed_in_contact = self._failed_in_contact + 1 if in_contact else 0
+        if in_contact:
+            self._failed_in_contact += 1
+        else:
+            self._failed_in_contact = 0
         return False if self._failed >= CLOSED_AFTER else before
 
     def _ways(self, own_egress: bool | Unknown) -> dict[str, bool | Unknown]:
@@ -130,26 +149,35 @@ class EgressWatch:
         ways = {self.seen.me: own_egress}
         for name, peer in self._peers.reports().items():
             reported = peer.report.egress if isinstance(peer, PeerReport) else ""
-            ways[name] = reported == "open" if reported else Unknown("not reported")
+            if reported:
+                ways[name] = reported == "open"
+            else:
+                ways[name] = Unknown("not reported")
         return ways
 
     def _observe(self) -> None:
         """Read the repair records and, if this node has egress, the route tables and NAT instances."""
-        before, where = self.seen, "checking the egress of each zone"
+        before = self.seen
+        where = "checking the egress of each zone"
+        has_egress = before.ways[before.me] is True
         repairs = self._records.read()
-        found = self._port.observe() if before.ways[before.me] is True else Unknown("this node has no egress")
+        found = self._port.observe() if has_egress else Unknown("this node has no egress")
         now = self._clock.now()
+
         latest = self.shown if isinstance(found, Unknown) else found
         if isinstance(latest, NatsSeen) and latest.tables and not isinstance(repairs, Unknown):
             # The repair of a deleted table would never end.
             repairs = {t.table_id: repairs[t.table_id] for t in latest.tables if t.table_id in repairs}
+
         if isinstance(repairs, Unknown) or isinstance(found, Unknown):
             self.seen = replace(before, now=now, tables=NOT_READ, repairs=repairs, well_since={})
-            if before.ways[before.me] is True:
+            if has_egress:
                 self._journal.problem(where, found if isinstance(found, Unknown) else repairs)
             return
+
         self._journal.resolved(where)
-        self.shown = found = with_the_gone(found, self._nats)
+        found = with_the_gone(found, self._nats)
+        self.shown = found
         self.seen = replace(
             before,
             now=now,
@@ -172,14 +200,17 @@ class EgressWatch:
 
     def _execute(self, action: Intention) -> None:
         where = "repairing the egress of a zone"
+        unsure = None
         try:
-            unsure = self._reroute(action) if isinstance(action, ReplaceRoute) else None
-            if isinstance(action, Forget):
+            if isinstance(action, ReplaceRoute):
+                unsure = self._reroute(action)
+            elif isinstance(action, Forget):
                 unsure = _unsure(self._records.replace(action.repair.table_id, None))
                 self._journal.event("way-out-settled", table=action.repair.table_id, because=action.because)
         except AgentError as error:
             self._journal.problem(where, error)
             return
+
         if unsure is not None:
             self._journal.problem(where, unsure)
         elif not isinstance(action, Leave):
@@ -187,18 +218,21 @@ class EgressWatch:
 
     def _reroute(self, action: ReplaceRoute) -> Unknown | None:
         """Record the repair, recheck the route, replace it once, and verify (W2, W3). Raises AgentError."""
-        began, table = self._clock.now(), action.table_id
+        began = self._clock.now()
+        table = action.table_id
         recorded = self._records.replace(table, replace(action.repair, at=int(self._clock.wall())))
         if recorded is not True:
             return _unsure(recorded)
+
         killpoints.crash_point("repair-noted-before-route")
-        stands = self._port.default_route_target(table)
-        if stands != action.away_from or self._clock.now() >= began + TURN_S / 2:
-            return _unsure(stands)  # the route has changed, or another node's turn may start first
+        target = self._port.default_route_target(table)
+        if target != action.away_from or self._clock.now() >= began + TURN_S / 2:
+            return _unsure(target)  # the route has changed, or another node's turn may start first
+
         answer = self._port.replace_default_route(table, action.to)
-        stands = self._port.default_route_target(table)
-        if stands != action.to:
-            why = stands if isinstance(stands, Unknown) else Unknown(f"{table} routes to {stands}")
+        target = self._port.default_route_target(table)
+        if target != action.to:
+            why = target if isinstance(target, Unknown) else Unknown(f"{table} routes to {target}")
             return answer or why
         self._journal.event("way-out-led", table=table, to=action.to, because=action.because)
         return None

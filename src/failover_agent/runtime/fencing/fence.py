@@ -56,6 +56,13 @@ def _no_method(instance_id: str) -> FenceRefused:
 
 
 class Fencer:
+    """Owns `fences`: which former holders are fenced in this epoch, and why the others are not yet.
+
+    The loop calls `begin` and `ensure`, one worker at a time runs a pass, and request threads call `confirm`,
+    `waits_for` and `problems`. `_lock` guards `_at_work` and each replacement of `fences`, which is immutable
+    and read without it. It is never held for a call to AWS.
+    """
+
     def __init__(
         self,
         me: str,
@@ -104,14 +111,17 @@ class Fencer:
     def _pass(self, epoch: int) -> None:
         try:
             held_lease = self._keeper.held_lease()
-            for holder in still_open(held_lease.item, self.fences) if held_lease is not None else ():
+            if held_lease is None:
+                return
+            for holder in still_open(held_lease.item, self.fences):
                 self._try(epoch, holder)
         finally:
             with self._lock:
                 self._at_work = False
 
     def _try(self, epoch: int, holder: Holder) -> None:
-        where, instance_id = f"fencing {holder.name}", holder.instance_id
+        where = f"fencing {holder.name}"
+        instance_id = holder.instance_id
         seen = self._fence.is_fenced(instance_id)
         if seen is False or is_throttled(seen):  # only the confirmation needs a read
             try:
@@ -121,6 +131,7 @@ class Fencer:
                 self._journal.problem(where, error)
                 return
             seen = outcome if isinstance(outcome, Unknown) else self._fence.is_fenced(instance_id)
+
         if seen is True:
             self._journal.resolved(where)
             self._close(epoch, holder, self._fencing.method)
@@ -136,22 +147,23 @@ class Fencer:
 
     def _ask(self, epoch: int, holder: Holder) -> Unknown | None:
         """Record how to undo the fence, recheck the lease, then request the fence. Raises AgentError."""
-        instance_id, now = holder.instance_id, self._clock.now()
+        instance_id = holder.instance_id
+        now = self._clock.now()
         if now < self._requested_at.get(instance_id, float("-inf")) + ASK_AGAIN_S:
             return None
+
         before = self._fence.undo_state(instance_id)
         if isinstance(before, Unknown):
             return before
         unsure = self._keep(epoch, holder, before)
         if before and unsure is not None:
             return unsure  # never fence without a record of how to undo it
+
         crash_point("noted-before-fence")
-        held_lease = self._keeper.held_lease()
-        wanted = held_lease is not None and waited_for(
-            self._fencing, held_lease.item, self.fences, self._clock.now()
-        )
-        if not wanted or not self._keeper.holds(epoch):
+        is_awaited = bool(self.waits_for(self._keeper.held_lease()))
+        if not is_awaited or not self._keeper.holds(epoch):
             return Unknown("this node has lost the lease, or no longer waits for the fence")
+
         self._journal.event("fence", node=holder.name, instance=instance_id, method=self._fencing.method)
         self._requested_at[instance_id] = now
         return self._fence.fence(instance_id)
@@ -175,18 +187,22 @@ class Fencer:
     def _leave_open(self, instance_id: str, why: str, *, refused: bool = False) -> None:
         with self._lock:
             reasons = {**dict(self.fences.why), instance_id: why}
-            no = self.fences.refused | {instance_id} if refused else self.fences.refused
-            self.fences = replace(self.fences, why=tuple(sorted(reasons.items())), refused=no)
+            refusals = self.fences.refused
+            if refused:
+                refusals = refusals | {instance_id}
+            self.fences = replace(self.fences, why=tuple(sorted(reasons.items())), refused=refusals)
 
     def _close(self, epoch: int, holder: Holder, how: str) -> None:
         crash_point("fenced-before-note")
         with self._lock:
             if self.fences.epoch == epoch:
                 self.fences = replace(self.fences, closed=self.fences.closed | {holder.instance_id})
+
         self._keeper.mark_fenced(epoch, holder.instance_id)
         self._journal.event("fenced", node=holder.name, instance=holder.instance_id, by=how)
         self._journal.phase("fenced", epoch)
         self._closed()
+
         old = self._records.of(holder.name, holder.instance_id)
         kept = old.before if isinstance(old, FenceRecord) else ()
         if not isinstance(old, Unknown):  # never overwrite undo data that could not be read
@@ -196,7 +212,10 @@ class Fencer:
         """Make the final check before a promotion. Raises FencePending."""
         if waits := self.waits_for(held_lease):
             raise self._pending(waits)
-        for holder in still_open(held_lease.item, self.fences) if self._fencing.on else ():
+        if not self._fencing.on:
+            return
+
+        for holder in still_open(held_lease.item, self.fences):
             why = self.fences.why_open(holder.instance_id)
             self._journal.event("fence-passed-over", node=holder.name, epoch=held_lease.epoch, why=why)
             self._keeper.mark_fenced(held_lease.epoch, holder.instance_id)
@@ -218,6 +237,7 @@ class Fencer:
                 expected="the lease holder, and a node that it is waiting to fence",
                 hint="`failoverctl status` names both. Run the command on the node that holds the lease.",
             )
+
         self._record_state(held_lease.epoch)
         for holder in found:
             self._close(held_lease.epoch, holder, BY_OPERATOR)

@@ -11,7 +11,11 @@ from failover_agent.journal import Journal
 from failover_agent.ports import LeaseStore
 
 PREFIX = "fenced#"
-REQUESTED, FENCED, LIFTED = "asked", "fenced", "lifted"  # as stored
+
+# The states of a record, as stored
+REQUESTED = "asked"
+FENCED = "fenced"
+LIFTED = "lifted"
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,6 +24,12 @@ LATE_S = 900.0  # a request with no visible effect may still be executed within 
 
 
 class Unfencer:
+    """Owns `fenced`, the list of fenced nodes as last read from DynamoDB.
+
+    The router's thread calls `round`, and request threads call `unfence` and `problems`. There is no lock:
+    `fenced` is only reported, no decision depends on it, and each poll replaces it.
+    """
+
     def __init__(
         self,
         fencing: Fencing,
@@ -59,43 +65,55 @@ class Unfencer:
         if not self._fencing.on or now < self._next_check_at:
             return
         self._next_check_at = now + POLL_S
+
         found = self._records.read()
         if isinstance(found, Unknown):
             return
+
         # A fenced instance that was replaced, or whose node was removed, does not come back.
         records = {name: record for name, record in found.items() if record.instance_id in self._machines}
         self.fenced = {name: record for name, record in records.items() if record.state == FENCED}
+
         epoch = self._keeper.leading_epoch() or self._promoted()  # the term may have ended since the fence
-        for record in records.values() if epoch else ():
-            if record.state != LIFTED and self._keeper.holds(epoch):
-                self._end_fence(record)
+        in_force = [record for record in records.values() if record.state != LIFTED]
+        if epoch:
+            for record in in_force:
+                if self._keeper.holds(epoch):
+                    self._end_fence(record)
+
         # Pacemaker may have stopped the only node that has every commit, which the other then waits for.
         # A claimant that fenced its own quorum away was stopped before it could confirm the fence.
-        for record in records.values() if self._stranded() else ():
-            if record.state != LIFTED:
+        if self._stranded():
+            for record in in_force:
                 self._end_fence(record)
 
     def _end_fence(self, record: FenceRecord) -> None:
         """Update the record from EC2's state: running again, fenced late, or still fenced."""
         where = f"unfencing {record.name}"
+        unsure = None
         try:
             fenced = self._fence.is_fenced(record.instance_id)
             may_unfence = fenced is True and self._fencing.undo == "automatic"
-            unsure = self._fence.undo(record.instance_id, dict(record.before)) if may_unfence else None
+            if may_unfence:
+                unsure = self._fence.undo(record.instance_id, dict(record.before))
         except AgentError as error:
             self._journal.problem(where, error)
             return
+
         if isinstance(fenced, Unknown) or isinstance(unsure, Unknown):
             self._journal.problem(where, unsure or fenced)
             return
         self._journal.resolved(where)
+
         if may_unfence:
             self._mark_lifted(record, "the policy")
         elif fenced and record.state == REQUESTED:
             self._records.write(replace(record, state=FENCED))
             self.fenced[record.name] = record
-        elif not fenced and (record.state == FENCED or self._clock.wall() > record.at + LATE_S):
-            self._mark_lifted(record, "somebody" if record.state == FENCED else "time")
+        elif not fenced and record.state == FENCED:
+            self._mark_lifted(record, "somebody")
+        elif not fenced and self._clock.wall() > record.at + LATE_S:
+            self._mark_lifted(record, "time")
 
     def unfence(self, member: Member) -> dict[str, object]:
         """Unfence a node at an operator's request. Raises AgentError."""
@@ -104,6 +122,7 @@ class Unfencer:
             raise _unsure(member, f"the fence record cannot be read from DynamoDB ({records.why})")
         record = records.get(member.name) or FenceRecord(member.name, member.instance_id, LIFTED)
         record = replace(record, instance_id=member.instance_id)  # the fenced one may have been replaced
+
         done = self._fence.undo(record.instance_id, dict(record.before))
         if isinstance(done, Unknown):
             raise _unsure(member, f"EC2 did not answer ({done.why})")

@@ -22,11 +22,13 @@ def answer(context: AgentContext, router: PrimaryRouter, what: str, node: str) -
         return context.pacemaker_fence.status(node)
     if what == "fence-monitor":
         return context.pacemaker_fence.monitor()
+
     is_closed_by_us = context.upgrades.is_open() or context.restores.is_recent(ROUTE_S)
     if what == "route-monitor" and is_closed_by_us and router.routes.failure is None:
         return DONE  # the routes stay as they are during an upgrade or restore, although no gate is open
     if context.keeper.held_lease() and not context.keeper.clients.are_ours():
         return DONE  # the routes are the other generation's (T1)
+
     if what != "route-monitor":
         _wait_until_routed(context, router)
     if router.is_routed():

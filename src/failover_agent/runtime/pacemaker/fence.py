@@ -28,6 +28,11 @@ METHOD = "stop-instance"
 
 
 class FenceForPacemaker:
+    """Executes Pacemaker's fence actions. It has no state and no lock: its records are in DynamoDB.
+
+    Each action blocks the request thread that received it. `Fencer`'s worker calls `is_acknowledged`.
+    """
+
     def __init__(
         self,
         me: Member,
@@ -72,7 +77,10 @@ class FenceForPacemaker:
         member = self._others.get(name)
         if member is None:
             return self._unknown(name)
-        until, requested_at, why = self._clock.now() + FENCE_S, float("-inf"), "not requested yet"
+
+        until = self._clock.now() + FENCE_S
+        requested_at = float("-inf")
+        why = "not requested yet"
         while self._decides() and self._clock.now() < until:
             off = self._fence.is_fenced(member.instance_id)
             if off is True:
@@ -83,6 +91,7 @@ class FenceForPacemaker:
                 if self.is_acknowledged(name):
                     return DONE  # or it would be stopped once EC2 is back, whatever its role by then
                 why = off.why
+
             may_ask = off is False or is_throttled(off)  # only the confirmation needs a read
             if may_ask and self._clock.now() >= requested_at + ASK_AGAIN_S:
                 requested_at = self._clock.now()
@@ -91,7 +100,8 @@ class FenceForPacemaker:
                 except AgentError as error:
                     return Answer(FAILED, str(error.args[0]))
                 why = answer.why if answer else "requested but not yet confirmed"
-            self._clock.wait(threading.Event(), SILENT_POLL_S if isinstance(off, Unknown) else POLL_S)
+            pause_s = SILENT_POLL_S if isinstance(off, Unknown) else POLL_S
+            self._clock.wait(threading.Event(), pause_s)
         return Answer(FAILED, why if self._decides() else "the agents control failover now")
 
     def is_acknowledged(self, name: str) -> bool:
@@ -109,6 +119,7 @@ class FenceForPacemaker:
                 expected="a Pacemaker with quorum that has lost the node",
                 hint="`crm_mon -1` shows a lost node as UNCLEAN. Nothing was changed.",
             )
+
         if membership == "lost":
             self._pacemaker.confirm_off(name)
             self._journal.event("fenced", node=name, by=BY_OPERATOR)
@@ -117,7 +128,8 @@ class FenceForPacemaker:
     def _record_fenced(self, member: Member, *, was_requested: bool) -> None:
         """Record the fence only if it was requested: an instance that an operator stopped stays stopped."""
         old = self._records.of(member.name, member.instance_id)
-        if was_requested or (isinstance(old, FenceRecord) and old.state == REQUESTED):
+        was_requested_before = isinstance(old, FenceRecord) and old.state == REQUESTED
+        if was_requested or was_requested_before:
             self._write_record(member, FENCED)
 
     def _ask(self, member: Member) -> Unknown | None:
@@ -141,7 +153,9 @@ class FenceForPacemaker:
         before = kept or self._fence.undo_state(member.instance_id)
         if isinstance(before, Unknown):
             return before
-        by, wall = self._me.name, round(self._clock.wall())
+
+        by = self._me.name
+        wall = round(self._clock.wall())
         undone_by = tuple(sorted(before.items()))
         self._records.write(
             FenceRecord(member.name, member.instance_id, state, METHOD, by, 0, wall, undone_by)

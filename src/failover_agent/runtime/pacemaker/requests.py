@@ -32,7 +32,8 @@ HAND_OVER_S = 1.0  # from the offer of the lease until the successor serves
 BEGINS_S = 10.0  # for a newly started agent to take its first snapshot
 POLL_S = 0.02  # poll interval while waiting for an action to complete
 MOVE_S = 10.0  # Pacemaker normally decides within a second or two
-PROMOTE_S, STOP_S = 45.0, 30.0  # below the operations' timeouts in Pacemaker's configuration
+PROMOTE_S = 45.0  # below the operation's timeout in Pacemaker's configuration
+STOP_S = 30.0  # likewise
 
 
 class Answer(NamedTuple):
@@ -42,11 +43,21 @@ class Answer(NamedTuple):
     why: str = ""
 
 
-DONE, FAILED, NOT_RUNNING, PROMOTED = Answer(0), 1, Answer(7), Answer(8)
+DONE = Answer(0)
+FAILED = 1
+NOT_RUNNING = Answer(7)
+PROMOTED = Answer(8)
 _WANTED: dict[str, Role] = {"start": "standby", "stop": "stopped", "promote": "primary", "demote": "standby"}
 
 
 class PacemakerRequests:
+    """Owns Pacemaker's last request to this node, the epoch that it has followed, and the published score.
+
+    The loop calls `round` and `ask_to_move`, request threads call `execute` and `hands_free`, and one worker
+    at a time publishes the score. `_lock` guards only the start of that worker. The other fields hold
+    immutable values that are replaced as a whole, and `_save` repeats until the file has the latest.
+    """
+
     def __init__(
         self,
         pacemaker: Pacemaker,
@@ -77,7 +88,9 @@ class PacemakerRequests:
     def _recall(self) -> tuple[PacemakerRequest | None, int]:
         """Load the state that a previous run saved. It and its timestamps date from this boot."""
         page = self._state_files.load(STATE_FILE) or {}
-        role, at, followed = page.get("role"), page.get("at"), page.get("followed")
+        role = page.get("role")
+        at = page.get("at")
+        followed = page.get("followed")
         is_valid = role in ("stopped", "standby", "primary") and isinstance(at, float)
         request = PacemakerRequest(role, at) if is_valid else None  # type: ignore[arg-type]  # checked above
         return request, followed if isinstance(followed, int) else 0
@@ -85,12 +98,17 @@ class PacemakerRequests:
     def _save(self) -> None:
         """Save the state, and again if it changed meanwhile: two saves can finish in either order."""
         saved = None
-        while (state := (self.last_request, self.followed)) != saved:
-            request, followed = saved = state
+        while True:
+            state = (self.last_request, self.followed)
+            if state == saved:
+                return
+
+            request, followed = state
             page: dict[str, object] = {"followed": followed}
-            self._state_files.save(
-                STATE_FILE, page if request is None else page | {"role": request.role, "at": request.at}
-            )
+            if request is not None:
+                page |= {"role": request.role, "at": request.at}
+            self._state_files.save(STATE_FILE, page)
+            saved = state
 
     def _try_to_save(self) -> None:
         try:
@@ -112,7 +130,8 @@ class PacemakerRequests:
                 self._offer(core.score(seen))
         elif self.last_request is not None and seen.item() is not None:
             # Stale since the agents took over: it must not apply when Pacemaker is in control again.
-            self.last_request, self.followed = None, 0
+            self.last_request = None
+            self.followed = 0
             self._try_to_save()
 
     def ask_to_move(self, target: str) -> None:
@@ -122,10 +141,12 @@ class PacemakerRequests:
         """
         if not self.decides():
             return
+
+        def is_demoted() -> bool:
+            return self.last_request is not None and self.last_request.role != "primary"
+
         self._pacemaker.set_score(core.OFFERED, target)
-        if not self._wait(
-            lambda: self.last_request is not None and self.last_request.role != "primary", MOVE_S
-        ):
+        if not self._wait(is_demoted, MOVE_S):
             raise PacemakerUnable.about(
                 f"switchover to {target}",
                 value=f"Pacemaker has not moved the primary within {MOVE_S:g} s",
@@ -172,11 +193,9 @@ class PacemakerRequests:
         """Publish the score in the background, because Pacemaker's tool can be slow on a busy host."""
         now = self._clock.now()
         with self._lock:
-            if self._setting_score or (
-                self._last_score
-                and self._last_score[0] == score
-                and now < self._last_score[1] + SET_SCORE_AGAIN_S
-            ):
+            last = self._last_score
+            is_published = last is not None and last[0] == score and now < last[1] + SET_SCORE_AGAIN_S
+            if self._setting_score or is_published:
                 return
             self._setting_score = True
         self._workers.start("score", lambda: self._set_score(score))
@@ -201,13 +220,16 @@ class PacemakerRequests:
         seen = self._seen
         if seen is None:
             return Answer(FAILED, "the agent has just started")
+
         if seen.item() is not None and not core.pacemaker_decides(seen):
             return self._answer_while_agents_decide(verb, seen)
         if verb == "monitor":
             return self._monitor(seen)
+
         wanted = _WANTED[verb]
-        if verb == "start" and (runs := self._runs()) is not None:
-            wanted = runs  # a running server counts as started, and keeps its role
+        if verb == "start":
+            wanted = self._runs() or wanted  # a running server counts as started, and keeps its role
+
         if self.last_request is None or self.last_request.role != wanted:
             self._journal.event("pacemaker", orders=verb)
         self.last_request = PacemakerRequest(wanted, self._clock.now())
@@ -215,13 +237,16 @@ class PacemakerRequests:
         crash_point("ordered-before-done")
         self._last_score = None  # Pacemaker may have restarted and lost the score
         self._wake()
+
         if verb == "start":
             return DONE
         if verb == "promote":
             self._wait(self._serves, PROMOTE_S)
             return DONE  # the node may now claim; `status` shows what it is still waiting for
-        done = self._wait(self._is_stopped if verb == "stop" else self._is_no_primary, STOP_S)
-        return DONE if done else Answer(FAILED, f"PostgreSQL has not left its role within {STOP_S:g} s")
+        has_left_role = self._is_stopped if verb == "stop" else self._is_no_primary
+        if self._wait(has_left_role, STOP_S):
+            return DONE
+        return Answer(FAILED, f"PostgreSQL has not left its role within {STOP_S:g} s")
 
     def _runs(self) -> Role | None:
         if self.last_request is None:
@@ -246,9 +271,12 @@ class PacemakerRequests:
                 self.last_request = PacemakerRequest(role, now)
                 self._save()
             return _shown(role)
+
         self.last_request = replace(self.last_request, at=now)
-        lost = core.another_holds_the_lease(seen)
-        return DONE if self.last_request.role == "primary" and lost else _shown(self.last_request.role)
+        has_lost_lease = core.another_holds_the_lease(seen)
+        if self.last_request.role == "primary" and has_lost_lease:
+            return DONE
+        return _shown(self.last_request.role)
 
     def _wait(self, done: Callable[[], bool], limit_s: float) -> bool:
         until = self._clock.now() + limit_s

@@ -27,6 +27,12 @@ MISTAKE = "the request failed with an internal error; see the journal"
 
 
 class SealCollector:
+    """Owns the votes and seals that the members have given for one lease item.
+
+    The loop calls `gather` and `gathered`, and each request to a member runs on a worker of its own. `_lock`
+    guards all the fields that `_forget` sets, and is never held while a peer is asked, or this node seals.
+    """
+
     def __init__(
         self,
         me: str,
@@ -50,7 +56,7 @@ class SealCollector:
     def _forget(self, item: LeaseItem | None) -> None:
         self._item = item  # the item that the replies below belong to
         self._asking: set[str] = set()  # no answer yet
-        self._would: set[str] = set()  # voted yes in this attempt
+        self._voted_yes: set[str] = set()  # in this attempt
         self._seals: dict[str, Sealed] = {}
         self._why_not: dict[str, str] = {}
         self._enough_since = math.inf
@@ -60,7 +66,8 @@ class SealCollector:
     def gathered(self, lease: object) -> CollectedSeals:
         """Return the replies for the current item. A failed read of the lease discards nothing."""
         with self._lock:
-            if lease is None or (isinstance(lease, LeaseSeen) and not self._is_for(lease.item)):
+            has_changed = isinstance(lease, LeaseSeen) and not self._is_for(lease.item)
+            if lease is None or has_changed:
                 self._forget(None)
             return CollectedSeals(
                 tuple(self._seals.values()), self._enough_since, tuple(sorted(self._why_not.items()))
@@ -80,12 +87,15 @@ class SealCollector:
                 self._journal.event(
                     "campaign", epoch=request.epoch, version=request.version, against=request.against
                 )
-            self._would.clear()
+
+            self._voted_yes.clear()
             if why := self._sealer.vote(request):
                 self._why_not[self._me] = why
                 return  # a node that would not seal does not ask others to
+
             names = [n for n in members if n not in self._asking and n not in self._seals]
             self._asking.update(names)
+
         for name in names:
             self._workers.start(f"vote-{name}", partial(self._vote, name, item, request))
 
@@ -102,16 +112,20 @@ class SealCollector:
         with self._lock:
             if not self._is_for(item):
                 return
+
             self._asking.discard(name)
             if why != "":
                 self._why_not[name] = why.why if isinstance(why, Unknown) else why
                 return
+
             self._why_not.pop(name, None)
-            self._would.add(name)
-            if len({*self._would, *self._seals}) < seals_needed(item.sync):
+            self._voted_yes.add(name)
+            if len({*self._voted_yes, *self._seals}) < seals_needed(item.sync):
                 return
-            sealing = self._would - self._asking - set(self._seals)
+
+            sealing = self._voted_yes - self._asking - set(self._seals)
             self._asking |= sealing
+
         for other in sorted(sealing):
             self._workers.start(f"seal-{other}", partial(self._seal, other, item, request))
 
@@ -126,10 +140,12 @@ class SealCollector:
         with self._lock:
             if not self._is_for(item):
                 return
+
             self._asking.discard(name)
             if isinstance(answer, Unknown):
                 self._why_not[name] = answer.why
                 return
+
             self._why_not.pop(name, None)
             self._seals[name] = answer
             self._record_when_enough(item)

@@ -20,6 +20,12 @@ ASKS_AGAIN_S = 5.0  # a refused node retries within this time
 
 
 class RejoinPermit:
+    """Owns the permit: which node has it, until when, and which nodes are kept out of the sync set for it.
+
+    Request threads call `grant`, a standby leader's own job calls `grant_to_leader`, and the loop calls
+    `round`. Each holds `_lock` throughout, which guards every mutable field. None waits for the network.
+    """
+
     def __init__(
         self,
         me: str,
@@ -61,35 +67,36 @@ class RejoinPermit:
             return self._take(self._me, self._clock.now(), self._request_timeout_s)
 
     def _take(self, name: str, now: float, for_s: float) -> bool:
-        if (held_lease := self._keeper.held_lease()) is None:
+        held_lease = self._keeper.held_lease()
+        if held_lease is None:
             return False
         if self._epoch_of_requests != held_lease.epoch:
-            self._epoch_of_requests, self._maybe_rejoining_at = (
-                held_lease.epoch,
-                dict.fromkeys(self._others, now),
-            )
-        had_it = self._granted[0] == name != self._me
+            self._epoch_of_requests = held_lease.epoch
+            self._maybe_rejoining_at = dict.fromkeys(self._others, now)
+
+        had_it = self._granted[0] == name and name != self._me
         if not had_it and self._is_taken(now):
             return False
-        if not (had_it and self._granted_epoch == held_lease.epoch) and self._left_by_another_holder(
-            name, now
-        ):
+        had_it_in_this_epoch = had_it and self._granted_epoch == held_lease.epoch
+        if not had_it_in_this_epoch and self._left_by_another_holder(name, now):
             return False
-        self._granted, self._granted_epoch = (name, now + for_s), held_lease.epoch
+
+        self._granted = (name, now + for_s)
+        self._granted_epoch = held_lease.epoch
         return True
 
     def _is_taken(self, now: float) -> bool:
         owner, until = self._granted
-        return bool(owner) and now < until and not self._is_whole(owner, until - TURN_S)
+        return bool(owner) and now < until and not self._has_rejoined(owner, until - TURN_S)
 
     def _has_left_the_sync_set(self, name: str, now: float) -> bool:
         """Start removing the node from the sync set. True once nothing relies on its data."""
         self._left_at[name] = now
         self._sync_set.begin_removal(name)
         held_lease = self._keeper.held_lease()
-        return held_lease is not None and (
-            held_lease.item.mode == "async" or self._sync_set.is_clear_of(name)
-        )
+        if held_lease is None:
+            return False
+        return held_lease.item.mode == "async" or self._sync_set.is_clear_of(name)
 
     def round(self) -> None:
         """Readmit nodes to the sync set once they are healthy and streaming.
@@ -102,11 +109,11 @@ class RejoinPermit:
             for name in self._sync_set.leaving():
                 left_at = self._left_at.setdefault(name, self._clock.now())
                 asks_again = self._clock.now() < self._refused_at.get(name, -math.inf) + ASKS_AGAIN_S
-                if not asks_again and self._is_whole(name, left_at) and self._streams(name):
+                if not asks_again and self._has_rejoined(name, left_at) and self._streams(name):
                     self._sync_set.end_removal(name)
                     del self._left_at[name]
 
-    def _is_whole(self, owner: str, granted_at: float) -> bool:
+    def _has_rejoined(self, owner: str, granted_at: float) -> bool:
         """True if `owner` has reported as a standby with no job since it requested the permit.
 
         It requests the permit from within its job. So a report without a job that arrives more than one
@@ -115,18 +122,17 @@ class RejoinPermit:
         peer = self._peers.reports().get(owner)
         if not isinstance(peer, PeerReport) or peer.at <= granted_at + self._request_timeout_s:
             return False
-        server, report = peer.report.server, peer.report
-        whole = isinstance(server, Server) and server.state is ServerState.STANDBY
-        return whole and not report.doing and not report.rejoins
+
+        report = peer.report
+        is_standby = isinstance(report.server, Server) and report.server.state is ServerState.STANDBY
+        return is_standby and not report.doing and not report.rejoins
 
     def _streams(self, name: str) -> bool:
         peer = self._peers.reports().get(name)
-        return (
-            isinstance(peer, PeerReport)
-            and isinstance(peer.report.server, Server)
-            and peer.report.server.streaming
-            and peer.report.server.upstream == self._me
-        )
+        if not isinstance(peer, PeerReport):
+            return False
+        server = peer.report.server
+        return isinstance(server, Server) and server.streaming and server.upstream == self._me
 
     def _left_by_another_holder(self, name: str, now: float) -> bool:
         peers = self._peers.reports()

@@ -63,6 +63,16 @@ class Incarnation:
 
 
 class Sealer:
+    """Owns this node's seal, and the time of its last contact with each holder.
+
+    The loop calls `update`, `renounce` and `end_or_keep_seal`. Request threads and `SealCollector`'s workers
+    call `vote` and `seal`; request and heartbeat threads call `record_contact`.
+
+    `_lock` serializes sealing and ending a seal. It is held while PostgreSQL and the disk are used, so the
+    loop never waits for it. `_hearing` guards changes of `_last_contact_at`, and makes a vote and its seal
+    one step. The order of locks is `_lock`, `Promises.lock`, `_hearing`. The seal is read without any.
+    """
+
     def __init__(
         self,
         me: str,
@@ -121,7 +131,8 @@ class Sealer:
         """True if this node could claim a lease in async mode before it expires (F7). Changes nothing."""
         if not seen.item.early_claimants:
             return False
-        last_contact_at, now = self._last_contact_at.get(seen.item.last_holder), self._clock.now()
+        last_contact_at = self._last_contact_at.get(seen.item.last_holder)
+        now = self._clock.now()
         is_free_to_act = not self._promises.why_not_act(self._timings.ttl_s, seen.item)  # P1
         return is_free_to_act and may_claim_early(seen, self._me, now, last_contact_at, self._timings)
 
@@ -157,7 +168,8 @@ class Sealer:
         except AgentError as error:
             self._journal.problem("ending the seal", error)
             return
-        self._seal = self._answer = None
+        self._seal = None
+        self._answer = None
         self._journal.event("unsealed", against=seal.against, epoch=seal.epoch, version=seal.version)
 
     def _hold(self) -> None:
@@ -183,7 +195,8 @@ class Sealer:
 
     def suspects_after_s(self) -> float:
         """Return how long a holder must be unreachable before this node votes to seal against it (F6)."""
-        seen, own = self._seen, self._timings
+        seen = self._seen
+        own = self._timings
         return suspects_after_s(seen.item, own) if seen is not None else own.shortest_suspect_after_s
 
     def last_contact_at(self, holder: str) -> float:
@@ -196,10 +209,12 @@ class Sealer:
 
     def vote(self, request: Seal) -> str:
         """Return why this node would refuse to seal, or "" if it would seal. Changes nothing (F1)."""
-        seen, now = self._seen, self._clock.now()
+        seen = self._seen
+        now = self._clock.now()
         if self._holding:
             return f"{self._me} holds the lease itself"
-        if why := self._promises.why_not_act(self._timings.ttl_s, seen.item if seen else None):
+        item = seen.item if seen else None
+        if why := self._promises.why_not_act(self._timings.ttl_s, item):
             return why  # P1
         if seen is None:
             return f"{self._me} cannot read the lease"
@@ -217,12 +232,14 @@ class Sealer:
             own_seal = replace(request, incarnation=self._incarnation.now())
             if self._answer is not None and self._answer.seal == own_seal == self._seal:
                 return self._answer
+
             if self._seal != own_seal:
                 self._take_up(own_seal, request)
                 crash_point("noted-before-cut")
             position = self._postgres.block_peer(own_seal.against)
             crash_point("cut-before-answer")
             self._answer = Sealed(self._me, own_seal, position.timeline, position.lsn)
+
         self._journal.event(
             "sealed",
             against=own_seal.against,
@@ -239,6 +256,7 @@ class Sealer:
             if why := self.vote(request):
                 raise PeerRefused(f"{self._me} refuses to seal: {why}", hint="Retry if the outage lasts.")
             self._seal = own_seal
+
         try:
             self._state_files.save(STATE_FILE, asdict(own_seal))
         except AgentError:

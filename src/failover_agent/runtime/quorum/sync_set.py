@@ -1,8 +1,8 @@
 """Keep the sync set consistent between the lease item and PostgreSQL. Runs on the lease holder.
 
 Each round takes the steps that `core.replication.quorum` plans until both match the target or a step must
-wait. No state needs to survive a restart: a forgotten barrier is simply taken again. `leaves` announces that
-a node's data directory is about to change, and `is_clear_of` says when nothing relies on it (S5).
+wait. No state needs to survive a restart: a forgotten barrier is simply taken again. `begin_removal` says
+that a node's data directory is about to change, and `is_clear_of` says when nothing relies on it (S5).
 """
 
 from __future__ import annotations
@@ -48,6 +48,13 @@ NOT_OBSERVED = SyncProgress(False, "the first check of which standbys are stream
 
 
 class SyncSetManager:
+    """Owns the progress of the sync set towards its target, and the nodes that must stay out of it.
+
+    The loop calls `round`, `forget` and `end_removal`. Request threads call `begin_removal`, `is_clear_of`
+    and `has_drained`, and read `reported`. There is no lock: they change only `_leaving`, which each round
+    copies first, and the fields that they read are replaced as a whole.
+    """
+
     def __init__(
         self,
         keeper: LeaseKeeper,
@@ -64,9 +71,8 @@ class SyncSetManager:
         self._leave_after_s = leave_after_s
         self._most_members = most_members
         self.progress = NOT_OBSERVED
-        self.reported = (
-            NOT_OBSERVED  # for operators: a renewal in flight delays changes (S4), but undoes none
-        )
+        # For operators: a renewal in flight delays changes (S4), but undoes none.
+        self.reported = NOT_OBSERVED
         self._once_renewed: SyncProgress | None = None  # of the current round
         self._silent_since: dict[str, float] = {}
         self._last_contact_at: dict[str, float] = {}  # from each standby's agent, or the first check
@@ -91,25 +97,26 @@ class SyncSetManager:
         return tuple(sorted(self._leaving.copy()))
 
     def is_clear_of(self, name: str) -> bool:
-        """True if a round that started after `leaves(name)` found the node absent from every sync set."""
+        """True if a round that started after `begin_removal` found the node absent from every sync set."""
         observed = self._at
         is_left_out = name in self._leaving and name in self._left_out
         return is_left_out and observed is not None and is_clear_of(name, observed)
 
     def has_drained(self, name: str) -> bool:
         """True if the last round saw the node drained, and absent from every sync set (S10)."""
-        is_drained, observed = name in self._drained, self._at
-        return (
-            is_drained
-            and observed is not None
-            and is_clear_of(name, observed)
-            and name not in observed.wanted.members
-        )
+        is_drained = name in self._drained
+        observed = self._at
+        if not is_drained or observed is None:
+            return False
+        return is_clear_of(name, observed) and name not in observed.wanted.members
 
     def forget(self) -> None:
         """Reset the state, because PostgreSQL on this node is not a primary."""
-        self.progress = self.reported = NOT_OBSERVED
-        self._at = self._barrier = self._blocked = None
+        self.progress = NOT_OBSERVED
+        self.reported = NOT_OBSERVED
+        self._at = None
+        self._barrier = None
+        self._blocked = None
         self._last_contact_at = {}
         self._has_no_sync_standbys = False
 
@@ -122,8 +129,10 @@ class SyncSetManager:
         is_async = held_lease is not None and held_lease.item.mode == "async"
         if is_async and self._has_no_sync_standbys:
             return self.progress
+
         if self._clock.now() - self._failed_at >= AFTER_FAILURE_S:
-            leaving, self._once_renewed = self._leaving.copy(), None
+            leaving = self._leaving.copy()
+            self._once_renewed = None
             self.progress = self._round(seen, leaving, began_at(server))
             self.reported = self._once_renewed or self.progress
             self._left_out = leaving
@@ -139,9 +148,11 @@ class SyncSetManager:
             if held_lease is None or isinstance(observed, Unknown):
                 self._at = None
                 return SyncProgress(False, observed.why if isinstance(observed, Unknown) else "the lease")
-            if held_lease.item.mode == "async" and observed.written.k == held_lease.item.sync.k == 0:
+            has_no_sync_set = observed.written.k == 0 and held_lease.item.sync.k == 0
+            if held_lease.item.mode == "async" and has_no_sync_set:
                 self._at = None
                 return SyncProgress()  # leave an operator's own synchronous_standby_names alone
+
             standbys = self._standbys(seen, held_lease, observed, leaving, promoted_at)
             choice = choose(
                 held_lease.item.mode,
@@ -153,9 +164,11 @@ class SyncSetManager:
             )
             self._at = self._sync_state(seen, held_lease, unsettled, observed, choice)
             self._complain(self._at)
+
             step = next_step(self._at)
             if self.progress == NOT_OBSERVED and self._stands(observed):
                 return _progress(InPlace(), choice, observed)  # open first; any change can follow online
+
             progress = _progress(step, choice, observed)
             if unsettled and self._awaits_only_a_renewal(self._at):
                 self._once_renewed = _progress(InPlace(), choice, observed)
@@ -185,7 +198,8 @@ class SyncSetManager:
         leaving: set[str],
         promoted_at: int | Unknown,
     ) -> list[Standby]:
-        now, found = self._clock.now(), []
+        now = self._clock.now()
+        found = []
         self._blocked = blocked_commits.observe(self._blocked, observed, now)
         for member in seen.others:
             if member.name in observed.flushed:
@@ -193,14 +207,16 @@ class SyncSetManager:
                 silent_s = 0.0
             else:
                 # Absent at the first check counts as briefly absent, so that the standby cannot enter.
-                silent_s = now - self._silent_since.setdefault(member.name, now) or MOMENT_S
+                silent_since = self._silent_since.setdefault(member.name, now)
+                silent_s = (now - silent_since) or MOMENT_S
             if self._has_failed(seen, member.name, observed, silent_s, now):
                 silent_s = math.inf
-            fit = member.name not in leaving and self._fits(
-                seen, member.name, held_lease, observed, promoted_at
-            )
+
+            is_staying = member.name not in leaving
+            fit = is_staying and self._fits(seen, member.name, held_lease, observed, promoted_at)
             report = seen.report_of(member.name)
-            drained, differs = bool(report and report.drained), bool(report and report.differs)
+            drained = bool(report and report.drained)
+            differs = bool(report and report.differs)
             found.append(Standby(member.name, member.az, fit, silent_s, drained, differs))
         return found
 
@@ -211,7 +227,9 @@ class SyncSetManager:
             self._last_contact_at.get(name, now), self._keeper.heartbeat_sent_at(name), *reported
         )
         self._last_contact_at[name] = last_contact_at
-        gone_s, suspect_after_s = max(silent_s, now - last_contact_at), seen.timings.shortest_suspect_after_s
+
+        gone_s = max(silent_s, now - last_contact_at)
+        suspect_after_s = seen.timings.shortest_suspect_after_s
         if name not in observed.shown.members:
             return gone_s >= suspect_after_s
         return blocked_commits.has_failed(self._blocked, now, gone_s, suspect_after_s, self._leave_after_s)
@@ -228,13 +246,13 @@ class SyncSetManager:
         report = seen.report_of(name)
         if report is not None and report.nofailover and not report.in_cooldown:
             return False
-        incarnation = dict(
-            zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False)
-        ).get(name)
+
+        incarnation = _incarnation_by_member(held_lease.item.sync).get(name)
         if incarnation and report is not None and report.incarnation != incarnation:
             return False  # another data directory: it must leave the item, then re-enter (S5)
         if not incarnation and (report is None or not report.incarnation):
             return False  # a later seal from it could not be matched to this copy of the data
+
         if name in observed.shown.members:
             return True
         if isinstance(promoted_at, Unknown):
@@ -261,10 +279,11 @@ class SyncSetManager:
         )
 
     def _complain(self, now: SyncState) -> None:
-        if isinstance(now.shown, Unknown) or not (why := complaint(now.sync, now.shown)):
-            self._journal.resolved("the sync set")
-        else:
+        why = "" if isinstance(now.shown, Unknown) else complaint(now.sync, now.shown)
+        if why:
             self._journal.problem("the sync set", why)
+        else:
+            self._journal.resolved("the sync set")
 
     def _take(self, step: Step, seen: Snapshot, held_lease: HeldLease) -> bool:
         """Execute the step. True if the state should be checked again at once."""
@@ -280,6 +299,7 @@ class SyncSetManager:
             crash_point("waits-before-item")
             self._journal.event("waits-for", k=step.wait.k, members=",".join(step.wait.members))
             return True
+
         if isinstance(step, WriteItem):
             sync = SyncSet(
                 step.sync.members,
@@ -289,8 +309,7 @@ class SyncSetManager:
             )
             mode = held_lease.item.mode
             may_claim = may_claim_after(mode, seen.me.name, sync.members, held_lease.item.may_claim)
-            promise = SyncSetChange(sync, may_claim, mode)
-            landed = self._keeper.write_sync(held_lease.epoch, promise)
+            landed = self._keeper.write_sync(held_lease.epoch, SyncSetChange(sync, may_claim, mode))
             if landed:
                 crash_point("item-before-waits")
                 self._journal.event(
@@ -301,11 +320,13 @@ class SyncSetManager:
 
     def _incarnations(self, seen: Snapshot, held_lease: HeldLease, sync: SyncSet) -> tuple[str, ...]:
         """Return the members' incarnations: as recorded for existing ones, as reported for new ones."""
-        incarnations = dict(
-            zip(held_lease.item.sync.members, held_lease.item.sync.incarnations, strict=False)
-        )
+        incarnations = _incarnation_by_member(held_lease.item.sync)
         reports = {r.name: r.incarnation for r in seen.fresh()}
         return tuple(incarnations.get(name) or reports.get(name, "") for name in sync.members)
+
+
+def _incarnation_by_member(sync: SyncSet) -> dict[str, str]:
+    return dict(zip(sync.members, sync.incarnations, strict=False))
 
 
 def is_on_line(report: NodeReport | None, primary: Server | Unknown) -> bool:
@@ -332,10 +353,14 @@ def _progress(step: Step, choice: Choice, observed: SyncSeen) -> SyncProgress:
         WriteItem: "DynamoDB",
     }
     away = tuple(name for name in observed.shown.members if name not in observed.flushed)
-    hang = away if len(observed.shown.members) - len(away) < observed.shown.k else ()
-    in_place, waiting_for = False, waits.get(type(step), "")
+    commits_block = len(observed.shown.members) - len(away) < observed.shown.k
+    hang = away if commits_block else ()
+
+    in_place = False
+    waiting_for = waits.get(type(step), "")
     if isinstance(step, InPlace):
-        in_place, waiting_for = choice.enough, ", ".join(choice.waiting_for)
+        in_place = choice.enough
+        waiting_for = ", ".join(choice.waiting_for)
     elif isinstance(step, AwaitBarrier):
         waiting_for = f"{', '.join(step.behind)} to flush earlier commits"
     elif isinstance(step, Recheck):

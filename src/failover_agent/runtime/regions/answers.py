@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from typing import Literal
 
-from failover_agent.core.model import LeaseItem, NodeReport, Pairing, Server, Unknown
+from failover_agent.core.model import LeaseItem, Mode, NodeReport, Pairing, Server, Unknown
 from failover_agent.core.regions.partner import PartnerAnswer, PartnerLease, PartnerView, is_qualified
 from failover_agent.core.regions.problems import SILENT_S
 from failover_agent.core.regions.terms import wrote_last
@@ -22,14 +23,17 @@ def answer_partner(
     execute: Callable[[OperatorRequest], dict[str, object]],
 ) -> dict[str, object]:
     """Answer a request from the partner. The lease is read now, because its age counts for the asker (X1)."""
-    regions, step = context.regions, request.text("step")
+    regions = context.regions
+    step = request.text("step")
     names = (request.text("from"), request.text("for"))
     if regions is None or request.kind != "region" or names != (regions.partner.cluster, regions.cluster):
         return {"ok": False, "why": f"{context.me} of {context.settings.cluster} has no partner {names[0]!r}"}
+
     if step == "switchover":
         return execute(request)
     if step != "look":
         return {"ok": False, "why": f"the partner may not order {step!r}"}
+
     if request.words.get("wake") is True:
         regions.waker.set()
     item = context.ports.store.read()
@@ -52,11 +56,19 @@ def partner_status(
 ) -> PartnerStatus | None:
     if context.regions is None:
         return None
-    view, own = context.regions.view(), item.pairing if item else None
+
+    view = context.regions.view()
+    own = item.pairing if item else None
     reports = (own_report, *(peer.report for peer in context.peer_reports()))
     holder = next((report for report in reports if report.holds_lease), None)
     writes = own is not None and own.state == "writer"
-    leader, primary = (view.holder, holder) if writes else (holder, view.holder)
+    if writes:
+        leader = view.holder
+        primary = holder
+    else:
+        leader = holder
+        primary = view.holder
+
     left_s = max(0.0, view.permitted_until - context.ports.clock.now())
     return {
         "cluster": view.cluster,
@@ -64,7 +76,7 @@ def partner_status(
         "state": _state(own),
         "term": own.term if own else 0,
         "writer": _writer(context.settings.cluster, own),
-        "mode": own.mode if own and item and item.follows else item.mode if item else "",
+        "mode": _mode(item),
         "partner_state": _state(view.pairing) if view.lease and view.silent_s <= SILENT_S else "",
         "holder": view.holder.name if view.holder else "",
         "reachable": view.silent_s <= SILENT_S,
@@ -79,7 +91,16 @@ def partner_status(
 
 
 def _state(pairing: Pairing | None) -> str:
-    return "unattached" if pairing is None else pairing.state if pairing.is_attached else "detached"
+    if pairing is None:
+        return "unattached"
+    return pairing.state if pairing.is_attached else "detached"
+
+
+def _mode(item: LeaseItem | None) -> Mode | Literal[""]:
+    """Return the replication mode; in a standby cluster, the one that applies once it writes."""
+    if item is None:
+        return ""
+    return item.pairing.mode if item.pairing and item.follows else item.mode
 
 
 def _writer(cluster: str, own: Pairing | None) -> str:
@@ -89,13 +110,9 @@ def _writer(cluster: str, own: Pairing | None) -> str:
 
 
 def _witness(view: PartnerView) -> str:
-    return (
-        "none"
-        if not view.has_witness
-        else "reachable"
-        if view.witness_silent_s <= SILENT_S
-        else "unreachable"
-    )
+    if not view.has_witness:
+        return "none"
+    return "reachable" if view.witness_silent_s <= SILENT_S else "unreachable"
 
 
 def _streams(leader: NodeReport | None) -> bool | None:
@@ -114,4 +131,6 @@ def _lag_bytes(leader: NodeReport | None, primary: NodeReport | None) -> int | N
 
 
 def _leading_server(report: NodeReport | None) -> Server | None:
-    return report.server if report and report.leads and isinstance(report.server, Server) else None
+    if report is None or not report.leads:
+        return None
+    return report.server if isinstance(report.server, Server) else None

@@ -49,6 +49,15 @@ class Partner:
 
 
 class Regions:
+    """Owns this node's view of the partner and the witness, which includes the write permission.
+
+    One thread calls `round` and another `witness_round`. The loop calls `add_to`, and alone changes `_waits`,
+    `_epoch` and `_seen`. Commands, the loop and workers also poll, so answers can arrive in any order.
+
+    `_lock` guards each replacement of `_view` and the times of the answers, and is never held for a request.
+    `_view` is immutable, so `permitted_until` needs no lock. `_learn` takes the gate's lock first.
+    """
+
     def __init__(
         self,
         cluster: str,
@@ -64,15 +73,26 @@ class Regions:
         boot_id: str,
         wake: Callable[[], None],
     ) -> None:
-        self.cluster, self.partner, self._members = cluster, partner, members
-        self._keeper, self._clock, self._state_files, self._workers = keeper, clock, state_files, workers
-        self._journal, self._margin_s, self._wake = journal, margin_s, wake
+        self.cluster = cluster
+        self.partner = partner
+        self._members = members
+        self._keeper = keeper
+        self._clock = clock
+        self._state_files = state_files
+        self._workers = workers
+        self._journal = journal
+        self._margin_s = margin_s
+        self._wake = wake
         self._scope = {"boot_id": boot_id, "partner": partner.cluster, "witness": bool(partner.witness)}
         parity = terms.parity_of(cluster, partner.cluster)
         self._lock = threading.Lock()
         self._view = PartnerView(partner.cluster, parity, has_witness=partner.witness is not None)
-        self._answered_at = self._lease_read_at = self._holder_at = self._witness_at = -math.inf
-        self._served_at, self._started_at = -math.inf, clock.now()
+        self._answered_at = -math.inf
+        self._lease_read_at = -math.inf
+        self._holder_at = -math.inf
+        self._witness_at = -math.inf
+        self._served_at = -math.inf
+        self._started_at = clock.now()
         self._waits: tuple[int, int, float] = (0, 0, 0.0)  # epoch, term, and since when it takes over
         self._epoch = 0  # in which this node last held the lease
         self._source: NodeReport | None = None  # the partner's holder, when its PostgreSQL last answered
@@ -91,8 +111,10 @@ class Regions:
     def begin(self) -> None:
         """Resume the previous run's permission, so that a restart of the agent closes no gate (L8)."""
         saved = self._state_files.load(STATE_FILE) or {}
-        term, until = saved.get("term"), saved.get("until")
-        if self._scope.items() <= saved.items() and isinstance(term, int) and isinstance(until, float):
+        term = saved.get("term")
+        until = saved.get("until")
+        is_same_scope = self._scope.items() <= saved.items()
+        if is_same_scope and isinstance(term, int) and isinstance(until, float):
             self._view = replace(self._view, highest_term=term, permitted_until=until)
 
     def permitted_until(self, item: LeaseItem) -> float:
@@ -100,7 +122,8 @@ class Regions:
 
     def view(self) -> PartnerView:
         with self._lock:
-            now, view = self._clock.now(), self._view
+            now = self._clock.now()
+            view = self._view
             return replace(
                 view,
                 holder=view.holder if now - self._holder_at <= FRESH_S else None,
@@ -112,18 +135,23 @@ class Regions:
     def add_to(self, seen: Snapshot, request: OperatorRequest | None) -> Snapshot:
         """Add the view to a snapshot, and time what only the loop sees."""
         self._seen = seen
-        own, epoch = (seen.held_lease.item.pairing, seen.held_lease.epoch) if seen.held_lease else (None, 0)
+        own = seen.held_lease.item.pairing if seen.held_lease else None
+        epoch = seen.held_lease.epoch if seen.held_lease else 0
         if epoch and epoch != self._epoch:
             self._epoch = epoch
             self.waker.set()
+
         is_taking = own is not None and own.state == "taking over"
         if own is not None and is_taking and self._waits[:2] != (epoch, own.term):
             self._waits = (epoch, own.term, seen.now)
         if is_taking or seen.serving_epoch or any(report.serving for report in seen.fresh()):
             self._served_at = seen.now
         waited_s = seen.now - self._waits[2] if is_taking else 0.0
+
         term = own.term if own else 0  # a request that names a term holds only in that one (X6)
-        step = request.text("step") if request and request.words.get("term", term) == term else ""
+        step = ""
+        if request and request.words.get("term", term) == term:
+            step = request.text("step")
         return seen.but(partner=replace(self.view(), waited_s=waited_s, requested_step=step))
 
     def obstacle(self, most_members: int) -> Obstacle | None:
@@ -149,7 +177,8 @@ class Regions:
 
     def _borrow_permission(self, name: str) -> None:
         """Count a member's reads as this holder's own, if only this node is cut off from both (P4)."""
-        sent_at, request = self._clock.now(), OperatorRequest("region", {"step": "permission"})
+        sent_at = self._clock.now()
+        request = OperatorRequest("region", {"step": "permission"})
         response = self._members.forward(name, request, REQUEST_S, again=True)
         match response:
             case {"term": int(term), "taken_term": int(taken), "left_s": float(left_s)} if left_s > 0:
@@ -163,12 +192,17 @@ class Regions:
     def poll(self, *, wake: bool = False) -> PartnerAnswer | Unknown:
         """Ask the partner's holder, or else all its nodes. With `wake`, they read our lease at once."""
         answers: list[PartnerAnswer | Unknown] = []
+
+        def ask(name: str) -> None:
+            answers.append(self._ask(name, wake))
+
         first = self._view.holder.name if self._view.holder else ""
         if first:
-            answers.append(self._ask(first, wake))
+            ask(first)
         if not any(map(_is_from_the_holder, answers)):
             others = (m.name for m in self.partner.members if m.name != first)
-            self._workers.all([partial(lambda n: answers.append(self._ask(n, wake)), n) for n in others])
+            self._workers.all([partial(ask, name) for name in others])
+
         best = max(answers, key=lambda a: (_is_from_the_holder(a), isinstance(a, PartnerAnswer)))
         self._log_answer("partner", best)
         return best
@@ -183,6 +217,7 @@ class Regions:
         response = self.send(name, {"step": "look", "wake": wake}, REQUEST_S)
         if isinstance(response, Unknown):
             return Unknown(f"{name}: {response.why}")
+
         try:
             answer = decode(PartnerAnswer, response.get("answer"))
         except NotUnderstood as error:
@@ -191,6 +226,7 @@ class Regions:
         theirs = answer.lease.pairing if answer.lease else None
         if theirs is not None and theirs.partner != self.cluster:
             return Unknown(f"{name}: its lease is paired with {theirs.partner}")
+
         self._remember(answer, sent_at)
         if theirs is not None:  # a missing lease may have been a writer's (L6)
             self._learn(theirs.term, sent_at, is_taken=theirs.handed_at is None)
@@ -198,12 +234,16 @@ class Regions:
 
     def _remember(self, answer: PartnerAnswer, sent_at: float) -> None:
         with self._lock:
-            before, self._answered_at = self._view, self._clock.now()
+            before = self._view
+            self._answered_at = self._clock.now()
             if sent_at >= self._lease_read_at:
-                self._view, self._lease_read_at = replace(self._view, lease=answer.lease), sent_at
+                self._view = replace(self._view, lease=answer.lease)
+                self._lease_read_at = sent_at
             if _is_from_the_holder(answer) and sent_at >= self._holder_at:
-                self._view, self._holder_at = replace(self._view, holder=answer.report), sent_at
-                if isinstance(server := answer.report.server, Server) and server.received_lsn:
+                self._view = replace(self._view, holder=answer.report)
+                self._holder_at = sent_at
+                server = answer.report.server
+                if isinstance(server, Server) and server.received_lsn:
                     self._source = answer.report
         if _role(before) != _role(self._view):
             self._wake()
@@ -211,7 +251,8 @@ class Regions:
     # The witness
 
     def witness_round(self) -> None:
-        found, item = self.read_witness(), self._keeper.latest()
+        found = self.read_witness()
+        item = self._keeper.latest()
         if item and item.pairing and terms.wrote_last(item.pairing, self._view):
             self.record_end(item.pairing.term, found)
         if self._keeper.held_lease() and not self.hears_witness and not self.hears_partner:
@@ -219,7 +260,9 @@ class Regions:
 
     def record_end(self, term: int, found: Witness | Unknown | None) -> None:
         """Write to a witness that answers with an earlier term that the pair has ended in `term` (X6)."""
-        if self.partner.witness and not isinstance(found, Unknown) and (found is None or found.term < term):
+        if not self.partner.witness or isinstance(found, Unknown):
+            return
+        if found is None or found.term < term:
             witness.replace(self.partner.witness, Witness(term, ended=True), found)
             self.read_witness()
 
@@ -234,7 +277,8 @@ class Regions:
         if isinstance(found, Witness):
             with self._lock:
                 if sent_at >= self._witness_at:
-                    self._view, self._witness_at = replace(self._view, witness=found), sent_at
+                    self._view = replace(self._view, witness=found)
+                    self._witness_at = sent_at
             self._learn(found.term, sent_at, is_taken=True)
         return found
 
@@ -243,29 +287,32 @@ class Regions:
         answers = not isinstance(answer, Unknown)
         if self._answered.get(whom) != answers:
             self._answered[whom] = answers
-            self._journal.event(
-                whom, answers=answers, **({"why": answer.why} if isinstance(answer, Unknown) else {})
-            )
+            details = {"why": answer.why} if isinstance(answer, Unknown) else {}
+            self._journal.event(whom, answers=answers, **details)
 
     # The permission
 
     def take_without_witness(self, term: int) -> None:
         """Accept an operator's word that this cluster has the term."""
-        self._served_at = now = self._clock.now()
+        now = self._clock.now()
+        self._served_at = now
         self._learn(term, now, is_taken=True)
 
     def _learn(self, term: int, sent_at: float, *, is_taken: bool = False, for_s: float = math.inf) -> None:
         """Record a read that was sent at `sent_at` and showed `term`, and let the gate follow."""
         with self._keeper.gate.lock, self._lock:  # the gate must not seem to have failed in between (G5)
-            old, until = self._view, min(terms.permitted_until(sent_at, self._margin_s), sent_at + for_s)
-            self._view = new = replace(
+            old = self._view
+            until = min(terms.permitted_until(sent_at, self._margin_s), sent_at + for_s)
+            new = replace(
                 old,
                 highest_term=max(old.highest_term, term),
                 taken_term=max(old.taken_term, term if is_taken else 0),
                 permitted_until=max(old.permitted_until, until),
             )
+            self._view = new
             self._keeper.update_gate_deadline()
             self._save(new)
+
         is_news = (new.highest_term, new.taken_term) != (old.highest_term, old.taken_term)
         if is_news or old.permitted_until <= self._clock.now():
             self._wake()

@@ -24,9 +24,11 @@ def attach(step: Step) -> dict[str, object]:
 
     In an existing pair, only restore a deleted witness.
     """
-    item, parity = step.held_lease().item, step.regions.view().parity
+    item = step.held_lease().item
+    parity = step.regions.view().parity
     if item.is_paired:
         return {"changed": _restore_witness(step, step.attached()), "term": step.attached().term}
+
     _check_this_cluster(step, item)
     theirs = _ask_partner(step).lease
     if theirs is not None and step.call.request.words.get("again") is True:
@@ -40,8 +42,11 @@ def attach(step: Step) -> dict[str, object]:
             f"Attach on the cluster whose data is to stay. If {step.partner} is still a standby cluster, add"
             " --again. To replace its data, remove it with teardown.yml and build it again.",
         )
+
     before = step.read_witness() if step.regions.partner.witness else None
-    ended = max(item.pairing.term if item.pairing else 0, before.term if before and before.ended else 0)
+    ended_in_lease = item.pairing.term if item.pairing else 0
+    ended_in_witness = before.term if before and before.ended else 0
+    ended = max(ended_in_lease, ended_in_witness)
     term = terms.next_own(max(step.regions.view().highest_term - 1, ended), parity)  # an attempt's is reused
     if step.regions.partner.witness:
         step.write_witness(Witness(term), before)
@@ -74,10 +79,13 @@ def _check_this_cluster(step: Step, item: LeaseItem) -> None:
         "a restore is in progress": context.restores.request is not None
         and not context.restores.request.is_over,
     }
-    if why := next((reason for reason, holds in busy.items() if holds), ""):
-        raise step.refused(why, "a cluster that can be paired", f"{AGAIN} when that has ended.")
+    for why, applies in busy.items():
+        if applies:
+            raise step.refused(why, "a cluster that can be paired", f"{AGAIN} when that has ended.")
+
     peers = {member.name: context.ask(member.name) for member in context.settings.others}
-    if unready := [name for name, h in peers.items() if h is None or h.report.partner != step.partner]:
+    unready = [name for name, peer in peers.items() if peer is None or peer.report.partner != step.partner]
+    if unready:
         raise step.refused(
             f"{', '.join(unready)} does not answer, or does not know of {step.partner}",
             "the partner in every node's agent.yml",
@@ -113,11 +121,13 @@ def detach(step: Step) -> dict[str, object]:
     if item.follows and step.call.request.words.get("as_writer") is True:
         hint = f"Nothing was changed. Run the command in {step.partner}."
         raise step.refused("this is the standby cluster", "the writer, for --as-writer", hint)
+
     result: dict[str, object] = {}
     wants_copy = step.call.request.words.get("independent_copy") is True
     if wants_copy and (not item.follows or step.call.request.words.get("partner_is_gone")):
         hint = "Nothing was changed. Run the command without --independent-copy, or with that flag alone."
         raise step.refused("--independent-copy does not apply", "a standby cluster, and no other flag", hint)
+
     if step.call.request.words.get("partner_is_gone") is True:
         result = _leave_partner(step, own, follows=item.follows)
     elif item.follows:
@@ -132,7 +142,8 @@ def detach(step: Step) -> dict[str, object]:
 
 def _refuse_unseen_writer(step: Step, own: Pairing) -> None:
     """Refuse a second writer unless the first is seen to serve. Otherwise a replacement may be meant (X6)."""
-    answer, view = step.regions.poll(), step.regions.view()
+    answer = step.regions.poll()
+    view = step.regions.view()
     if isinstance(answer, Unknown):
         why = f"no agent of {step.partner} answers ({answer.why})"
     elif not answer.report.serving:
@@ -176,17 +187,23 @@ def _promote(step: Step, request: OperatorRequest) -> None:
 
 def _mark_witness_ended(step: Step, own: Pairing) -> None:
     """Tell a writer that cannot reach this cluster. If that fails, it stays attached, which is safe."""
-    found = step.regions.read_witness() if step.regions.partner.witness else None
-    if isinstance(found, Witness) and found.term <= own.term and step.regions.partner.witness:
-        witness.replace(step.regions.partner.witness, Witness(own.term, ended=True), found)
+    store = step.regions.partner.witness
+    if not store:
+        return
+    found = step.regions.read_witness()
+    if isinstance(found, Witness) and found.term <= own.term:
+        witness.replace(store, Witness(own.term, ended=True), found)
 
 
 def _end_as_writer(step: Step, own: Pairing) -> None:
     has_witness = step.regions.partner.witness is not None
-    if not has_witness and isinstance(answer := step.regions.poll(), Unknown):
-        hint = f"{AGAIN} when it answers, or stop its instances and add --partner-is-gone."
-        why = f"{step.partner} may have taken over: there is no witness, and no answer ({answer.why})"
-        raise step.refused(why, "an answer", hint)
+    if not has_witness:
+        answer = step.regions.poll()
+        if isinstance(answer, Unknown):
+            hint = f"{AGAIN} when it answers, or stop its instances and add --partner-is-gone."
+            why = f"{step.partner} may have taken over: there is no witness, and no answer ({answer.why})"
+            raise step.refused(why, "an answer", hint)
+
     before = step.read_witness() if has_witness else None
     _refuse_overtaken(step, own)
     if has_witness:
@@ -217,10 +234,12 @@ def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, obje
     if answers and not is_repeated:
         hint = "Nothing was changed. Use `failoverctl region switchover`, `takeover`, or `detach` without it."
         raise step.refused(f"{step.partner} still answers", "a partner that is gone, for this flag", hint)
+
     found = regions.read_witness() if regions.partner.witness else None
     view = regions.view()
     term = terms.last_term(own, view)
     change = if_paired_as(own, lambda item: terms.left_alone(item, term))
+
     if follows:
         if not is_repeated or terms.partner_has_left(view):
             step.refuse_ended(own)
@@ -235,7 +254,8 @@ def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, obje
 
 def _outwait_writer(step: Step, term: int, change: Change) -> None:
     """Write the term to the lease, and to the witness if that answers; then wait as a takeover does (X2)."""
-    regions, clock = step.regions, step.context.ports.clock
+    regions = step.regions
+    clock = step.context.ports.clock
     step.running_standby()
     log_request(step.context, step.call.request, step.held_lease().epoch)
     step.context.keeper.write_change(step.held_lease().epoch, change)

@@ -41,7 +41,8 @@ class Step:
         return self.command.refused(self.call.request, why, expected=expected, hint=hint, error=RegionRefused)
 
     def held_lease(self) -> HeldLease:
-        if (held_lease := self.context.keeper.held_lease()) is None:
+        held_lease = self.context.keeper.held_lease()
+        if held_lease is None:
             raise self.refused(f"{self.context.me} has lost the lease", "a lease holder", CHECK_STATUS_FIRST)
         return held_lease
 
@@ -62,10 +63,12 @@ class Step:
 
     def running_standby(self) -> Server:
         """Return this standby leader's PostgreSQL. Raises RegionRefused if it could not be promoted."""
-        context, server = self.context, self.context.ports.postgres.observe()
+        context = self.context
+        server = self.context.ports.postgres.observe()
         if not isinstance(server, Server) or server.state is not ServerState.STANDBY or context.jobs.doing():
             why = f"the standby leader {context.me} is not a running standby"
-            hint, view = f"{AGAIN} when `failoverctl status` shows it as one.", self.regions.view()
+            hint = f"{AGAIN} when `failoverctl status` shows it as one."
+            view = self.regions.view()
             if view.pairing is not None and not view.pairing.is_attached:
                 hint += f" {self.partner} is detached: if no node here has a copy, run teardown.yml."
             raise self.refused(why, "a complete copy", hint)
@@ -113,7 +116,8 @@ class Step:
         return next((report.name for report in reports if report.serving), "")
 
     def primary_server(self) -> Server | None:
-        name, context = self.primary(), self.context
+        name = self.primary()
+        context = self.context
         servers = (h.report.server for h in context.peer_reports() if h.report.name == name)
         server = context.ports.postgres.observe() if name == context.me else next(servers, None)
         return server if isinstance(server, Server) else None

@@ -21,8 +21,16 @@ CHECK_LASTS_S = 2.0  # after a longer checkpoint, the partner is asked again
 
 def switch_over(step: Step) -> dict[str, object]:
     """Make the standby cluster the writer, and return once it serves clients."""
-    own, cluster, request = step.attached(), step.regions.cluster, step.call.request
-    writer, standby = (step.partner, cluster) if own.state == "standby" else (cluster, step.partner)
+    own = step.attached()
+    cluster = step.regions.cluster
+    request = step.call.request
+    if own.state == "standby":
+        writer = step.partner
+        standby = cluster
+    else:
+        writer = cluster
+        standby = step.partner
+
     if request.text("to") not in ("", writer, standby):
         why = f"{request.text('to')!r} is not a cluster of this pair"
         raise step.refused(why, f"{standby} or {writer}", f"Specify --to {standby}.")
@@ -30,15 +38,20 @@ def switch_over(step: Step) -> dict[str, object]:
         raise step.refused(f"{cluster} is taking over", "a writer", f"{AGAIN} when it serves.")
     if request.text("to") == writer:
         return {"changed": False, "writer": writer, "term": own.term}
-    return _hand_over(step, own) if own.state == "writer" else _ask_writer(step)
+
+    if own.state == "writer":
+        return _hand_over(step, own)
+    return _ask_writer(step)
 
 
 def _ask_writer(step: Step) -> dict[str, object]:
-    request, answer = step.call.request, step.regions.poll()
+    request = step.call.request
+    answer = step.regions.poll()
     if isinstance(answer, Unknown) or request.text("from"):
         why = answer.why if isinstance(answer, Unknown) else "neither cluster is the writer"
         hint = "Nothing was changed. If the writer's region is lost, run `failoverctl region takeover`."
         raise step.refused(f"no writer answers ({why})", "a writer", hint)
+
     words = {**request.words, "to": step.regions.cluster}
     response = step.regions.send(answer.report.name, words, step.command.within_s - 5)
     if isinstance(response, Unknown) or "ok" not in response:
@@ -50,17 +63,20 @@ def _ask_writer(step: Step) -> dict[str, object]:
 def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
     context = step.context
     _refuse_unready(step, own)
+
     checked_at = context.ports.clock.now()
     log_request(context, step.call.request, step.held_lease().epoch)
     checkpoint_first(context, stops_cleanly=True)
     if context.ports.clock.now() - checked_at > CHECK_LASTS_S:
         _refuse_unready(step, own)
+
     lost = lost_by_promotion(context.slots.retained_wal, NOTHING_RETAINED)
     late = step.refused(
         f"the handover has not ended after {HANDOVER_TIMEOUT_S:g} s", "a new term", CHECK_STATUS_FIRST
     )
     done = step.command.wait_for_round(step.call, HANDOVER_TIMEOUT_S, late).result
     assert isinstance(done, HandedOver), "a request without error has a result"
+
     primary = _await_primary(step)
     return {
         "changed": True,
@@ -96,52 +112,64 @@ def _await_primary(step: Step) -> str:
 
 
 def _refuse_unready(step: Step, own: Pairing) -> None:
-    context, hint = step.context, f"{AGAIN} when `failoverctl status` shows {step.partner} streaming."
-    server, answer = context.ports.postgres.observe(), step.regions.poll()
+    context = step.context
+    hint = f"{AGAIN} when `failoverctl status` shows {step.partner} streaming."
+    server = context.ports.postgres.observe()
+    answer = step.regions.poll()
     if not context.keeper.serving_epoch() or not isinstance(server, Server):
         raise step.refused(f"{context.me} is not serving", "a running primary", f"{AGAIN} when it is.")
     if isinstance(answer, Unknown):
         raise step.refused(f"no agent of {step.partner} answers ({answer.why})", "an answer", hint)
-    theirs, leader, name = answer.lease and answer.lease.pairing, answer.report.server, answer.report.name
-    if not theirs or (theirs.state, theirs.term) != ("standby", own.term) or not answer.report.leads:
+
+    theirs = answer.lease.pairing if answer.lease else None
+    leader = answer.report.server
+    name = answer.report.name
+    is_standby_in_term = theirs is not None and (theirs.state, theirs.term) == ("standby", own.term)
+    if not is_standby_in_term or not answer.report.leads:
         raise step.refused(f"{step.partner} has no standby leader in term {own.term}", "one", hint)
     if found := readiness.obstacle(answer):
         hint = f"Nothing was changed. In {step.partner}, {found.remedy}. Then run the command again."
         raise step.refused(f"{step.partner} could not serve: {found.why}", "a cluster that can serve", hint)
+
     me = qualified(step.regions.cluster, context.me)
-    if (
-        not isinstance(leader, Server)
-        or not leader.streaming
-        or leader.upstream != me
-        or not answer.report.hears_partner
-    ):
+    streams = isinstance(leader, Server) and leader.streaming and leader.upstream == me
+    if not isinstance(leader, Server) or not streams or not answer.report.hears_partner:
         raise step.refused(f"{name} is not streaming from {me}, or cannot reach its agent", "streaming", hint)
-    if (lag := server.received_lsn - leader.replayed_lsn) > context.settings.lag_limit_bytes:
+
+    lag = server.received_lsn - leader.replayed_lsn
+    if lag > context.settings.lag_limit_bytes:
         raise step.refused(f"{name} lags by {lag} bytes", f"at most {context.settings.lag_limit_bytes}", hint)
 
 
 def take_over(step: Step) -> dict[str, object]:
     """Make this cluster the writer without the partner's help. Without `accept_loss`, only show the loss."""
-    own, regions = step.attached(), step.regions
+    own = step.attached()
+    regions = step.regions
     # Before any request: the new term may reserve one meanwhile.
     highest = step.held_lease().item.highest_timeline
     if own.state == "writer" and step.primary():
         return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
+
     before = step.read_witness() if regions.partner.witness else None
     step.refuse_ended(own)
     if own.state == "writer" and regions.view().highest_term > own.term:  # its loss cannot be shown yet
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
+
     loss = _loss(step, own) if own.state != "writer" else {}
     if step.attached().term != own.term:  # it began while the others were asked
         again = take_over(step)  # a writer no longer knows what it lacks, but this request saw it before
-        is_untold = again["changed"] and not again["loss"]
-        return again | {"loss": _as_promoted(step, loss, highest)} if is_untold else again
+        if again["changed"] and not again["loss"]:
+            return again | {"loss": _as_promoted(step, loss, highest)}
+        return again
+
     step.refuse_ended(own)  # the partner may just have answered so
     if step.call.request.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
+
     log_request(step.context, step.call.request, step.held_lease().epoch)
-    began, view = step.context.ports.clock.now(), regions.view()
+    began = step.context.ports.clock.now()
+    view = regions.view()
     is_ours = own.state != "standby" and view.highest_term <= own.term
     term = own.term if is_ours else terms.term_to_take(own, view.highest_term, view.parity)
     if regions.partner.witness is None:
@@ -149,6 +177,7 @@ def take_over(step: Step) -> dict[str, object]:
     elif not is_ours and before != Witness(term):
         step.write_witness(Witness(term), before)
     step.wait(lambda: _serves(step, term), TAKEOVER_S, "no node serves", step.why_none_serves)
+
     took_s = round(step.context.ports.clock.now() - began, 3)
     result = {
         "changed": True,
@@ -181,12 +210,16 @@ def _serves(step: Step, term: int) -> bool:
 
 def _loss(step: Step, own: Pairing) -> dict[str, object]:
     """Describe what a takeover would lose: all after `lsn`, of which `bytes` are known to exist."""
-    view, server = step.regions.view(), step.running_standby()
+    view = step.regions.view()
+    server = step.running_standby()
     step.regions.poll()
     if step.attached().state != "writer":  # or else the partner may have WAL of the new term by now
         view = step.regions.view()
+
     primary = view.holder.server if view.holder else None
-    end = max(view.lease.lsn if view.lease else 0, primary.received_lsn if isinstance(primary, Server) else 0)
+    end_in_lease = view.lease.lsn if view.lease else 0
+    end_on_primary = primary.received_lsn if isinstance(primary, Server) else 0
+    end = max(end_in_lease, end_on_primary)
     return {
         "timeline": server.timeline,
         "lsn": show(server.received_lsn),
@@ -204,7 +237,8 @@ def _as_promoted(step: Step, loss: dict[str, object], before: int) -> dict[str, 
 
     `before` is the lease's highest timeline at the request. This cluster's later ones are of the new term.
     """
-    view, server = step.regions.view(), step.primary_server()
+    view = step.regions.view()
+    server = step.primary_server()
 
     def is_old(timeline: int) -> bool:
         return timeline <= before or timeline % 2 != view.parity
@@ -212,10 +246,13 @@ def _as_promoted(step: Step, loss: dict[str, object], before: int) -> dict[str, 
     forks = [fork for fork in server.history if is_old(fork.timeline)] if server else []
     if not loss or not forks:
         return loss
-    fork, end = forks[-1], parse(str(loss["partner_lsn"])) if loss["partner_lsn"] else 0
+
+    fork = forks[-1]
+    end = parse(str(loss["partner_lsn"])) if loss["partner_lsn"] else 0
     if view.lease and is_old(view.lease.timeline):  # or else it follows already
         end = max(end, view.lease.lsn)
-    amount = (
-        {"partner_lsn": show(end), "bytes": max(0, end - fork.lsn)} if end and loss["has_streamed"] else {}
-    )
-    return loss | {"timeline": fork.timeline, "lsn": show(fork.lsn)} | amount
+
+    promoted = loss | {"timeline": fork.timeline, "lsn": show(fork.lsn)}
+    if end and loss["has_streamed"]:
+        promoted |= {"partner_lsn": show(end), "bytes": max(0, end - fork.lsn)}
+    return promoted
