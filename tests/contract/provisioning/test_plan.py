@@ -195,6 +195,8 @@ def test_a_plan_has_the_old_and_new_values_of_aws_resources_and_the_drift_that_s
     }
     assert {(one["object"], one["value"]) for one in plan["drift"]} == {
         ("security group shop-db", "tcp 5432 from 0.0.0.0/0"),
+        ("security group shop-db", "tcp 8010 from 10.1.0.0/16"),  # former ports stay open
+        ("security group shop-db", "tcp 8011 from self"),
         ("IAM role shop-db", "by-hand"),
     }
 
