@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="F7",
     wrong="in async, the gate stays open until the lease expires, despite early takeover",
     function=seals.unchallenged_until,
-    text="members, k = item.early_claimants,",
-    instead="members, k = (),",
+    text="members = item.early_claimants",
+    instead="members = ()",
 )

@@ -59,9 +59,12 @@ class Unarchived:
         History files are included because a restore finds the latest timeline through them, and stops at a
         gap.
         """
-        ends, archived, newest = dict(self.ends), 0, 0
+        ends = dict(self.ends)
+        archived = 0
+        newest = 0
         if (last := _SEGMENT.fullmatch(self.after)) and (left := ends.get(int(last[1], 16))):
-            archived, newest = min(_end(last, segment_bytes), left), int(last[1], 16)
+            archived = min(_end(last, segment_bytes), left)
+            newest = int(last[1], 16)
 
         def is_lacked(name: str) -> bool:
             if segment := _SEGMENT.fullmatch(name):
@@ -97,7 +100,8 @@ def why_not_restore(line: TimelineHistory | None, name: str, segment_bytes: int)
     """Return why the file may not be restored; empty if it may. `line` is None if no primary is known."""
     if _PART_OF_ONE.fullmatch(name):
         return ""
-    segment, history = _SEGMENT.fullmatch(name), _HISTORY.fullmatch(name)
+    segment = _SEGMENT.fullmatch(name)
+    history = _HISTORY.fullmatch(name)
     if not segment and not history:
         return f"{name!r} is not a WAL file"
     if line is None:
@@ -127,5 +131,6 @@ def is_of_today(line: TimelineHistory | None, name: str) -> bool:
 
 
 def _end(segment: re.Match[str], segment_bytes: int) -> int:
-    high, low = int(segment[2], 16), int(segment[3], 16)
+    high = int(segment[2], 16)
+    low = int(segment[3], 16)
     return (high << 32) + (low + 1) * segment_bytes

@@ -108,7 +108,8 @@ def my_data_is_foreign(s: Snapshot) -> bool:
     """True if the system identifier differs from the lease's, or another node is creating the cluster."""
     if not isinstance(s.lease, LeaseSeen) or not isinstance(s.server, Server):
         return False
-    ours, item = s.server.system_identifier, s.lease.item
+    ours = s.server.system_identifier
+    item = s.lease.item
     if not item.system_identifier:
         return bool(ours) and item.holder is not None and item.holder.name != s.me.name
     return bool(ours) and ours != item.system_identifier

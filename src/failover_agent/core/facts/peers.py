@@ -199,10 +199,13 @@ def serving_holder(s: Snapshot) -> NodeReport | None:
 
 def _partners_holder(s: Snapshot) -> NodeReport | None:
     """Return the writer's primary, or its standby leader if that has WAL which a switchover left for us."""
-    own, view = s.held_lease.item.pairing if s.held_lease else None, s.partner
+    own = s.held_lease.item.pairing if s.held_lease else None
+    view = s.partner
     if own is None or own.state != "standby" or view is None or view.cluster != own.partner:
         return None
-    lease, theirs, report = view.lease, view.pairing, view.holder
+    lease = view.lease
+    theirs = view.pairing
+    report = view.holder
     if lease is None or theirs is None or report is None or not isinstance(report.server, Server):
         return None
     if s.held_lease is not None and lease.system_identifier != s.held_lease.item.system_identifier:
@@ -220,7 +223,8 @@ def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
     A standby that streams from the writer is current. One that is merely behind this node catches up.
     A copy waits until the leader's gate is open, because opening it destroys every connection (G7).
     """
-    local, theirs = s.server, leader.server
+    local = s.server
+    theirs = leader.server
     if not isinstance(theirs, Server) or theirs.state is not ServerState.STANDBY:
         return False
     if not isinstance(local, Server) or local.state is ServerState.ABSENT:

@@ -54,10 +54,12 @@ def i_lack_write_permission(s: Snapshot) -> bool:
 
 def the_pair_has_ended(s: Snapshot) -> bool:
     """True if a cluster has detached in this term or earlier, so that no takeover can follow."""
-    item, view = s.item(), s.partner
+    item = s.item()
+    view = s.partner
     if item is None or item.pairing is None or view is None:
         return False
-    theirs, witness = view.pairing, view.witness
+    theirs = view.pairing
+    witness = view.witness
     term, is_fresh = item.pairing.term, view.silent_s <= FRESH_S  # an old answer may be a former partner's
     if (
         theirs is not None
@@ -83,7 +85,8 @@ def i_could_be_promoted(s: Snapshot) -> bool:
 
 def term_to_begin(s: Snapshot) -> int:
     """Return the term in which this standby leader may now be promoted, or 0 (X2)."""
-    own, view = held_pairing(s), s.partner
+    own = held_pairing(s)
+    view = s.partner
     if own is None or view is None or not isinstance(s.server, Server):
         return 0
     theirs = view.pairing
@@ -142,7 +145,8 @@ def the_partner_is_unreachable(s: Snapshot) -> bool:
 
 def the_partner_writes_in_a_later_term(s: Snapshot) -> bool:
     """True if this cluster's lease is outdated, and no longer protects any commit."""
-    item, theirs = s.item(), s.partner.pairing if s.partner else None
+    item = s.item()
+    theirs = s.partner.pairing if s.partner else None
     if item is None or item.pairing is None or not item.is_paired or theirs is None:
         return False
     return theirs.state == "writer" and theirs.term > item.pairing.term

@@ -68,7 +68,8 @@ def an_upgrade_was_requested_here(s: Snapshot) -> bool:
 
 def the_lease_lacks_my_attempt(s: Snapshot) -> bool:
     """True if the lease is known to name the old data, but not this node's attempt."""
-    item, part = lease_item(s), s.upgrading
+    item = lease_item(s)
+    part = s.upgrading
     if item is None or part is None:
         return False
     return item.system_identifier == part.plan.from_identifier and item.upgrade != part.plan
@@ -111,7 +112,8 @@ def i_have_to_stop(s: Snapshot) -> bool:
 
 
 def i_have_to_link(s: Snapshot) -> bool:
-    own_part, primary = _my_part(s), primarys_part(s)
+    own_part = _my_part(s)
+    primary = primarys_part(s)
     if own_part is None or primary is None:
         return False
     return own_part.step == "stopped" and s.me.name in own_part.links and primary.step == "built"

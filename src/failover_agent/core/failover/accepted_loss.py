@@ -68,7 +68,8 @@ def loss(s: Snapshot) -> Loss:
     """Return the loss. Call only if `refusal` is empty."""
     assert isinstance(s.lease, LeaseSeen)
     assert isinstance(s.server, Server)
-    item, server = s.lease.item, s.server
+    item = s.lease.item
+    server = s.server
     return Loss(item.epoch, item.timeline, item.lsn, server.timeline, lsn_on_lease_timeline(server, item))
 
 

@@ -44,7 +44,8 @@ def the_holder_is_suspected(s: Snapshot) -> bool:
     """True if neither successful lease reads nor direct contact show a live holder (F1)."""
     if not isinstance(s.lease, LeaseSeen) or not is_suspected(s.lease, s.timings):
         return False
-    holder, patience_s = s.lease.item.last_holder, suspects_after_s(s.lease.item, s.timings)
+    holder = s.lease.item.last_holder
+    patience_s = suspects_after_s(s.lease.item, s.timings)
     holder_reports = (h for h in s.peer_reports if h.report.name == holder and h.report.holds_lease)
     return all(s.now - h.at >= patience_s for h in holder_reports)
 
@@ -140,7 +141,8 @@ def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
 
     Each has every acknowledged commit. Among equals, one without a report comes last. Names do not count.
     """
-    ahead, report = (-of.timeline, -of.lsn), s.report_of(of.name)
+    ahead = (-of.timeline, -of.lsn)
+    report = s.report_of(of.name)
     if of.name != s.me.name and report is None:
         return (False, False, *ahead, True)
     candidate = o.candidate_of(report) if report is not None else o.myself(s)

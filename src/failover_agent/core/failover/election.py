@@ -141,7 +141,8 @@ def _behind(other: Candidate, best: Candidate, lease: LeaseItem) -> str:
     assert isinstance(best.server, Server)
     if other.in_cooldown and not best.in_cooldown:
         return f"it is in cooldown after releasing the lease, so {best.name} goes first"
-    most, less = lsn_on_lease_timeline(best.server, lease), lsn_on_lease_timeline(other.server, lease)
+    most = lsn_on_lease_timeline(best.server, lease)
+    less = lsn_on_lease_timeline(other.server, lease)
     if less < most:
         return f"{best.name} has received {show(most)}, it has {show(less)}"
     if other.differs and not best.differs:

@@ -24,7 +24,10 @@ FOLLOWED_S = 5.0  # a standby still counts as following after a streaming gap th
 
 NEVER = -1_000_000  # Pacemaker's -INFINITY
 ACCEPTED, OFFERED, HOLDS, FIRST = 3000, 2000, 1000, 800  # scores; each far above those after it
-PER_NAME, LAST, DIFFERS, BEHIND = 10, 50, 200, 400
+PER_NAME = 10
+LAST = 50
+DIFFERS = 200
+BEHIND = 400
 
 STRANDED_S = 15.0  # no promotion for this long: the fenced node may be the one that is needed
 
@@ -118,10 +121,8 @@ def _why_not_known_whole(s: Snapshot, item: LeaseItem) -> str:
     silent = [m.name for m in s.others if not _tells_its_position(s.report_of(m.name))]
     if not silent:
         return ""
-    has, wrote = (
-        show(lsn_on_lease_timeline(s.server, item)),
-        f"{item.last_holder} had written up to {show(item.lsn)}",
-    )
+    has = show(lsn_on_lease_timeline(s.server, item))
+    wrote = f"{item.last_holder} had written up to {show(item.lsn)}"
     return f"{wrote}, it has {has}; waiting for {', '.join(silent)}"
 
 

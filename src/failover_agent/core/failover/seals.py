@@ -235,7 +235,8 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
         return "it is not sealed itself"
     if me in (a.name for a in eligible_by_seals(item, seals.values())):
         return ""
-    best, own_seal = max(seals.values(), key=lambda a: a.position), seals[me]
+    best = max(seals.values(), key=lambda a: a.position)
+    own_seal = seals[me]
     return f"{best.name} has received {show(best.lsn)}, it has {show(own_seal.lsn)}"
 
 
@@ -284,14 +285,17 @@ def unchallenged_until(
 
     No member suspects the holder sooner than the item's `suspect_after_s`, whatever its own timings.
     """
-    members, k = item.sync.members, item.sync.k
+    members = item.sync.members
+    k = item.sync.k
     if item.mode == "async":  # each of them can claim alone (F7)
-        members, k = item.early_claimants, len(item.early_claimants)
+        members = item.early_claimants
+        k = len(item.early_claimants)
     if not members:
         return valid_until
     suspect_after_s = item.suspect_after_s or timings.suspect_after_s
     margin_s = gate_margin_s(suspect_after_s)
-    reach_s, no_ack = suspect_after_s - margin_s, HeartbeatAck(-math.inf, math.inf)
+    reach_s = suspect_after_s - margin_s
+    no_ack = HeartbeatAck(-math.inf, math.inf)
     acks = [
         max(
             answered.get(m, no_ack).as_early_as(suspect_after_s),

@@ -128,7 +128,8 @@ def _of_the_lease(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
 def _of_the_data(s: Snapshot) -> tuple[AgentError, ...]:
     if upgrading.my_part_is_open(s) or upgrading.i_run_the_old_version(s):  # it looks damaged or foreign
         state = "held back" if s.held_back else "being upgraded"
-        value, hint = f"of PostgreSQL {s.postgres_version}, {state}", UpgradeUnderWay.remedy
+        value = f"of PostgreSQL {s.postgres_version}, {state}"
+        hint = UpgradeUnderWay.remedy
         return (
             UpgradeUnderWay.about(f"data {HERE}", value=value, expected="the cluster's version", hint=hint),
         )

@@ -18,7 +18,8 @@ def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[EgressZoneStatus]:
     rows: list[EgressZoneStatus] = []
     for table in sorted(shown.tables, key=lambda t: (t.az, t.table_id)):
         egress_reports = [way for way in map(seen.ways.get, table.nodes) if isinstance(way, bool)]
-        nat, repair = nat_at(shown, table.leads_to), _active_repairs(seen).get(table.table_id)
+        nat = nat_at(shown, table.leads_to)
+        repair = _active_repairs(seen).get(table.table_id)
         rows.append(
             {
                 "az": table.az,

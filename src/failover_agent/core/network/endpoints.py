@@ -20,7 +20,9 @@ from failover_agent.core.model import Endpoint, LeadsTo, NodeReport, Server, Ser
 CALM_S = 10.0  # a recovered node must be fit this long before it gets its zone back
 SETTLING_S = 5.0  # time for running standbys to follow a new primary
 NEVER = float("-inf")
-LAGS, NOT_STREAMING, DIFFERS = "it lags", "it is not streaming", "its data differs"
+LAGS = "it lags"
+NOT_STREAMING = "it is not streaming"
+DIFFERS = "its data differs"
 NOT_KNOWN = "not known"  # in place of a route's interface
 NO_TARGET = "wanted: no node"  # the reason given for a route that stays because no node is eligible
 
@@ -78,10 +80,8 @@ def patience_s(timings: Timings) -> float:
 def remember(before: Fitness, why_not: str | Unknown, last_contact_at: float, patience_s: float) -> Fitness:
     """Update a node's record with a response from `last_contact_at`. Unknown: it reported no state."""
     # The same response may be passed again after only the node's host answered.
-    latest, answered_at = (
-        max(before.last_contact_at, last_contact_at),
-        max(before.answered_at, last_contact_at),
-    )
+    latest = max(before.last_contact_at, last_contact_at)
+    answered_at = max(before.answered_at, last_contact_at)
     updated = replace(before, last_contact_at=latest, answered_at=answered_at)
     if isinstance(why_not, Unknown):
         return updated

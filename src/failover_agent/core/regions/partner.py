@@ -105,7 +105,8 @@ class PartnerView:
 
     def shows_end(self, term: int) -> bool:
         """True if the witness or the partner's lease was detached in this term, or in a later one."""
-        witness, theirs = self.witness, self.pairing
+        witness = self.witness
+        theirs = self.pairing
         return (witness is not None and witness.ended and witness.term >= term) or (
             theirs is not None and not theirs.is_attached and theirs.term >= term
         )

@@ -22,7 +22,8 @@ SILENT_S = 15.0  # three reads of a node that does not hold the lease
 
 
 def problems(s: Snapshot) -> Iterator[AgentError]:
-    item, view = s.item(), s.partner
+    item = s.item()
+    view = s.partner
     if item is None or item.pairing is None or not item.is_paired:
         return
     partner = f"partner {item.pairing.partner}"

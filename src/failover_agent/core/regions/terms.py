@@ -59,7 +59,8 @@ def is_detaching_alone(own: Pairing, view: PartnerView) -> bool:
 
 def partner_has_left(view: PartnerView) -> bool:
     """True if the partner has ended the pair, as far as the witness or its fresh answer says."""
-    witness, theirs = view.witness, view.pairing
+    witness = view.witness
+    theirs = view.pairing
     if witness is not None and witness.ended and witness.term % 2 != view.parity:
         return True
     return theirs is not None and not theirs.is_attached and view.silent_s <= FRESH_S

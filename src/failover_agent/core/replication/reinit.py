@@ -26,7 +26,9 @@ class Obstacle:
 
 def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
     """Return what keeps this node from being rebuilt now, or None."""
-    me, item, holder = s.me.name, s.item(), o.serving_holder(s)
+    me = s.me.name
+    item = s.item()
+    holder = o.serving_holder(s)
     holds = s.held_lease is not None or s.claiming or (item and item.last_holder == me)
     if f.i_am_primary(s) or (holds and not f.i_am_the_standby_leader(s)):
         # A standby leader copies the partner's primary.
@@ -100,7 +102,8 @@ def _another_standby_protects(s: Snapshot, item: LeaseItem) -> bool:
 
 def consequences(s: Snapshot) -> list[str]:
     """Return what the operator must know before a rebuild that has no obstacle."""
-    item, me = s.item(), s.me.name
+    item = s.item()
+    me = s.me.name
     assert item is not None, "a rebuild without a lease has an obstacle"
     found = []
     if not s.me.replica and not _another_standby_protects(s, item):

@@ -106,7 +106,8 @@ def gather(s: Snapshot) -> tuple[Action, ...]:
 
 def who_is_not_sealed(s: Snapshot) -> str:
     assert isinstance(s.lease, LeaseSeen), "called only where seals are missing"
-    item, reasons = s.lease.item, dict(s.gathered.why_not)
+    item = s.lease.item
+    reasons = dict(s.gathered.why_not)
     silent = {m: "it does not answer" for m in item.sync.members if m != s.me.name and not s.report_of(m)}
     details = "; ".join(f"{name}: {why}" for name, why in sorted((silent | reasons).items()))
     missing = why_not_claim(item, s.me.name, s.gathered.seals)

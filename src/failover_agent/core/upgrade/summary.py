@@ -19,7 +19,8 @@ def summary(item: LeaseItem | None, reports: Iterable[NodeReport]) -> UpgradeSta
     plan = max(plans, key=lambda one: (one.epoch, one.attempt))
     parts = {name: part for name, part in sorted(parts_by_node.items()) if part.plan == plan}
     primary = next((part for name, part in parts.items() if part.by == name), None)
-    state, times = _state(plan, item, primary, parts.values()), primary.times if primary else ()
+    state = _state(plan, item, primary, parts.values())
+    times = primary.times if primary else ()
     at = dict(times)
     downtime_s = round(at["serving"] - at["stop"], 2) if {"stop", "serving"} <= at.keys() else None
     failures = [part.failure for part in (primary, *parts.values()) if part and part.failure]
