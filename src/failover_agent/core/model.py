@@ -1,7 +1,21 @@
 """The values that agents exchange and that `rules` decides on.
 
 Times are seconds on the local node's CLOCK_BOOTTIME, which counts suspend and never steps; they are
-meaningless on another node. LSNs are integer byte positions in the WAL.
+meaningless on another node. LSNs are integer byte positions in the WAL. Labels such as L3 name the safety
+rules in docs/development/safety-rules.md.
+
+The lease is one item in DynamoDB (`LeaseItem`), and only its holder may be primary. The gate is a firewall
+rule in front of PostgreSQL's port. It is closed by default and is only ever opened until a deadline, at which
+the kernel closes it even if the agent hangs or is dead.
+
+- It opens on the holder once PostgreSQL is primary, the lease names its timeline, and the sync set is in
+  place (`SyncProgress`). On a standby it opens only for readers (`NodeReport.reads_open`).
+- It stays open while its deadline is moved. A confirmed renewal (`WriteAccepted`) moves it to at most
+  `ttl_s - margin_s` after the renewal was first sent (`Timings`). Where members may take over before the
+  lease expires, it is also less than `suspect_after_s` after the last renewal or their last answers.
+- It closes at the deadline, at once if another write has replaced the holder's (`Refused`), and before the
+  holder releases the lease.
+- A renewal whose result is `Unknown` neither moves the deadline nor closes the gate: see `WriteOutcome`.
 """
 
 from __future__ import annotations
@@ -33,7 +47,7 @@ LEASE_SCHEMA_VERSION = PAIR_SCHEMA_VERSION = 7
 
 @dataclass(frozen=True, slots=True)
 class Unknown:
-    """No trustworthy answer was received. Never the same as "no"."""
+    """No trustworthy answer was received. Never the same as "no": a write may have been applied."""
 
     why: str
     # the underlying error, if it can be classified
@@ -102,18 +116,22 @@ class Pairing:
 
 @dataclass(frozen=True, slots=True)
 class LeaseItem:
-    """The lease item in DynamoDB (L1). Every write is conditional and replaces the entire item."""
+    """The lease item in DynamoDB (L1). Every write is conditional and replaces the entire item.
+
+    A claim raises the epoch, a renewal keeps it, and a release removes the holder. The item has no time of
+    expiry: each node counts `ttl_s` on its own clock, from when it first sent or first saw the token.
+    """
 
     cluster: str
     system_identifier: str  # empty until initdb has run
     holder: Holder | None  # None: released
     epoch: int  # grows by one with every claim, never shrinks
-    token: str  # new at every write
-    ttl_s: float
-    timeline: int
+    token: str  # new at every write, but the same in every retry of that write
+    ttl_s: float  # a node that has seen the same token for this long may consider the lease expired
+    timeline: int  # the timeline that `lsn` belongs to
     lsn: int  # the holder's WAL position when it wrote this
     sync: SyncSet = SyncSet()
-    may_claim: tuple[str, ...] = ()
+    may_claim: tuple[str, ...] = ()  # the nodes that may claim; in async mode, fewer than two means any (P2)
     claim_needs: Literal["any"] = "any"  # required by agents of 0.1.0
     offered_to: str = ""  # the only node that may claim a released lease within one ttl; empty: any node
     schema_version: int = 1
@@ -123,12 +141,15 @@ class LeaseItem:
     released_by: str = ""  # the last holder of a released lease, which seals refer to
     unfenced: tuple[Holder, ...] = ()  # earlier holders that neither released it nor are fenced (`fencing`)
     paused: str = ""  # when (UTC) an operator paused failover (`pausing`); empty: not paused
-    suspect_after_s: float = 0.0  # the value that bounds the holder's gate (F6); 0: older agent
+    # no node suspects a silent holder sooner, and the holder's gate closes before that (F6); 0: older agent
+    suspect_after_s: float = 0.0
     stack: Stack = "agents"  # switched at run time, by the holder (D1)
-    reserved_timeline: int = 0  # a holder may have begun it, and standbys may have followed (N2)
+    # the highest timeline that a holder may have begun, and that standbys may have followed (N2)
+    reserved_timeline: int = 0
     upgrade: LeaseUpgrade | None = None  # the last major upgrade, unless it was canceled (U1)
     early_claimants: tuple[str, ...] = ()  # async: nodes that may claim once they suspect the holder (F7)
-    clients: bool = True  # False: the cluster's other generation has them, or may take them (T1)
+    # False: the cluster's other generation has the clients or may take them, so the gate admits none (T1)
+    clients: bool = True
     turn: int = 0  # the turn in which this generation last gave or took the clients
     given_to: int = 0  # the generation that may take this turn; 0: none
     pairing: Pairing | None = None  # None: it never had a partner
@@ -173,6 +194,7 @@ class LeaseItem:
         return self.holder.name if self.holder else self.released_by
 
     def but(self, **changes: object) -> LeaseItem:
+        """Return a copy with these fields changed."""
         return replace(self, **changes)  # type: ignore[arg-type]  # names are checked by replace itself
 
 
@@ -191,22 +213,36 @@ class Version:
 
 @dataclass(frozen=True, slots=True)
 class WriteAccepted:
-    """DynamoDB accepted the write."""
+    """DynamoDB accepted the write. Only now does a claim or a renewal count, from its first sending (L3)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Refused:
-    """The write's condition failed; `current` is the item found instead."""
+    """The write's condition failed.
 
-    current: LeaseItem | None
+    If `current` has the write's own epoch and token, an earlier attempt was applied, and the write counts as
+    accepted (L3). Otherwise the lease is lost, and the holder closes its gate at once.
+    """
+
+    current: LeaseItem | None  # the item found instead; None: there is none
 
 
+# The result of one attempt to write the lease item.
+#
+# After Unknown, DynamoDB may hold the old item or the new one. The holder resends the same write, with the
+# same token, and keeps serving until the deadline that it already has. If no attempt is confirmed by then,
+# the gate closes and the holder drops the lease. Only the promises of all nodes that may claim can extend the
+# lease without DynamoDB (P1, `lease.promises`).
 WriteOutcome = WriteAccepted | Refused | Unknown
 
 
 @dataclass(frozen=True, slots=True)
 class LeaseSeen:
-    """The lease as observed by a node that does not hold it (L4)."""
+    """The lease as observed by a node that does not hold it (L4).
+
+    It has expired only if a read still shows the token `ttl_s` after it was first seen. A failed read proves
+    nothing, so a DynamoDB outage starts no failover.
+    """
 
     item: LeaseItem
     token_seen_at: float  # when the answer that first showed this token was received
@@ -240,7 +276,7 @@ class Server:
     held: str = ""  # standby: the settings, lower than the primary's, that pause replay
     replay_waits: bool = False  # standby: replay is paused or delayed; promotion ends both
     whole_from: int = 0  # stopped or starting: the LSN at which it becomes consistent
-    stale: bool = False  # an earlier answer, repeated because PostgreSQL gave none; it may have more WAL
+    stale: bool = False  # an earlier answer, repeated because PostgreSQL gave none; it may have more WAL now
 
 
 @dataclass(frozen=True, slots=True)
@@ -255,7 +291,7 @@ class PacemakerRequest:
 class SyncProgress:
     """The state of this primary's sync set, as of the last round (S2)."""
 
-    in_place: bool = True  # the lease and PostgreSQL match the mode, so clients may connect
+    in_place: bool = True  # the lease and PostgreSQL match the mode, so the gate may open
     waiting_for: str = ""  # what is awaited, as text for operators; empty: nothing
     away: tuple[str, ...] = ()  # the missing standbys: commits block until enough of these stream again
     waiting: int = 0  # sessions waiting to commit
@@ -306,13 +342,13 @@ class NodeReport:
     epoch: int  # the highest epoch that it has seen
     holds_lease: bool
     doing: str = ""  # its running job, with progress, such as "clone 42 %"; empty: none
-    reaches_ec2: bool = False
+    reaches_ec2: bool = False  # it can call EC2, and so can move the routes itself (P5)
     reads_store: bool = True  # it read the lease recently
-    nofailover: bool = False
+    nofailover: bool = False  # it is not a candidate in a failover
     # `nofailover` is temporary, after a failure; the node still acknowledges commits
     in_cooldown: bool = field(default=False, metadata={"alias": "stands_back"})
-    priority: int = 0
-    version: str = ""
+    priority: int = 0  # breaks ties in an election; the higher one wins
+    version: str = ""  # the version of its agent
     serving: bool = False  # primary, and its gate is open to clients, unless they are `withheld`
     withheld: bool = False  # its generation does not have the clients, or has stopped them (T1)
     interface_id: str = ""  # the network interface that a route must point to in order to reach it
@@ -372,12 +408,12 @@ class PeerReport:
 class Timings:
     """Timings in seconds. `core.timings` checks the inequalities between them (L5)."""
 
-    ttl_s: float
-    beat_s: float
-    suspect_after_s: float
-    poll_s: float
-    request_timeout_s: float
-    margin_s: float
+    ttl_s: float  # how long the lease lasts without a renewal
+    beat_s: float  # interval between the holder's renewals
+    suspect_after_s: float  # how long the holder must be silent before members may take over early (F1, F7)
+    poll_s: float  # interval between a standby's reads of the lease
+    request_timeout_s: float  # a request without a response for this long has the result Unknown
+    margin_s: float  # the holder's lease, and its gate, end this much before `ttl_s` is over (L3)
     pulse_s: float = 0.0  # interval between the holder's UDP heartbeats; 0: disabled
     pulse_suspect_after_s: float = 0.0  # replaces suspect_after_s while members answer heartbeats
 

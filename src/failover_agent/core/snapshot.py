@@ -156,15 +156,18 @@ class ResetState:
 
 
 @dataclass(frozen=True, slots=True)
-class ShutGate: ...
+class ShutGate:
+    """Close the gate now, without waiting for its deadline."""
 
 
 @dataclass(frozen=True, slots=True)
-class UnbindVips: ...
+class UnbindVips:
+    """Remove PostgreSQL's virtual IPs from this node. A pooler's stays (G8)."""
 
 
 @dataclass(frozen=True, slots=True)
-class StopPostgres: ...
+class StopPostgres:
+    """Stop PostgreSQL on this node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,12 +196,15 @@ class GatherSeals:
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    offered_to: str
+    """Close the gate, then release the lease."""
+
+    offered_to: str  # the only node that may claim within one ttl; empty: any node
     data_lost: bool = False  # this node has lost the commits that it acknowledged
 
 
 @dataclass(frozen=True, slots=True)
-class Init: ...
+class Init:
+    """Create the first data directory of a new cluster with initdb."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,6 +216,8 @@ class RecoverPrimary:
 
 @dataclass(frozen=True, slots=True)
 class TakeOver:
+    """Promote this standby, which holds the lease in `epoch`."""
+
     epoch: int
 
 
@@ -222,6 +230,8 @@ class FenceFirst:
 
 @dataclass(frozen=True, slots=True)
 class Serve:
+    """Open the gate for `epoch`, or keep it open."""
+
     epoch: int
 
 
@@ -239,6 +249,8 @@ class PublishIdentity:
 
 @dataclass(frozen=True, slots=True)
 class SwitchOver:
+    """Stop this primary cleanly, and release the lease to a standby."""
+
     request: SwitchoverRequest = field(metadata={"alias": "order"})
 
 
@@ -283,12 +295,16 @@ class LeaveFullDisk:
 
 @dataclass(frozen=True, slots=True)
 class StartStandby:
-    upstream: str
+    """Start PostgreSQL in recovery."""
+
+    upstream: str  # the node to stream from; empty: none
 
 
 @dataclass(frozen=True, slots=True)
 class Follow:
-    upstream: str
+    """Point a running standby at another upstream or slot."""
+
+    upstream: str  # the node to stream from; empty: stop streaming
     slot: str = ""  # empty: stream without a slot
 
 
@@ -301,11 +317,15 @@ class RemoveSlots:
 
 @dataclass(frozen=True, slots=True)
 class Rewind:
+    """Rewind this node's diverged data, so that it can follow `upstream`."""
+
     upstream: str
 
 
 @dataclass(frozen=True, slots=True)
 class Clone:
+    """Build this node's data directory from a copy, so that it can follow `upstream`."""
+
     upstream: str
     over_existing: bool
     # an operator requested it: always from the primary, and not repeated after a failure
