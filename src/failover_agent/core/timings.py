@@ -158,12 +158,21 @@ def impossible(timings: Timings, where: str) -> TimingsImpossible | None:
     broken = complaints(timings)
     if not broken:
         return None
+
     first = next((r for r in relations(timings) if not r.holds), None)
+    if first:
+        subject = f"{first.name} of {where}"
+        value = f"{first.value_s:g} s"
+        expected = f"at least {first.least_s:g} s = {first.because}"
+    else:
+        subject = where
+        value = broken[0]
+        expected = "above 0"
     return TimingsImpossible(
         f"{where}: {'; '.join(broken)}",
-        object=f"{first.name} of {where}" if first else where,
-        value=f"{first.value_s:g} s" if first else broken[0],
-        expected=f"at least {first.least_s:g} s = {first.because}" if first else "above 0",
+        object=subject,
+        value=value,
+        expected=expected,
         hint="Use an unmodified profile (primacy_profile), or correct failover_agent_timings.",
     )
 

@@ -6,7 +6,7 @@ MUTANT = Mutant(
     rule="F4",
     wrong="seals for an earlier sync set version are counted",
     function=seals.counted,
-    text="(a.seal.cluster, a.seal.epoch, a.seal.version) == (item.cluster, item.epoch, item.sync.version)",
-    instead="(a.seal.cluster, a.seal.epoch) == (item.cluster, item.epoch)",
+    text="sealed_for == (item.cluster, item.epoch, item.sync.version)",
+    instead="sealed_for[:2] == (item.cluster, item.epoch)",
     also=Mutant("F4", "", _which, "item.sync.version, item.token", "0, ''"),
 )

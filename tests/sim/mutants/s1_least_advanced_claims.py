@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="S1",
     wrong="the sealed member with the least WAL claims",
     function=seals.eligible_by_seals,
-    text="b.position <= a.position",
-    instead="b.position >= a.position",
+    text="other.position <= member.position",
+    instead="other.position >= member.position",
 )

@@ -6,7 +6,7 @@ MUTANT = Mutant(
     rule="S5",
     wrong="a seal from another incarnation is counted",
     function=seals.counted,
-    text="a.seal.incarnation == incarnations.get(a.name, a.seal.incarnation)",
+    text="seal.incarnation == incarnations.get(answer.name, seal.incarnation)",
     instead="incarnations is not None",
     also=Mutant("S5", "", SyncSetManager._fits, "report.incarnation != incarnation", "False"),
 )

@@ -19,7 +19,8 @@ REPLAY_STILL_S = 30.0  # replay stalled this long: promotion may unblock it, wai
 
 
 def slept_longer_than_the_lease(s: Snapshot) -> bool:
-    return s.slept_s > max(s.timings.ttl_s, s.held_lease.item.ttl_s if s.held_lease else 0.0)  # longer by L8
+    held_ttl_s = s.held_lease.item.ttl_s if s.held_lease else 0.0  # longer around a restart (L8)
+    return s.slept_s > max(s.timings.ttl_s, held_ttl_s)
 
 
 def i_hold_the_lease(s: Snapshot) -> bool:
@@ -109,10 +110,13 @@ def my_data_is_foreign(s: Snapshot) -> bool:
     if not isinstance(s.lease, LeaseSeen) or not isinstance(s.server, Server):
         return False
     ours = s.server.system_identifier
+    if not ours:
+        return False
+
     item = s.lease.item
     if not item.system_identifier:
-        return bool(ours) and item.holder is not None and item.holder.name != s.me.name
-    return bool(ours) and ours != item.system_identifier
+        return item.holder is not None and item.holder.name != s.me.name
+    return ours != item.system_identifier
 
 
 def there_is_no_lease_item(s: Snapshot) -> bool:
@@ -167,9 +171,10 @@ def the_lease_lacks_my_timeline(s: Snapshot) -> bool:
 
 def the_sync_set_is_awaited(s: Snapshot) -> bool:
     """True if the gate has yet to open (in this epoch, or since a restart) and awaits the sync set (S2)."""
-    if s.held_lease is None or s.held_lease.item.mode == "async" or s.serving_epoch == s.held_lease.epoch:
+    if s.held_lease is None or s.held_lease.item.mode == "async":
         return False
-    return not s.sync.in_place
+    already_serves = s.serving_epoch == s.held_lease.epoch
+    return not already_serves and not s.sync.in_place
 
 
 def i_can_help_fill_the_sync_set(s: Snapshot) -> bool:
@@ -178,8 +183,12 @@ def i_can_help_fill_the_sync_set(s: Snapshot) -> bool:
     False until the lease names the new timeline, so that nothing competes with the promotion.
     """
     item = s.item()
-    if item is None or item.mode != "quorum" or item.sync.k or not isinstance(s.server, Server):
+    if item is None or not isinstance(s.server, Server):
         return False
+    quorum_set_is_empty = item.mode == "quorum" and not item.sync.k
+    if not quorum_set_is_empty:
+        return False
+
     if s.held_lease is not None:
         return s.serving_epoch == item.epoch and item.timeline > 1
     return s.server.state is not ServerState.ABSENT and s.server.timeline < item.timeline
@@ -207,9 +216,10 @@ def no_agent_holds_the_lease(s: Snapshot) -> bool:
     if not isinstance(s.lease, LeaseSeen):
         return False
     holder = s.lease.item.holder
-    if holder is not None and holder.name == s.me.name and holder.instance_id == s.me.instance_id:
-        return True
-    return is_free(s.lease, s.me.name, s.now)
+    names_this_node = (
+        holder is not None and holder.name == s.me.name and holder.instance_id == s.me.instance_id
+    )
+    return names_this_node or is_free(s.lease, s.me.name, s.now)
 
 
 def the_lease_was_offered_to_me(s: Snapshot) -> bool:
@@ -233,7 +243,9 @@ def i_do_not_stream(s: Snapshot) -> bool:
 
 
 def no_commit_waits_for_me(s: Snapshot) -> bool:
-    return i_do_not_stream(s) or ((item := s.item()) is not None and item.follows)
+    item = s.item()
+    is_standby_cluster = item is not None and item.follows
+    return i_do_not_stream(s) or is_standby_cluster
 
 
 def my_replay_is_held(s: Snapshot) -> bool:

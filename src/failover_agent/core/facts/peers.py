@@ -72,8 +72,12 @@ def who_is_bound_by_a_promise(s: Snapshot) -> list[str]:
 def unanswered(s: Snapshot) -> list[str]:
     """Return the members worth a short wait: unreachable, not the failed holder, not yet asked again."""
     assert isinstance(s.lease, LeaseSeen), "called only where a lease was seen"
-    suspected_at = s.lease.token_seen_at + s.lease.item.suspect_after_s
-    if s.now >= (suspected_at if s.may_claim_early else free_since(s.lease, s.me.name)) + s.timings.ask_s:
+    if s.may_claim_early:
+        claimable_since = s.lease.token_seen_at + s.lease.item.suspect_after_s
+    else:
+        claimable_since = free_since(s.lease, s.me.name)
+
+    if s.now >= claimable_since + s.timings.ask_s:
         return []
     return [m.name for m in s.others if m.name != _last_holder(s) and s.report_of(m.name) is None]
 
@@ -122,7 +126,8 @@ def _may_start_with_more(r: NodeReport, than: int) -> bool:
     """True if a stopped candidate may have more WAL. A position of 0 has not been read yet."""
     if not isinstance(r.server, Server) or r.server.state is not ServerState.STOPPED:
         return False
-    return (r.server.received_lsn == 0 or r.server.received_lsn > than) and r.reads_store and not r.nofailover
+    may_have_more = r.server.received_lsn == 0 or r.server.received_lsn > than
+    return may_have_more and r.reads_store and not r.nofailover
 
 
 def _last_holder(s: Snapshot) -> str:
@@ -158,7 +163,9 @@ def _never_takes_over(s: Snapshot) -> bool:
     It may have restored the cluster and lost power before any other node followed it.
     """
     item = s.item()
-    return s.nofailover and not (s.replay_delay_min and item and item.last_holder == s.me.name)
+    held_it_last = item is not None and item.last_holder == s.me.name
+    is_delayed = bool(s.replay_delay_min)
+    return s.nofailover and not (is_delayed and held_it_last)
 
 
 def candidate_of(r: NodeReport) -> Candidate:
@@ -187,22 +194,32 @@ def serving_holder(s: Snapshot) -> NodeReport | None:
     """
     if f.i_am_the_standby_leader(s):
         return _partners_holder(s)
+
     holder = _last_holder(s)
-    report = s.report_of(holder) if holder and holder != s.me.name else None
+    if not holder or holder == s.me.name:
+        return None
+    report = s.report_of(holder)
     if report is None or not report.holds_lease or not isinstance(report.server, Server):
         return None
-    named = isinstance(s.lease, LeaseSeen) and report.server.timeline <= s.lease.item.timeline
-    if named and report.leads and isinstance(s.lease, LeaseSeen) and s.lease.item.follows:
+
+    item = s.item()
+    if item is None or report.server.timeline > item.timeline:
+        return None  # the lease does not name its timeline
+
+    if report.leads and item.follows:
         return report if _may_follow_standby(s, report) else None
-    return report if named and report.server.state is ServerState.PRIMARY else None
+    return report if report.server.state is ServerState.PRIMARY else None
 
 
 def _partners_holder(s: Snapshot) -> NodeReport | None:
     """Return the writer's primary, or its standby leader if that has WAL which a switchover left for us."""
     own = s.held_lease.item.pairing if s.held_lease else None
-    view = s.partner
-    if own is None or own.state != "standby" or view is None or view.cluster != own.partner:
+    if own is None or own.state != "standby":
         return None
+    view = s.partner
+    if view is None or view.cluster != own.partner:
+        return None
+
     lease = view.lease
     theirs = view.pairing
     report = view.holder
@@ -210,11 +227,15 @@ def _partners_holder(s: Snapshot) -> NodeReport | None:
         return None
     if s.held_lease is not None and lease.system_identifier != s.held_lease.item.system_identifier:
         return None  # the partner has changed its major version (X8)
-    if theirs.handed_at is not None and theirs.term == own.term + 1:
+
+    handed_us_the_next_term = theirs.handed_at is not None and theirs.term == own.term + 1
+    if handed_us_the_next_term:
         return report if _may_follow_standby(s, report) else None
+
     writes = theirs.state == "writer" and theirs.term == own.term == view.highest_term
     is_named = report.server.timeline <= lease.timeline and report.name.endswith(f".{lease.holder}")
-    return report if writes and is_named and report.server.state is ServerState.PRIMARY else None
+    is_primary = report.server.state is ServerState.PRIMARY
+    return report if writes and is_named and is_primary else None
 
 
 def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
@@ -229,7 +250,9 @@ def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
         return False
     if not isinstance(local, Server) or local.state is ServerState.ABSENT:
         return leader.reads_open
-    if local.state is not ServerState.STARTING and not f.a_rewind_was_interrupted(s):
+
+    end_of_wal_is_known = local.state is not ServerState.STARTING and not f.a_rewind_was_interrupted(s)
+    if end_of_wal_is_known:
         if choose_rejoin_method(local, local.received_lsn, theirs) is RejoinMethod.FOLLOW:
             return True
         if is_behind(theirs, local):
@@ -299,12 +322,13 @@ def an_operator_accepted_the_loss(s: Snapshot) -> bool:
 
 def an_idle_standby_answers(s: Snapshot) -> bool:
     """True if one of our standbys has replayed all that it received, so load is not causing the stall."""
-    return any(
-        isinstance(r.server, Server)
-        and r.server.upstream == s.me.name
-        and r.server.received_lsn - r.server.replayed_lsn <= IDLE_BYTES
-        for r in successors(s)
-    )
+    return any(_is_idle_standby_of(r, s.me.name) for r in successors(s))
+
+
+def _is_idle_standby_of(r: NodeReport, primary: str) -> bool:
+    if not isinstance(r.server, Server) or r.server.upstream != primary:
+        return False
+    return r.server.received_lsn - r.server.replayed_lsn <= IDLE_BYTES
 
 
 def a_successor_answers(s: Snapshot) -> bool:
@@ -333,11 +357,13 @@ def a_standby_has_room(s: Snapshot) -> bool:
 def successors(s: Snapshot) -> Iterator[NodeReport]:
     """Yield the standbys that could claim the lease at once. A primary hands over only to these."""
     for r in s.fresh():
-        if isinstance(r.server, Server) and r.server.state is ServerState.STANDBY and _may_take_over(s, r):
+        is_standby = isinstance(r.server, Server) and r.server.state is ServerState.STANDBY
+        if is_standby and _may_take_over(s, r):
             yield r
 
 
 def _may_take_over(s: Snapshot, r: NodeReport) -> bool:
     item = s.held_lease.item if s.held_lease is not None else s.item()
     named = item is None or any_node_may_claim(item) or r.name in item.may_claim
-    return named and r.reads_store and not r.health.hung and (r.in_cooldown or not r.nofailover)
+    is_candidate = r.in_cooldown or not r.nofailover  # a cooldown sets `nofailover` only for a while
+    return named and is_candidate and r.reads_store and not r.health.hung

@@ -18,13 +18,14 @@ STALLED_S = 120.0  # longer than a standby waits before it clones for lack of WA
 
 def held_pairing(s: Snapshot) -> Pairing | None:
     """Return the pairing in the lease, while this node holds that."""
-    return (
-        s.held_lease.item.pairing if s.held_lease is not None and s.now < s.held_lease.valid_until else None
-    )
+    if s.held_lease is not None and s.now < s.held_lease.valid_until:
+        return s.held_lease.item.pairing
+    return None
 
 
 def _state(s: Snapshot) -> str:
-    return own.state if (own := held_pairing(s)) else ""
+    own = held_pairing(s)
+    return own.state if own else ""
 
 
 def i_hold_the_writers_lease(s: Snapshot) -> bool:
@@ -58,15 +59,15 @@ def the_pair_has_ended(s: Snapshot) -> bool:
     view = s.partner
     if item is None or item.pairing is None or view is None:
         return False
+    term = item.pairing.term
+
     theirs = view.pairing
+    if theirs is not None and not theirs.is_attached:
+        is_fresh = view.silent_s <= FRESH_S  # an old answer may be a former partner's
+        if theirs.term == term or (theirs.term < term and is_fresh):
+            return True
+
     witness = view.witness
-    term, is_fresh = item.pairing.term, view.silent_s <= FRESH_S  # an old answer may be a former partner's
-    if (
-        theirs is not None
-        and not theirs.is_attached
-        and (theirs.term == term or (theirs.term < term and is_fresh))
-    ):
-        return True
     return witness is not None and witness.ended and witness.term == term
 
 
@@ -90,10 +91,14 @@ def term_to_begin(s: Snapshot) -> int:
     if own is None or view is None or not isinstance(s.server, Server):
         return 0
     theirs = view.pairing
-    has_stopped = theirs is not None and theirs.state == "standby"
+
+    # A takeover: the partner must have stopped writing in this term, or its permission must have run out.
     if own.state == "taking over":
-        is_known = has_stopped and theirs is not None and theirs.term == own.term
-        return own.term if is_known or view.waited_s >= terms.TAKEOVER_WAIT_S else 0
+        has_stopped = theirs is not None and theirs.state == "standby" and theirs.term == own.term
+        waited_long_enough = view.waited_s >= terms.TAKEOVER_WAIT_S
+        return own.term if has_stopped or waited_long_enough else 0
+
+    # A switchover: the partner has handed over the next term, and all of its WAL must be here.
     if theirs is None or theirs.handed_at is None or theirs.term != own.term + 1:
         return 0
     has_all = s.server.timeline == theirs.handed_at.timeline and s.server.received_lsn >= theirs.handed_at.lsn
@@ -113,13 +118,22 @@ def better_leader(s: Snapshot) -> str:
     assert s.held_lease is not None, "called only of the standby leader"
     is_gone = f.i_have_no_data(s) or f.a_rewind_was_interrupted(s) or f.my_promotion_was_abandoned(s)
     fails = f.my_control_file_is_damaged(s) or f.starts_keep_failing(s) or f.my_data_is_foreign(s)
-    standbys = list(o.successors(s))
-    if not (f.my_storage_hangs(s) or (not s.job and (is_gone or fails))):
-        gets_none = f.i_am_a_standby(s) and f.i_do_not_stream(s) and not o.another_node_serves(s)
-        is_stalled = s.unmoved_s >= STALLED_S and _state(s) == "standby" and the_partner_writes(s)
-        others = (r for r in standbys if (gets_none and _has_more(s, r)) or (is_stalled and r.hears_partner))
-        standbys = [] if s.job else list(others)
+    is_unusable = f.my_storage_hangs(s) or (not s.job and (is_gone or fails))
+
+    if is_unusable:
+        standbys = list(o.successors(s))
+    elif s.job:
+        standbys = []
+    else:
+        standbys = _better_supplied_standbys(s)
     return elect(map(o.candidate_of, standbys), s.held_lease.item, s.lag_limit_bytes).winner
+
+
+def _better_supplied_standbys(s: Snapshot) -> list[NodeReport]:
+    """Return the standbys that have or can get the WAL that does not reach this leader."""
+    gets_none = f.i_am_a_standby(s) and f.i_do_not_stream(s) and not o.another_node_serves(s)
+    is_stalled = s.unmoved_s >= STALLED_S and _state(s) == "standby" and the_partner_writes(s)
+    return [r for r in o.successors(s) if (gets_none and _has_more(s, r)) or (is_stalled and r.hears_partner)]
 
 
 def _has_more(s: Snapshot, r: NodeReport) -> bool:
@@ -132,7 +146,9 @@ def another_standby_should_lead(s: Snapshot) -> bool:
 
 def the_partner_is_attached(s: Snapshot) -> bool:
     view = s.partner
-    return view is not None and view.silent_s <= FRESH_S and bool(view.pairing and view.pairing.is_attached)
+    if view is None or view.pairing is None:
+        return False
+    return view.silent_s <= FRESH_S and view.pairing.is_attached
 
 
 def the_partner_writes(s: Snapshot) -> bool:
@@ -154,11 +170,17 @@ def the_partner_writes_in_a_later_term(s: Snapshot) -> bool:
 
 def no_standby_can_lead(s: Snapshot) -> bool:
     """True if no node has won the election for a while, and this one is as good as any to rebuild."""
-    if not isinstance(s.lease, LeaseSeen) or s.lease.item.pairing is None or s.me.replica or s.nofailover:
+    if not isinstance(s.lease, LeaseSeen) or s.lease.item.pairing is None:
         return False
-    if s.now < free_since(s.lease, s.me.name) + o.READY_WAIT_S or s.state() is ServerState.STARTING:
+    if s.me.replica or s.nofailover:
+        return False
+
+    others_may_yet_start = s.now < free_since(s.lease, s.me.name) + o.READY_WAIT_S
+    if others_may_yet_start or s.state() is ServerState.STARTING:
         return False
     if not i_could_be_promoted(s) and o.a_successor_answers(s):
         return False
-    is_standby = s.lease.item.pairing.state == "standby"
-    return the_partner_writes_in_a_later_term(s) or (is_standby and not claiming.verdict(s).winner)
+
+    if the_partner_writes_in_a_later_term(s):
+        return True
+    return s.lease.item.pairing.state == "standby" and not claiming.verdict(s).winner

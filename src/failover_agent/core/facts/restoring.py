@@ -37,14 +37,16 @@ def _with_the_old_data(s: Snapshot) -> set[str]:
     restoring = s.restoring
     if restoring is None or not restoring.can_be_given_up or not restoring.left_lsn:
         return set()
-    return {
-        report.name
-        for report in s.fresh()
-        if isinstance(report.server, Server)
-        and (report.server.state, report.server.timeline) == (ServerState.STANDBY, restoring.left_timeline)
-        and report.server.received_lsn >= restoring.left_lsn
-        and not report.nofailover
-    }
+
+    names = set()
+    for report in s.fresh():
+        server = report.server
+        if not isinstance(server, Server) or server.state is not ServerState.STANDBY:
+            continue
+        has_all = server.timeline == restoring.left_timeline and server.received_lsn >= restoring.left_lsn
+        if has_all and not report.nofailover:
+            names.add(report.name)
+    return names
 
 
 def a_standby_has_the_old_data(s: Snapshot) -> bool:

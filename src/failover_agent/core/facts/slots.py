@@ -15,10 +15,13 @@ WAL_GONE_S = 60.0  # an archive's next segment may take this long, and so may a 
 def the_primary_has_my_slot(s: Snapshot) -> bool:
     """True if the primary reports our slot as inactive. A stale walsender on it would block us."""
     holder = serving_holder(s)
-    if holder is None or not isinstance(s.server, Server) or holder.leads or s.held_lease is not None:
+    if holder is None or not isinstance(s.server, Server):
+        return False
+    if holder.leads or s.held_lease is not None:
         return False  # in a standby cluster the agents advance the slots, and no node streams through one
     if not s.server.streaming and not delayed_first(s.replay_delay_min, s.server):
         return False
+
     slot = holder.kept.of(s.me.name)
     return not s.server.slot and slot is not None and not slot.active
 
@@ -32,6 +35,7 @@ def my_slot_may_stop_me(s: Snapshot) -> bool:
         return False
     if delayed_first(s.replay_delay_min, s.server):
         return False
+
     holder = serving_holder(s)
     slot = holder.kept.of(s.me.name) if holder else None
     taken = slot is not None and slot.active
@@ -45,10 +49,10 @@ def stranded_slots(s: Snapshot) -> tuple[str, ...]:
     Nothing advances them, they hold back the new writer's vacuum, and SQL cannot drop a synchronized one.
     """
     item = s.item()
-    left = (
-        slot for slot in s.kept.slots if slot.logical and not slot.active and (slot.failover or slot.synced)
-    )
-    return tuple(slot.name for slot in left) if item is not None and item.follows else ()
+    if item is None or not item.follows:
+        return ()
+    unused = (slot for slot in s.kept.slots if slot.logical and not slot.active)
+    return tuple(slot.name for slot in unused if slot.failover or slot.synced)
 
 
 def the_wal_i_need_is_gone(s: Snapshot) -> bool:

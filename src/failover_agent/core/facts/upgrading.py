@@ -36,13 +36,18 @@ def the_upgrade_is_committed(s: Snapshot) -> bool:
 def _my_part(s: Snapshot) -> Upgrading | None:
     """Return this node's part in the upgrade that is under way, unless it has failed."""
     part = s.upgrading
-    return part if part and an_upgrade_is_under_way(s) and part.plan == plan(s) and not part.failure else None
+    if part is None or part.failure:
+        return None
+    is_current = an_upgrade_is_under_way(s) and part.plan == plan(s)
+    return part if is_current else None
 
 
 def part_of(s: Snapshot, name: str) -> Upgrading | None:
     """Return another node's part in the upgrade that the lease names."""
     report = s.report_of(name)
-    return report.upgrading if report and report.upgrading and report.upgrading.plan == plan(s) else None
+    if report is None or report.upgrading is None:
+        return None
+    return report.upgrading if report.upgrading.plan == plan(s) else None
 
 
 def primarys_part(s: Snapshot) -> Upgrading | None:
@@ -89,10 +94,16 @@ def awaited(s: Snapshot) -> list[str]:
     own_part = _my_part(s)
     if own_part is None or own_part.by != s.me.name:
         return []
+
     built = dict.fromkeys(own_part.links, ("built", own_part.identifier))
     wanted = built | dict.fromkeys(own_part.keeps, ("stopped", ""))
-    parts = {name: part_of(s, name) for name in sorted(wanted)}
-    return [n for n, p in parts.items() if not p or p.failure or (p.step, p.identifier) != wanted[n]]
+    return [name for name in sorted(wanted) if not _has_reached(part_of(s, name), *wanted[name])]
+
+
+def _has_reached(part: Upgrading | None, step: str, identifier: str) -> bool:
+    if part is None or part.failure:
+        return False
+    return part.step == step and part.identifier == identifier
 
 
 def every_node_is_built(s: Snapshot) -> bool:
@@ -122,13 +133,11 @@ def i_have_to_link(s: Snapshot) -> bool:
 def why_give_up(s: Snapshot, lasted_s: float) -> str:
     """Return why this node's part has failed; empty if it has not. `lasted_s`: since the request."""
     part = s.upgrading
-    if (
-        part is None
-        or not part.can_fail
-        or part.failure
-        or (the_upgrade_is_committed(s) and part.plan == plan(s))
-    ):
+    if part is None or not part.can_fail or part.failure:
         return ""
+    if the_upgrade_is_committed(s) and part.plan == plan(s):
+        return ""
+
     if part.by != s.me.name:
         return f"{part.by} did not complete it" if the_lease_lacks_my_attempt(s) else ""
     if s.held_lease is None or s.held_lease.epoch != part.plan.epoch:
@@ -147,7 +156,8 @@ def _why_not_the_standbys(s: Snapshot, own_part: Upgrading) -> str:
         theirs = part_of(s, name)
         if theirs is not None and theirs.failure:
             return f"{name}: {theirs.failure}"
-        if own_part.step == "built" and s.upgrade_step_s > SILENT_S and s.report_of(name) is None:
+        waited_long_enough = own_part.step == "built" and s.upgrade_step_s > SILENT_S
+        if waited_long_enough and s.report_of(name) is None:
             return f"the agent of {name} does not answer"
     return ""
 
@@ -168,12 +178,9 @@ def i_am_held_back(s: Snapshot) -> bool:
 def no_epoch_has_begun_since(s: Snapshot) -> bool:
     """True if the lease is in the epoch of the commit. Every built node may claim it, so none may write."""
     item = lease_item(s)
-    return (
-        item is not None
-        and item.upgrade is not None
-        and the_upgrade_is_committed(s)
-        and item.upgrade.epoch == item.epoch
-    )
+    if item is None or item.upgrade is None:
+        return False
+    return the_upgrade_is_committed(s) and item.upgrade.epoch == item.epoch
 
 
 def the_new_version_does_not_start(s: Snapshot) -> bool:

@@ -47,6 +47,7 @@ def refusal(s: Snapshot) -> str:
         return f"{s.me.name} holds the lease"
     if not isinstance(s.lease, LeaseSeen):
         return getattr(s.lease, "why", "") or "there is no lease item"
+
     serves = o.serving_holder(s)
     if serves is not None:
         return f"{serves.name} serves as primary"
@@ -55,6 +56,7 @@ def refusal(s: Snapshot) -> str:
         return f"the lease of {holder.name if holder else s.lease.item.offered_to} has not expired"
     if bound := o.who_is_bound_by_a_promise(s):
         return f"its holder is running without DynamoDB, covered by promises of {', '.join(bound)}"
+
     if f.my_data_is_foreign(s):
         return "the data directory belongs to another cluster"
     if not isinstance(s.server, Server):

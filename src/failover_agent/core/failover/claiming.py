@@ -88,9 +88,12 @@ def why_not(s: Snapshot) -> str:
         return unfit(o.myself(s), item, s.lag_limit_bytes)
     if seals_decide(s):
         return _why_not_by_seals(s, item)
+
     waits = [*o.unanswered(s), *o.outdated(s), *o.not_started_yet(s), *o.still_starting(s)]
     chosen = verdict(s)
-    return "" if chosen.winner == s.me.name and not waits else "another node ranks higher, or might"
+    if chosen.winner == s.me.name and not waits:
+        return ""
+    return "another node ranks higher, or might"
 
 
 def verdict(s: Snapshot) -> Verdict:
@@ -98,10 +101,12 @@ def verdict(s: Snapshot) -> Verdict:
     assert isinstance(s.lease, LeaseSeen), "requires a lease that was read"
     item = s.lease.item
     all_nodes = [o.myself(s), *(o.candidate_of(r) for r in s.fresh())]
+
     # An older agent's claim leaves a single name, which must not exclude all other nodes.
     named = [c for c in all_nodes if len(item.may_claim) < 2 or c.name in item.may_claim]
     named = [c for c in named if _may_stand_in_my_way(s, c, item)]
     chosen = elect(named, item, s.lag_limit_bytes, o.last_holders_az(s))
+
     others = [c.name for c in all_nodes if c not in named]
     kept_out = ((n, why_not_claim(item, n, ()) or "failover is paused") for n in others)
     return Verdict(chosen.winner, (*chosen.why_not, *kept_out))
@@ -109,7 +114,8 @@ def verdict(s: Snapshot) -> Verdict:
 
 def _may_stand_in_my_way(s: Snapshot, other: Candidate, item: LeaseItem) -> bool:
     """True if `other` competes. During a pause or under Pacemaker, only a node with more WAL does."""
-    if not (item.paused or item.stack == "pacemaker") or other.name == s.me.name:
+    all_compete = not item.paused and item.stack != "pacemaker"
+    if all_compete or other.name == s.me.name:
         return True
     if not isinstance(other.server, Server) or not isinstance(s.server, Server):
         return False
@@ -117,9 +123,13 @@ def _may_stand_in_my_way(s: Snapshot, other: Candidate, item: LeaseItem) -> bool
 
 
 def _why_not_by_seals(s: Snapshot, item: LeaseItem) -> str:
-    if why := unfit(o.myself(s), item, math.inf) or why_not_claim(item, s.me.name, s.gathered.seals):
+    if why := unfit(o.myself(s), item, math.inf):
         return why
-    return _whose_turn(s, item) if i_may_seal(s) else _why_not_intact(s, item)
+    if why := why_not_claim(item, s.me.name, s.gathered.seals):
+        return why
+    if i_may_seal(s):
+        return _whose_turn(s, item)
+    return _why_not_intact(s, item)
 
 
 def _whose_turn(s: Snapshot, item: LeaseItem) -> str:
@@ -130,6 +140,7 @@ def _whose_turn(s: Snapshot, item: LeaseItem) -> str:
     """
     if item.stack == "pacemaker":
         return ""
+
     ranks = {a.name: _rank(s, a) for a in eligible_by_seals(item, s.gathered.seals)}
     before = sorted((n for n, rank in ranks.items() if rank < ranks[s.me.name]), key=ranks.__getitem__)
     until = s.gathered.enough_since + len(before) * PATIENCE_POLLS * s.timings.poll_s
@@ -147,7 +158,8 @@ def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
         return (False, False, *ahead, True)
     candidate = o.candidate_of(report) if report is not None else o.myself(s)
     last = (bool(candidate.differs), candidate.in_cooldown)
-    return (*last, *ahead, False, *preference(candidate, o.last_holders_az(s))[:-1])
+    preference_without_name = preference(candidate, o.last_holders_az(s))[:-1]
+    return (*last, *ahead, False, *preference_without_name)
 
 
 def _why_not_intact(s: Snapshot, item: LeaseItem) -> str:

@@ -47,16 +47,19 @@ def unfit(candidate: Candidate, lease: LeaseItem, lag_limit_bytes: float) -> str
         return f"its PostgreSQL does not answer ({server.why})"
     if server.state is not ServerState.STANDBY:
         return f"its PostgreSQL is {server.state.value}, not a standby"
-    if lease.system_identifier and server.system_identifier not in ("", lease.system_identifier):
+    both_are_known = bool(lease.system_identifier and server.system_identifier)
+    if both_are_known and server.system_identifier != lease.system_identifier:
         return (
             f"its system identifier is {server.system_identifier}, the lease's is {lease.system_identifier}"
         )
+
     if candidate.nofailover:
         return "it is marked nofailover"
     if candidate.hung:
         return "its storage is hung"
     if not candidate.reads_store:
         return "it cannot reach DynamoDB, so it cannot claim"
+
     if server.received_lsn == 0:
         return "its WAL position is unknown"
     if why := _off_the_line(server, lease):
@@ -106,6 +109,7 @@ def elect(
     fit.sort(key=lambda c: _rank(c, lease, prefer_az))
     if not fit:
         return Verdict("", tuple(reasons.items()))
+
     best = fit[0]
     for other in fit[1:]:
         reasons[other.name] = _behind(other, best, lease)
@@ -116,7 +120,9 @@ def elect(
 def elect_successor(candidates: Collection[Candidate], lease: LeaseItem, lag_limit_bytes: int) -> str:
     """Choose the target of a handover. It gets every commit, so a node whose data differs comes last."""
     intact = [c for c in candidates if not c.differs]
-    return elect(intact, lease, lag_limit_bytes).winner or elect(candidates, lease, lag_limit_bytes).winner
+    if winner := elect(intact, lease, lag_limit_bytes).winner:
+        return winner
+    return elect(candidates, lease, lag_limit_bytes).winner
 
 
 def _rank(c: Candidate, lease: LeaseItem, prefer_az: str) -> tuple[object, ...]:

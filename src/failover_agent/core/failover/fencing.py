@@ -65,7 +65,10 @@ def unfenced_after_claim(old: LeaseItem, me: Holder) -> tuple[Holder, ...]:
     """
     if not old.system_identifier:
         return ()
-    lost = (*old.unfenced, *((old.holder,) if old.holder is not None else ()))
+
+    lost = list(old.unfenced)
+    if old.holder is not None:
+        lost.append(old.holder)
     by_machine = {holder.instance_id: holder for holder in lost if holder.instance_id != me.instance_id}
     return tuple(by_machine.values())
 

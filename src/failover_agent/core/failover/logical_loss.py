@@ -20,10 +20,12 @@ Lost = Mapping[str, tuple[str, ...]]  # by the standby that would be promoted
 
 def logical_slots_at_risk(s: Snapshot) -> Lost:
     """Return the slots that each standby lacks, as far as the reports show."""
-    if (item := s.item()) and item.follows:
+    item = s.item()
+    if item and item.follows:
         return {}  # logical slots stay in the region that writes
     if s.me.replica:
         return {}  # it is never promoted, and the other nodes report on themselves
+
     retained = {r.name: r.kept for r in s.fresh() if _is_standby(r)}
     if s.held_lease is not None:
         primary = s.kept
@@ -31,11 +33,9 @@ def logical_slots_at_risk(s: Snapshot) -> Lost:
         holder = serving_holder(s)
         primary = holder.kept if holder else NOTHING_RETAINED
         retained[s.me.name] = s.kept
-    return {
-        name: lost
-        for name, kept in retained.items()
-        if kept.oldest_wal and (lost := lost_by_promotion(primary, kept))
-    }
+
+    lost = {name: lost_by_promotion(primary, kept) for name, kept in retained.items() if kept.oldest_wal}
+    return {name: slots for name, slots in lost.items() if slots}
 
 
 def _is_standby(report: NodeReport) -> bool:

@@ -23,11 +23,16 @@ MONITORED_WITHIN_S = 30.0  # Pacemaker monitors each node several times within t
 FOLLOWED_S = 5.0  # a standby still counts as following after a streaming gap this long
 
 NEVER = -1_000_000  # Pacemaker's -INFINITY
-ACCEPTED, OFFERED, HOLDS, FIRST = 3000, 2000, 1000, 800  # scores; each far above those after it
-PER_NAME = 10
-LAST = 50
-DIFFERS = 200
-BEHIND = 400
+# Promotion scores, each far above the next.
+ACCEPTED = 3000  # an operator accepted this node's loss
+OFFERED = 2000  # the lease was released to this node
+HOLDS = 1000
+FIRST = 800  # the standby that is first by name
+# Adjustments to FIRST.
+PER_NAME = 10  # subtracted for each member that comes earlier by name
+LAST = 50  # added for the last holder
+DIFFERS = 200  # subtracted if its data differs
+BEHIND = 400  # subtracted if others go first
 
 STRANDED_S = 15.0  # no promotion for this long: the fenced node may be the one that is needed
 
@@ -37,7 +42,9 @@ def pacemaker_decides(s: Snapshot) -> bool:
     if s.me.replica:
         return False  # it is no node of Pacemaker's (S11)
     item = s.held_lease.item if s.held_lease is not None else s.item()
-    return item.stack == "pacemaker" if item is not None else s.pacemaker_request is not None
+    if item is None:
+        return s.pacemaker_request is not None
+    return item.stack == "pacemaker"
 
 
 def pacemaker_lets_me_claim(s: Snapshot) -> bool:
@@ -49,10 +56,11 @@ def pacemaker_lets_me_claim(s: Snapshot) -> bool:
         return True
     if s.pacemaker_request is None or s.pacemaker_request.role != "primary":
         return False
+
     item = s.item()
-    return s.now - s.pacemaker_request.at <= MONITORED_WITHIN_S or (
-        item is not None and item.last_holder == s.me.name
-    )
+    is_confirmed = s.now - s.pacemaker_request.at <= MONITORED_WITHIN_S
+    held_it_last = item is not None and item.last_holder == s.me.name
+    return is_confirmed or held_it_last
 
 
 def pacemaker_has_not_promoted_me(s: Snapshot) -> bool:
@@ -81,8 +89,11 @@ def score(s: Snapshot) -> int:
         return ACCEPTED
     if _is_offered(s):
         return OFFERED
+
     rank = sorted(m.name for m in (s.me, *s.others)).index(s.me.name)
-    own = FIRST - PER_NAME * rank - (DIFFERS if s.differs else 0)  # more WAL still counts for more (S12)
+    own = FIRST - PER_NAME * rank
+    if s.differs:
+        own -= DIFFERS  # more WAL still counts for more (S12)
     if _lets_others_go_first(s):
         return own - BEHIND
     return FIRST + LAST if _may_go_on(s) else own
@@ -101,12 +112,16 @@ def why_not(s: Snapshot) -> str:
         return "a rewind was interrupted there"
     if o.an_operator_accepted_the_loss(s):
         return "" if f.i_am_a_standby(s) else "its PostgreSQL is not a standby"
+
     by_seals = item.mode != "async"
-    if why := unfit(o.myself(s), item, math.inf if by_seals else s.lag_limit_bytes):
+    lag_limit_bytes = math.inf if by_seals else s.lag_limit_bytes
+    if why := unfit(o.myself(s), item, lag_limit_bytes):
         return why
     if o.another_node_serves(s):
         return "it is not streaming from the primary" if s.unstreamed_s > FOLLOWED_S else ""
-    return "" if by_seals or _is_offered(s) else _why_not_known_whole(s, item)
+    if by_seals or _is_offered(s):
+        return ""
+    return _why_not_known_whole(s, item)
 
 
 def _why_not_known_whole(s: Snapshot, item: LeaseItem) -> str:
@@ -133,9 +148,9 @@ def _tells_its_position(report: NodeReport | None) -> bool:
 
 
 def _is_offered(s: Snapshot) -> bool:
-    return (
-        f.the_lease_was_offered_to_me(s) and isinstance(s.lease, LeaseSeen) and not is_expired(s.lease, s.now)
-    )
+    if not isinstance(s.lease, LeaseSeen):
+        return False
+    return f.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now)
 
 
 def _lets_others_go_first(s: Snapshot) -> bool:
@@ -190,9 +205,9 @@ def ocf_role(s: Snapshot) -> Role:
 def _restores_here(s: Snapshot) -> bool:
     """True between two leases of an in-place restore, which only this node can continue (B1)."""
     item = s.item()
-    return (
-        restoring.i_am_half_restored(s) and item is not None and bool(item.paused) and i_held_it_last(s, item)
-    )
+    if item is None or not item.paused:
+        return False
+    return restoring.i_am_half_restored(s) and i_held_it_last(s, item)
 
 
 def another_holds_the_lease(s: Snapshot) -> bool:

@@ -67,6 +67,7 @@ def promotion_status(
         return PromotionStatus.IN_LINE  # it was intended but never happened
     if isinstance(history, Unknown):
         return PromotionStatus.UNJUDGED
+
     if last_holder == me and all(epoch <= own.epoch for epoch in history):
         # The later claim is its own, made while in line, and no node was promoted since. Otherwise the only
         # candidate, if killed in two consecutive epochs before recording its promotion, would never claim.
@@ -76,7 +77,9 @@ def promotion_status(
     later = [p for p in history.values() if p.epoch > own.epoch]
     if any(p.began.timeline <= own.began.timeline for p in later):
         return PromotionStatus.ABANDONED  # a successor began where ours did, without ours
-    return PromotionStatus.IN_LINE if follows or lease_epoch in history else PromotionStatus.UNJUDGED
+
+    history_is_complete = follows or lease_epoch in history
+    return PromotionStatus.IN_LINE if history_is_complete else PromotionStatus.UNJUDGED
 
 
 def to_record(promotion: Promotion) -> dict[str, str]:

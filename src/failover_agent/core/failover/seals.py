@@ -126,6 +126,7 @@ def why_not_seal(
         )
     if not item.last_holder or item.last_holder != request.against:
         return f"the lease is {_whose(item)}, but the seal would be against {request.against or 'no node'}"
+
     if is_expired(seen, now):
         return ""  # even if its agent still answers: a holder without DynamoDB must not block failover
     if item.holder is None:
@@ -145,8 +146,9 @@ def _why_not_suspected(
     name = seen.item.last_holder
     if holder_contact_at is not None and now - holder_contact_at < suspect_after_s:
         return f"{name} answered {now - holder_contact_at:.1f} s ago"
-    if seen.read_at - seen.token_seen_at < suspect_after_s:
-        return f"{name} renewed its lease {seen.read_at - seen.token_seen_at:.1f} s before the last read"
+    unrenewed_s = seen.read_at - seen.token_seen_at
+    if unrenewed_s < suspect_after_s:
+        return f"{name} renewed its lease {unrenewed_s:.1f} s before the last read"
     return ""
 
 
@@ -171,14 +173,16 @@ def sealed_members(reports: Iterable[NodeReport], epoch: int, version: int) -> t
 def counted(item: LeaseItem, answers: Iterable[Sealed]) -> dict[str, Sealed]:
     """Return the seals that count for a claim of `item`: member of S, same version and incarnation."""
     incarnations = dict(zip(item.sync.members, item.sync.incarnations, strict=False))
-    return {
-        a.name: a
-        for a in answers
-        if a.name in item.sync.members
-        and (a.seal.cluster, a.seal.epoch, a.seal.version) == (item.cluster, item.epoch, item.sync.version)
-        and a.seal.incarnation == incarnations.get(a.name, a.seal.incarnation)
-        and a.timeline >= item.timeline
-    }
+    seals = {}
+    for answer in answers:
+        seal = answer.seal
+        is_member = answer.name in item.sync.members
+        sealed_for = (seal.cluster, seal.epoch, seal.version)
+        same_version = sealed_for == (item.cluster, item.epoch, item.sync.version)
+        same_data = seal.incarnation == incarnations.get(answer.name, seal.incarnation)
+        if is_member and same_version and same_data and answer.timeline >= item.timeline:
+            seals[answer.name] = answer
+    return seals
 
 
 def eligible_by_seals(item: LeaseItem, answers: Iterable[Sealed]) -> tuple[Sealed, ...]:
@@ -189,8 +193,15 @@ def eligible_by_seals(item: LeaseItem, answers: Iterable[Sealed]) -> tuple[Seale
     """
     seals = counted(item, answers).values()
     needed = seals_needed(item.sync)
-    fit = [a for a in seals if sum(b.position <= a.position for b in seals) >= needed]
-    return tuple(sorted(sorted(fit, key=lambda a: a.name), key=lambda a: a.position, reverse=True))
+
+    fit = []
+    for member in seals:
+        not_ahead = [other for other in seals if other.position <= member.position]
+        if len(not_ahead) >= needed:
+            fit.append(member)
+
+    by_name = sorted(fit, key=lambda a: a.name)
+    return tuple(sorted(by_name, key=lambda a: a.position, reverse=True))
 
 
 def have_every_commit(item: LeaseItem, syncs: Iterable[SyncSet], streaming: Iterable[NodeReport]) -> set[str]:
@@ -198,22 +209,19 @@ def have_every_commit(item: LeaseItem, syncs: Iterable[SyncSet], streaming: Iter
 
     A dead server sends no WAL, so their reports count as seals. `syncs`: the sync sets that may be in force.
     """
-    answers = [
-        Sealed(
-            r.name,
-            Seal(item.cluster, item.epoch, sync.version, r.incarnation, against=item.last_holder),
-            r.server.timeline,
-            r.server.received_lsn,
-        )
-        for sync in syncs
-        for r in streaming
-        if isinstance(r.server, Server) and not r.server.stale
-    ]
-    found = [
-        {a.name for a in eligible_by_seals(item.but(sync=sync), answers)} if sync.k else set()
-        for sync in syncs
-    ]
-    return set.intersection(*found) if found else set()
+    answers = []
+    for sync in syncs:
+        for r in streaming:
+            if isinstance(r.server, Server) and not r.server.stale:
+                seal = Seal(item.cluster, item.epoch, sync.version, r.incarnation, against=item.last_holder)
+                answers.append(Sealed(r.name, seal, r.server.timeline, r.server.received_lsn))
+
+    names_by_set = []
+    for sync in syncs:
+        if not sync.k:
+            return set()  # commits may have been acknowledged without any standby
+        names_by_set.append({a.name for a in eligible_by_seals(item.but(sync=sync), answers)})
+    return set.intersection(*names_by_set) if names_by_set else set()
 
 
 def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
@@ -228,6 +236,7 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
         return f"only {', '.join(item.may_claim)} may claim" if item.may_claim else "no node may claim"
     if me not in item.sync.members:
         return ""
+
     seals = counted(item, answers)
     if len(seals) < seals_needed(item.sync):
         return _too_few(item, seals)
@@ -235,6 +244,7 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
         return "it is not sealed itself"
     if me in (a.name for a in eligible_by_seals(item, seals.values())):
         return ""
+
     best = max(seals.values(), key=lambda a: a.position)
     own_seal = seals[me]
     return f"{best.name} has received {show(best.lsn)}, it has {show(own_seal.lsn)}"
@@ -292,17 +302,17 @@ def unchallenged_until(
         k = len(item.early_claimants)
     if not members:
         return valid_until
+
     suspect_after_s = item.suspect_after_s or timings.suspect_after_s
     margin_s = gate_margin_s(suspect_after_s)
     reach_s = suspect_after_s - margin_s
     no_ack = HeartbeatAck(-math.inf, math.inf)
-    acks = [
-        max(
-            answered.get(m, no_ack).as_early_as(suspect_after_s),
-            promised.get(m, -math.inf) - reach_s,
-        )
-        for m in members
-    ]
+
+    acks = []
+    for member in members:
+        by_answer = answered.get(member, no_ack).as_early_as(suspect_after_s)
+        by_promise = promised.get(member, -math.inf) - reach_s  # as if it had answered at that time
+        acks.append(max(by_answer, by_promise))
     return gate_until(valid_until, beat_sent, acks, k, suspect_after_s, margin_s)
 
 

@@ -50,8 +50,8 @@ def with_suspicion(
     members = item.sync.members
     if item.mode == "async":
         fails_over = item.stack == "agents" and not item.paused and not item.is_upgrading
-        flowing = (name for name in sorted(supporters) if heartbeats_flow(timings, [name], answered, now))
-        members = tuple(flowing) if fails_over else ()
+        candidates = sorted(supporters) if fails_over else []
+        members = tuple(name for name in candidates if heartbeats_flow(timings, [name], answered, now))
         item = item.but(early_claimants=members)
     return item.but(suspect_after_s=may_be_suspected_after_s(timings, members, answered, now))
 

@@ -28,7 +28,8 @@ def renewal(
 
     `members`: the nodes that may claim in async mode; empty: any node.
     """
-    old, server = _as_it_follows(old, server), _unless_outdated(old, server)
+    old = _as_it_follows(old, server)
+    server = _unless_outdated(old, server)
     return _open_to(old, members).but(
         holder=holder,
         token=token,
@@ -75,10 +76,13 @@ def claim(
     if old is None:
         first = _first(cluster, holder, token, ttl_s, server, agent, mode)
         return first.but(suspect_after_s=suspect_after_s, clients=clients)
+
     old = _as_it_follows(upgrade_canceled(old), server)
     is_promoted = server.state is ServerState.STANDBY and not old.follows
     if old.last_holder == holder.name and is_promoted:  # saves its promotion a write
         old = old.but(reserved_timeline=max(old.highest_timeline, server.timeline) + 1)
+
+    must_fence = fences and not old.follows
     return old.but(
         system_identifier=old.system_identifier or server.system_identifier,
         holder=holder,
@@ -97,7 +101,7 @@ def claim(
         offered_to="",
         released_by="",
         early_claimants=(),
-        unfenced=unfenced_after_claim(old, holder) if fences and not old.follows else (),
+        unfenced=unfenced_after_claim(old, holder) if must_fence else (),
     )
 
 
@@ -130,7 +134,8 @@ def release(
     The sync set and `may_claim` stay, as the members still hold the same commits. Only a holder that lost its
     data is removed.
     """
-    old, server = _as_it_follows(old, server), _unless_outdated(old, server)
+    old = _as_it_follows(old, server)
+    server = _unless_outdated(old, server)
     gone = old.holder.name if old.holder and data_lost else ""
     return old.but(
         holder=None,

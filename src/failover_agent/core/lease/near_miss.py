@@ -11,13 +11,14 @@ NEAR_MISS = 0.75
 def add(so_far: Renewals, used: float) -> Renewals:
     """Count a renewal that succeeded after the fraction `used` of the validity period."""
     before = so_far.buckets or (0,) * len(BOUNDS)
+    is_near_miss = used > NEAR_MISS
     return Renewals(
         count=so_far.count + 1,
-        near_misses=so_far.near_misses + (used > NEAR_MISS),
+        near_misses=so_far.near_misses + int(is_near_miss),
         used_sum=so_far.used_sum + used,
         used_most=max(so_far.used_most, used),
         used_last=used,
-        buckets=tuple(n + (used <= bound) for n, bound in zip(before, BOUNDS, strict=True)),
+        buckets=tuple(n + int(used <= bound) for n, bound in zip(before, BOUNDS, strict=True)),
     )
 
 

@@ -109,7 +109,9 @@ def _why_not_this_holder(request: Promise, item: LeaseItem | None) -> str:
 def give(request: Promise, received_at: float, before: ActivePromise | None) -> ActivePromise:
     """Start a promise at the receipt of the request (P1). It never shortens an earlier one."""
     until = received_at + request.ttl_s * (1 + CLOCK_RATE_ERROR)
-    return ActivePromise(request, max(until, before.until) if before is not None else until)
+    if before is not None:
+        until = max(until, before.until)
+    return ActivePromise(request, until)
 
 
 def binds(given: ActivePromise | None, now: float) -> bool:
@@ -160,7 +162,10 @@ def extended_until(promised: Mapping[str, float], names: Iterable[str]) -> float
     """Return the time (exclusive) until which promises cover the holder, or None if one is missing."""
     ends = [promised.get(name) for name in names]
     promised_ends = [end for end in ends if end is not None]
-    return min(promised_ends) if promised_ends and len(promised_ends) == len(ends) else None
+    one_is_missing = len(promised_ends) < len(ends)
+    if one_is_missing or not promised_ends:
+        return None
+    return min(promised_ends)
 
 
 def ask_from(valid_until: float, beat_s: float, request_timeout_s: float) -> float:

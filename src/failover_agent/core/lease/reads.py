@@ -19,40 +19,45 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
     A standby starts serving readers once it streams from the holder, and continues for the rest of that
     epoch: reads survive the primary's death, and end with its successor's epoch.
     """
-    if (
-        f.slept_longer_than_the_lease(s)
-        or (s.held_lease is not None and not f.i_am_the_standby_leader(s))
-        or s.claiming
-        or s.job
-    ):
+    is_leader = f.i_am_the_standby_leader(s)
+    may_be_promoted = s.claiming or (s.held_lease is not None and not is_leader)
+    if f.slept_longer_than_the_lease(s) or may_be_promoted:
         return None
-    if f.a_rewind_was_interrupted(s):
+    if s.job or f.a_rewind_was_interrupted(s):
         return None
+
     if isinstance(s.server, Unknown):
         return s.server
     if not f.i_am_a_standby(s) or s.lease is None:
         return None
     if isinstance(s.lease, Unknown):
         return s.lease
-    if s.lease.item.has_given:
-        return None  # the other generation gets the writes, and they may never arrive here (T1)
-    if (own := s.lease.item.pairing) and s.lease.item.follows and not own.streamed:
-        return None  # it may have commits that a takeover lost (X3)
-    is_new = s.reading_epoch != s.lease.item.epoch
-    if (
-        s.lease.item.follows
-        and is_new
-        and not f.i_am_the_standby_leader(s)
-        and _has_left_the_leader(s, s.server)
-    ):
-        return None  # its receiver may still be failing on its former upstream, and call that streaming
-    if f.my_data_is_foreign(s) or not (
-        f.i_am_the_standby_leader(s) or _follows(s.server, s.lease, s.reading_epoch)
-    ):
+    if not _may_serve_readers(s, s.server, s.lease):
         return None
+
     # read_at is the receipt, at most a request timeout after the sending, which the margin covers (L5).
     # During a change of profile, this node's margin can be as long as the holder's whole TTL.
     return s.lease.read_at + max(s.lease.item.ttl_s, s.timings.ttl_s) - s.timings.margin_s
+
+
+def _may_serve_readers(s: Snapshot, server: Server, lease: LeaseSeen) -> bool:
+    """True if this standby's data is a copy of what the lease's holder has."""
+    item = lease.item
+    if item.has_given:
+        return False  # the other generation gets the writes, and they may never arrive here (T1)
+    own = item.pairing
+    if own and item.follows and not own.streamed:
+        return False  # it may have commits that a takeover lost (X3)
+
+    is_leader = f.i_am_the_standby_leader(s)
+    cascades = item.follows and not is_leader
+    is_new_epoch = s.reading_epoch != item.epoch
+    if cascades and is_new_epoch and _has_left_the_leader(s, server):
+        return False  # its receiver may still be failing on its former upstream, and call that streaming
+
+    if f.my_data_is_foreign(s):
+        return False
+    return is_leader or _follows(server, lease, s.reading_epoch)
 
 
 def open_without_agent_s(timings: Timings) -> float:

@@ -40,10 +40,14 @@ def why_not_point(asker: str, change: RouteChange, waited_s: float, item: LeaseI
     """Return why the route is not changed, or "" if it is. `item`: the lease, read just before (R1)."""
     if waited_s >= change.within_s:
         return f"the request is {waited_s:.1f} s old, and the lease had only {change.within_s:.1f} s left"
-    if item is not None and item.epoch > change.epoch:
+    if item is None:
+        return ""
+
+    if item.epoch > change.epoch:
         return f"the lease is at epoch {item.epoch}, but the request is for epoch {change.epoch}"
-    if item is not None and item.epoch == change.epoch and (item.holder is None or item.holder.name != asker):
+    asker_holds_it = item.holder is not None and item.holder.name == asker
+    if item.epoch == change.epoch and not asker_holds_it:
         return f"epoch {item.epoch} is not held by {asker}"
-    if item is not None and not item.clients:
+    if not item.clients:
         return "this generation does not have the clients"
     return ""

@@ -43,7 +43,9 @@ def take_nothing_more(s: Snapshot) -> tuple[Action, ...]:
 
 def what_is_not_replayed(s: Snapshot) -> str:
     """Describe the backlog as a power of two, so that it is not logged again in every round."""
-    return f"less than {1 << (f.unreplayed(s) >> 20).bit_length()} MiB left"
+    backlog_mib = f.unreplayed(s) >> 20
+    next_power_of_two = 1 << backlog_mib.bit_length()
+    return f"less than {next_power_of_two} MiB left"
 
 
 def what_holds_replay(s: Snapshot) -> str:
@@ -58,7 +60,8 @@ def what_it_lacks(s: Snapshot) -> str:
 def which_wal(s: Snapshot) -> str:
     report = o.serving_holder(s)
     need = s.server.received_lsn if isinstance(s.server, Server) else 0
-    return f"needs {show(need)}; the primary's WAL begins at {show(report.kept.oldest_wal if report else 0)}"
+    oldest = report.kept.oldest_wal if report else 0
+    return f"needs {show(need)}; the primary's WAL begins at {show(oldest)}"
 
 
 def epoch(s: Snapshot) -> int:
@@ -89,7 +92,11 @@ def switch_over(s: Snapshot) -> tuple[Action, ...]:
 
 
 def who_is_missing(s: Snapshot) -> str:
-    return "waiting for " + ", ".join(o.missing_for_bootstrap(s) or [min(m.name for m in s.others)])
+    missing = o.missing_for_bootstrap(s)
+    if missing:
+        return "waiting for " + ", ".join(missing)
+    first_by_name = min(m.name for m in s.others)
+    return f"waiting for {first_by_name}"
 
 
 def both_systems(s: Snapshot) -> str:
@@ -101,7 +108,8 @@ def gather(s: Snapshot) -> tuple[Action, ...]:
     """Request seals from members with a fresh report; the others are asked once they respond again."""
     assert isinstance(s.lease, LeaseSeen), "called only where seals are missing"
     members = s.lease.item.sync.members
-    return (GatherSeals(s.lease, tuple(m for m in members if m == s.me.name or s.report_of(m))),)
+    reachable = tuple(m for m in members if m == s.me.name or s.report_of(m))
+    return (GatherSeals(s.lease, reachable),)
 
 
 def who_is_not_sealed(s: Snapshot) -> str:
