@@ -62,13 +62,16 @@ class Unarchived:
         ends = dict(self.ends)
         archived = 0
         newest = 0
-        if (last := _SEGMENT.fullmatch(self.after)) and (left := ends.get(int(last[1], 16))):
-            archived = min(_end(last, segment_bytes), left)
-            newest = int(last[1], 16)
+        if last := _SEGMENT.fullmatch(self.after):
+            timeline = int(last[1], 16)
+            if left_at := ends.get(timeline):
+                archived = min(_end(last, segment_bytes), left_at)
+                newest = timeline
 
         def is_lacked(name: str) -> bool:
             if segment := _SEGMENT.fullmatch(name):
-                return archived < _end(segment, segment_bytes) <= ends.get(int(segment[1], 16), 0)
+                timeline_end = ends.get(int(segment[1], 16), 0)
+                return archived < _end(segment, segment_bytes) <= timeline_end
             history = _HISTORY.fullmatch(name)
             return history is not None and int(history[1], 16) in ends and int(history[1], 16) > newest
 
@@ -84,16 +87,18 @@ def why_not_archive(held_lease: HeldLease | None, name: str) -> str:
     """Return why the file may not be archived; empty if it may. `held_lease` must be valid."""
     if not (_SEGMENT.fullmatch(name) or _PART_OF_ONE.fullmatch(name) or _HISTORY.fullmatch(name)):
         return f"{name!r} is not a WAL file"
-    return "" if held_lease is not None and _HISTORY.fullmatch(name) else why_not_back_up(held_lease)
+    if held_lease is not None and _HISTORY.fullmatch(name):
+        return ""
+    return why_not_back_up(held_lease)
 
 
 def why_not_back_up(held_lease: HeldLease | None) -> str:
     """Return why a backup may not run here; empty if it may. Backups run only on the primary."""
     if held_lease is None:
         return "this node does not hold the lease"
-    return (
-        "" if held_lease.was_primary else f"this node was not seen as primary in epoch {held_lease.epoch} yet"
-    )
+    if not held_lease.was_primary:
+        return f"this node was not seen as primary in epoch {held_lease.epoch} yet"
+    return ""
 
 
 def why_not_restore(line: TimelineHistory | None, name: str, segment_bytes: int) -> str:
@@ -106,13 +111,17 @@ def why_not_restore(line: TimelineHistory | None, name: str, segment_bytes: int)
         return f"{name!r} is not a WAL file"
     if line is None:
         return "no node serves, so the ends of the old timelines are unknown"
+
     timeline = int(name[:8], 16)
     if timeline == line.timeline:
         return ""
     fork = line.end_of(timeline)
     if fork is None:
         return f"timeline {timeline} is not in the history of the primary's timeline {line.timeline}"
-    if segment and (end := _end(segment, segment_bytes)) > fork:
+    if not segment:
+        return ""
+    end = _end(segment, segment_bytes)
+    if end > fork:
         return f"it extends to {show(end)}, but timeline {timeline} ended at {show(fork)}"
     return ""
 
@@ -121,8 +130,9 @@ def is_streamed(line: TimelineHistory | None, oldest_wal: int, name: str, segmen
     """True if the primary, whose WAL begins at `oldest_wal`, can stream this segment or history file."""
     if line is None or not oldest_wal:
         return False
-    segment = _SEGMENT.fullmatch(name)
-    return _end(segment, segment_bytes) > oldest_wal if segment else _HISTORY.fullmatch(name) is not None
+    if segment := _SEGMENT.fullmatch(name):
+        return _end(segment, segment_bytes) > oldest_wal
+    return _HISTORY.fullmatch(name) is not None
 
 
 def is_of_today(line: TimelineHistory | None, name: str) -> bool:

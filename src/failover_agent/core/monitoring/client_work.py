@@ -34,8 +34,13 @@ def count(before: ClientWork | None, now: Sample) -> ClientWork:
         return ClientWork(now)
     new = max(0, now.commits - before.last.commits)  # the statistics can be reset
     busy_samples = before.busy_samples + 1 if new >= BUSY_COMMITS else 0
+
     wrote = now.completed_xid != before.last.completed_xid
     finished_a_long_statement = bool(before.last.running - now.running)
     ended = wrote or finished_a_long_statement
     at_work = ended or before.awaits_commits or busy_samples >= BUSY_SAMPLES
-    return ClientWork(now, before.commits + (new if at_work else 0), busy_samples, ended)
+
+    commits = before.commits
+    if at_work:
+        commits += new
+    return ClientWork(now, commits, busy_samples, awaits_commits=ended)

@@ -108,12 +108,16 @@ def route(
         value = f"points to {target or 'no interface'}, which is not a cluster node"
     else:
         return ()
-    members = ", ".join(f"{member} ({interface})" for member, interface in sorted(interfaces.items()))
+
+    expected = TARGETS[leads_to]
+    if interfaces:
+        members = ", ".join(f"{member} ({interface})" for member, interface in sorted(interfaces.items()))
+        expected += f", one of {members}"
     return (
         VipRouteMissing.about(
             f"route {destination} of endpoint {name} in {table.id}",
             value=value,
-            expected=f"{TARGETS[leads_to]}{', one of ' + members if members else ''}",
+            expected=expected,
             hint="The primary repairs it within seconds. If the error persists, run `failoverctl doctor` and"
             " `journalctl -u failover-agent | grep routing` on the primary.",
         ),

@@ -78,20 +78,24 @@ def beat(
     if before is None:
         waits = (0.0,) * len(now_read.volumes)
         return HealthHistory(now, now_read, now_read.commits, _flushed(server), fsync_waits_s=waits)
+
     dt = max(0.0, now_read.watched_s - before.readings.watched_s)
     waits = _waits(before, now_read, dt)
     is_primary = server.state is ServerState.PRIMARY if isinstance(server, Server) else was_primary
     if not is_primary:
         return HealthHistory(now, now_read, now_read.commits, _flushed(server), fsync_waits_s=waits)
+
     moved = _clients_commit(before, now_read)
     answered = now_read.sessions != before.readings.sessions
     flushed = _flushed(server) or before.flushed
+    takes_new_count = moved or answered or before.commits is None
+    attempt_waited_s = dt if now_read.asking else 0.0
     return HealthHistory(
         at=now,
         readings=now_read,
-        commits=now_read.commits if moved or answered or before.commits is None else before.commits,
+        commits=now_read.commits if takes_new_count else before.commits,
         flushed=flushed,
-        no_session_s=0.0 if answered else before.no_session_s + (dt if now_read.asking else 0.0),
+        no_session_s=0.0 if answered else before.no_session_s + attempt_waited_s,
         no_commit_s=0.0 if moved else before.no_commit_s + dt,
         no_flush_s=0.0 if flushed != before.flushed else before.no_flush_s + dt,
         fsync_waits_s=waits,
@@ -108,11 +112,16 @@ def _flushed(server: Server | Unknown) -> int:
 
 
 def _waits(before: HealthHistory, now_read: Readings, dt: float) -> tuple[float, ...]:
-    old = {v.where: (v.fsyncs, s) for v, s in zip(before.readings.volumes, before.fsync_waits_s, strict=True)}
-    return tuple(
-        old[v.where][1] + dt if v.waits and v.where in old and old[v.where][0] == v.fsyncs else 0.0
-        for v in now_read.volumes
-    )
+    """Return for how long each volume's outstanding write has waited."""
+    earlier = zip(before.readings.volumes, before.fsync_waits_s, strict=True)
+    waited_s = {volume.where: seconds for volume, seconds in earlier}
+    fsyncs = {volume.where: volume.fsyncs for volume in before.readings.volumes}
+
+    waits = []
+    for volume in now_read.volumes:
+        is_same_write = volume.waits and fsyncs.get(volume.where) == volume.fsyncs
+        waits.append(waited_s[volume.where] + dt if is_same_write else 0.0)
+    return tuple(waits)
 
 
 def _clients_commit(before: HealthHistory, now_read: Readings) -> bool:
@@ -153,7 +162,8 @@ def _hangs(volume: Volume, waits_s: float, history: HealthHistory, limits: Limit
     """True if the volume is hung. WAL that still reaches it disproves that, but only on a primary."""
     if waits_s < limits.storage_hung_after_s:
         return False
-    return not (volume.has_wal and history.flushed and history.no_flush_s < limits.storage_hung_after_s)
+    wal_is_flushed = bool(history.flushed) and history.no_flush_s < limits.storage_hung_after_s
+    return not (volume.has_wal and wal_is_flushed)
 
 
 def stuck_s(health: Health) -> float:

@@ -42,16 +42,25 @@ NO_PRIMARY_AFTER_S = 10.0  # an automatic failover has completed by then
 
 def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
     """Return every problem that needs an operator's attention."""
-    at_risk = logical_loss.errors(logical_loss.logical_slots_at_risk(s))
-    here = (*_of_the_data(s), *_of_the_sync_set(s), *_alarms(s))
-    here = (*here, *_of_the_archive(s.archiving), *regions.problems(s), *_of_differing_data(s))
-    return (*_of_the_lease(s, cluster), *_of_no_primary(s), *pausing.problem(s), *here, *at_risk)
+    return (
+        *_of_the_lease(s, cluster),
+        *_of_no_primary(s),
+        *pausing.problem(s),
+        *_of_the_data(s),
+        *_of_the_sync_set(s),
+        *_alarms(s),
+        *_of_the_archive(s.archiving),
+        *regions.problems(s),
+        *_of_differing_data(s),
+        *logical_loss.errors(logical_loss.logical_slots_at_risk(s)),
+    )
 
 
 def _of_differing_data(s: Snapshot) -> tuple[AgentError, ...]:
     """Report every marked node, so that a check of any one node shows it."""
     marks = {s.me.name: s.differs} | {r.name: r.differs or "" for r in s.fresh()}
-    holder = item.last_holder if (item := s.item()) else ""
+    item = s.item()
+    holder = item.last_holder if item else ""
     first = "It is the primary: check the rows on a standby, and switch over. Then run"
     return tuple(
         DataDiffers.about(
@@ -112,9 +121,8 @@ def _alarms(s: Snapshot) -> tuple[AgentError, ...]:
 
 
 def _of_the_lease(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
-    if other_facts.no_peer_answers(s) and (
-        facts.my_read_has_no_answer(s) or facts.my_renewal_has_no_answer(s)
-    ):
+    store_is_silent = facts.my_read_has_no_answer(s) or facts.my_renewal_has_no_answer(s)
+    if store_is_silent and other_facts.no_peer_answers(s):
         return (_unreachable(s),)
     if isinstance(s.lease, Unknown):
         return (s.lease.cause or _store_silent(s.lease),)
@@ -135,6 +143,7 @@ def _of_the_data(s: Snapshot) -> tuple[AgentError, ...]:
         )
     if isinstance(s.server, Unknown):
         return (s.server.cause or postgres_silent(s.server),)
+
     found: list[AgentError] = []
     if isinstance(s.server, Server):
         found += diagnostics.data_is_ours(HERE, s.server.system_identifier, s.item())
@@ -192,9 +201,9 @@ def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
 
 
 def _commits_hang(item: LeaseItem, sync: SyncProgress) -> CommitsWait:
-    waiting = (
-        f"; {sync.waiting} sessions waiting, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
-    )
+    waiting = ""
+    if sync.waiting:
+        waiting = f"; {sync.waiting} sessions waiting, one for {sync.longest_wait_s:.0f} s"
     leaves = "; commits stop waiting for it within leave_after_s" if item.mode == "quorum" else ""
     less = "async" if item.mode == "quorum" else "quorum"
     return CommitsWait.about(

@@ -39,15 +39,23 @@ def encode(connections: Iterable[Connection]) -> tuple[str, ...]:
         counts[one.vip] += 1
         if counts[one.vip] <= MOST_REPORTED:
             ports[one.vip, one.port, one.client].append(one.client_port)
-    return tuple(" ".join(map(str, (*ends, *sorted(ports[ends])))) for ends in sorted(ports))
+
+    lines = []
+    for ends in sorted(ports):
+        words = (*ends, *sorted(ports[ends]))
+        lines.append(" ".join(map(str, words)))
+    return tuple(lines)
 
 
 def understood(lines: Iterable[str], vips: frozenset[str]) -> tuple[Connection, ...]:
     """Parse the output of `encode`, keeping only connections to `vips`: this node resets no others."""
     found: list[Connection] = []
     for words in map(str.split, lines):
-        if len(words) > 3 and words[0] in vips and all(map(_is_port, (words[1], *words[3:]))):
-            found += [Connection(words[0], int(words[1]), words[2], int(port)) for port in words[3:]]
+        if len(words) <= 3:
+            continue
+        vip, port, client, *client_ports = words
+        if vip in vips and all(map(_is_port, (port, *client_ports))):
+            found += [Connection(vip, int(port), client, int(client_port)) for client_port in client_ports]
     return tuple(found[: MOST_REPORTED * len(vips)])
 
 

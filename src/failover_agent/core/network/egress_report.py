@@ -40,6 +40,7 @@ def problems(seen: Seen, shown: NatsSeen | Unknown) -> tuple[AgentError, ...]:
     egress_reports = {name: way for name, way in seen.ways.items() if isinstance(way, bool)}
     if egress_reports and not any(egress_reports.values()):
         return (_no_node_has_egress(tuple(sorted(egress_reports))),)
+
     active = _active_repairs(seen)
     by_home: dict[str, list[Repair]] = {}
     for repair in active.values():
@@ -47,10 +48,12 @@ def problems(seen: Seen, shown: NatsSeen | Unknown) -> tuple[AgentError, ...]:
     given_up = tuple(_given_up(name, repairs) for name, repairs in sorted(by_home.items()))
     if isinstance(shown, Unknown):
         return given_up
+
     now = replace(seen, tables=shown.tables, nats=shown.nats)
     targets = {table.leads_to for table in shown.tables if table.table_id not in active}
     dead = [nat for nat in shown.nats if nat.interface_id in targets and is_dead(now, nat) is True]
-    return (*given_up, *(_dead(nat, nodes_behind(now, nat)) for nat in dead if nat.name not in by_home))
+    unrepaired = [_dead(nat, nodes_behind(now, nat)) for nat in dead if nat.name not in by_home]
+    return (*given_up, *unrepaired)
 
 
 def _active_repairs(seen: Seen) -> dict[str, Repair]:

@@ -135,7 +135,9 @@ def why_no_reader(report: NodeReport, lag_bytes: int, lag_limit_bytes: int) -> s
 
 def why_no_pool(pooler: bool | None) -> str:
     """Return why a node with this pooler state cannot serve a pool endpoint; empty if it can."""
-    return "it has no pooler" if pooler is None else "" if pooler else "its pooler is down"
+    if pooler is None:
+        return "it has no pooler"
+    return "" if pooler else "its pooler is down"
 
 
 def choose(
@@ -154,11 +156,13 @@ def choose(
         able.append(serving)
     if not able:
         return Choice("", _reasons(allowed, moment))
+
     if serving is not None and serving in able:
         calm = [c for c in able if rank(c) < rank(serving) and moment.now - c.fitness.since >= CALM_S]
         chosen = min([*calm, serving], key=rank)
     else:
         chosen = min(able, key=lambda c: (rank(c), c.lag_bytes, c.name))
+
     better = [c for c in allowed if rank(c) < rank(chosen)]
     reasons = (_what(endpoint, chosen, az), _reasons(better, moment))
     return Choice(chosen.name, "; ".join(filter(None, reasons)))

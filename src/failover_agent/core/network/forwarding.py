@@ -42,7 +42,8 @@ def why_no_sessions(kind: LeadsTo, report: NodeReport) -> str:
 
 def excuse(before: Fitness, now: float, patience_s: float) -> Fitness:
     """Update the record when the host is up but its agent is not. Its kernel forwards, or its gate resets."""
-    return replace(before, last_contact_at=now, fit_at=now) if now - before.fit_at <= patience_s else before
+    is_fit = now - before.fit_at <= patience_s
+    return replace(before, last_contact_at=now, fit_at=now) if is_fit else before
 
 
 def keeps_sessions(fitness: Fitness, moment: Moment) -> bool:
@@ -52,20 +53,23 @@ def keeps_sessions(fitness: Fitness, moment: Moment) -> bool:
 
 def failed(plans: Sequence[EndpointRoutes], nodes: Collection[str]) -> dict[tuple[str, str], int]:
     """Count the routes to each node whose sessions must end, by address and node."""
-    return {
-        (plan.vip, node): sum(zone.node == node for zone in plan.zones)
-        for plan in plans
-        for node in sorted(nodes)
-        if node not in plan.keep_sessions
-    }
+    counts = {}
+    for plan in plans:
+        for node in sorted(nodes):
+            if node not in plan.keep_sessions:
+                counts[plan.vip, node] = sum(zone.node == node for zone in plan.zones)
+    return counts
 
 
 def newly_left(
     before: Mapping[tuple[str, str], int], now: Mapping[tuple[str, str], int]
 ) -> dict[str, frozenset[str]]:
     """Return, by failed node, the addresses at which more clients than `before` reach another node."""
-    left = [key for key, routes in now.items() if routes < before.get(key, 1)]
-    return {node: frozenset(vip for vip, its in left if its == node) for _, node in left}
+    vips_by_node: dict[str, set[str]] = {}
+    for (vip, node), routes in now.items():
+        if routes < before.get((vip, node), 1):
+            vips_by_node.setdefault(node, set()).add(vip)
+    return {node: frozenset(vips) for node, vips in vips_by_node.items()}
 
 
 def plan(
@@ -73,22 +77,20 @@ def plan(
 ) -> tuple[Forwarding, ...]:
     """Return what node `me` does with the holder's report. `addresses` are the members', by name."""
     ports = {endpoint.vip: endpoint.port for endpoint in endpoints}
-    return tuple(
-        Forwarding(
-            plan.vip,
-            ports[plan.vip],
-            number,
-            me.address,
-            tuple(sorted(addresses[name] for name in plan.keep_sessions if name in addresses)),
-            addresses.get(_target(plan, me), ""),
-        )
-        for number, plan in enumerate(plans, 1)
-        if plan.vip in ports
-    )
+    forwardings = []
+    for number, routes in enumerate(plans, 1):
+        if routes.vip not in ports:
+            continue
+        nodes = tuple(sorted(addresses[name] for name in routes.keep_sessions if name in addresses))
+        target = addresses.get(_target(routes, me), "")
+        forwardings.append(Forwarding(routes.vip, ports[routes.vip], number, me.address, nodes, target))
+    return tuple(forwardings)
 
 
 def _target(plan: EndpointRoutes, me: Member) -> str:
     """Return the node that serves this host's own clients: itself if it can, else that of its zone."""
     routed = [zone.node for zone in sorted(plan.zones, key=lambda zone: zone.az != me.az)]
     wanted = [name for name in (me.name, *routed, *plan.vip_holders) if name in plan.vip_holders]
-    return next((name for name in wanted if name in plan.keep_sessions), wanted[0] if wanted else "")
+    if not wanted:
+        return ""
+    return next((name for name in wanted if name in plan.keep_sessions), wanted[0])

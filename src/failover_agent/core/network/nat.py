@@ -129,9 +129,12 @@ def decide(seen: Seen) -> Intention:
     own_nat = my_nat(seen)
     if own_nat is None:
         return Leave("this node does not use one of this cluster's NAT instances")
+
     others = [table for table in seen.tables if seen.me not in table.nodes]
     for table in sorted(others, key=lambda t: t.table_id):
-        if not _is_being_changed(seen, table) and (action := _of_table(seen, table, seen.repairs, own_nat)):
+        if _is_being_changed(seen, table):
+            continue
+        if action := _of_table(seen, table, seen.repairs, own_nat):
             return action
     return Leave("no table points to a NAT instance that is known to be dead")
 
@@ -159,7 +162,7 @@ def _reroute(seen: Seen, table: Table, dead: Nat, own_nat: Nat, before: Repair |
             to=to,
             earlier_targets=(*(interface for interface in before.earlier_targets if interface != to), to),
             by=seen.me,
-            times=before.times + died_again,
+            times=before.times + int(died_again),
         )
     why = f"{dead.name} is dead, {own_nat.name} is not"
     return ReplaceRoute(table.table_id, dead.interface_id, to, repair, before, why)
@@ -172,16 +175,16 @@ def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
     well_s = seen.now - seen.well_since.get(home.interface_id, seen.now)
     # This node may have missed the failure: another one can repair it between two observations.
     well_s = min(well_s, seen.now - seen.changed_at.get(table.table_id, seen.now))
+
     if table.leads_to == home.interface_id:
-        return (
-            Forget(repair, f"it points to {home.name} again, which is healthy")
-            if well_s >= FORGET_S
-            else None
-        )
+        if well_s >= FORGET_S:
+            return Forget(repair, f"it points to {home.name} again, which is healthy")
+        return None
     if table.leads_to not in repair.earlier_targets:
         return Forget(repair, "an operator pointed it elsewhere")
     if well_s < well_for_s(repair.times):
         return None
+
     back = replace(repair, home=home.interface_id, to=home.interface_id, by=seen.me)
     why = f"{home.name} has been healthy for {well_s:.0f} s"
     return ReplaceRoute(table.table_id, table.leads_to, home.interface_id, back, repair, why)
@@ -233,9 +236,11 @@ def home_of(seen: Seen, repair: Repair) -> Nat | None:
 def changed_at(before: Seen, repairs: Mapping[str, Repair], now: float) -> dict[str, float]:
     """Return the new `Seen.changed_at`. An unchanged record keeps its time."""
     old = {} if isinstance(before.repairs, Unknown) else before.repairs
-    return {
-        t: before.changed_at.get(t, now) if old.get(t) == repair else now for t, repair in repairs.items()
-    }
+    times = {}
+    for table_id, repair in repairs.items():
+        is_unchanged = old.get(table_id) == repair
+        times[table_id] = before.changed_at.get(table_id, now) if is_unchanged else now
+    return times
 
 
 def with_the_gone(seen: NatsSeen, earlier: tuple[Nat, ...]) -> NatsSeen:

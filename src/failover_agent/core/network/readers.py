@@ -42,14 +42,18 @@ def judge(before: Verdict, report: NodeReport, seen: Snapshot | None, now: float
     if not isinstance(server, Server):
         is_recent = now - max(before.observed_at, before.started_at) <= GRACE_S
         return before if is_recent else replace(before, why_not="its PostgreSQL does not answer")
+
     before = replace(before, observed_at=now, standbys=_standbys(before.standbys, seen, now))
     is_new = before.why_not is None and now - before.started_at <= GRACE_S
     if server.state is ServerState.PRIMARY:
         return replace(before, why_not=_why_not_the_primary(before, report, is_new=is_new))
+
     if report.withheld:
         return replace(before, why_not="another generation has the clients")
-    if report.drained or report.replay_delay_min:
-        return replace(before, why_not="it is drained" if report.drained else "it is a delayed standby")
+    if report.drained:
+        return replace(before, why_not="it is drained")
+    if report.replay_delay_min:
+        return replace(before, why_not="it is a delayed standby")
     if is_new and server.state is ServerState.STANDBY and not report.reads_open:
         return before  # the previous agent's gate may still be open
     return _of_standby(before, report, server, seen, now)
@@ -79,8 +83,11 @@ def _of_standby(before: Verdict, report: NodeReport, server: Server, seen: Snaps
     lease = seen.lease if isinstance(seen.lease, LeaseSeen) else None
     end = max(server.received_lsn, lease.item.lsn if lease else 0)
     why_not = str(why_no_reader(report, end - server.replayed_lsn, seen.lag_limit_bytes))
-    if why_not in (LAGS, NOT_STREAMING, DIFFERS) and report.leads and not before.standbys:
+
+    is_last_resort = report.leads and not before.standbys
+    if is_last_resort and why_not in (LAGS, NOT_STREAMING, DIFFERS):
         return replace(before, why_not="", slips_since=None)
+
     if why_not in (LAGS, NOT_STREAMING):
         renewed_at = lease.token_seen_at if lease else now
         since = now if before.slips_since is None else before.slips_since
@@ -89,6 +96,8 @@ def _of_standby(before: Verdict, report: NodeReport, server: Server, seen: Snaps
         return replace(before, why_not=why_not, behind_at=now)
     if why_not:
         return replace(before, why_not=why_not)
-    if before.why_not and before.fit_epoch == report.epoch and now - before.behind_at < CALM_S:
+
+    was_behind_lately = before.fit_epoch == report.epoch and now - before.behind_at < CALM_S
+    if before.why_not and was_behind_lately:
         return replace(before, why_not=f"it caught up less than {CALM_S:g} s ago")
     return replace(before, why_not="", slips_since=None, fit_epoch=report.epoch)

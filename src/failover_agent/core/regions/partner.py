@@ -31,12 +31,13 @@ def with_verified_stream(server: Server | Unknown, source: NodeReport | None) ->
     """
     if not isinstance(server, Server) or not server.streaming or not is_qualified(server.upstream):
         return server
-    if source is None or not isinstance(theirs := source.server, Server):
+    if source is None or not isinstance(source.server, Server):
         return replace(server, streaming=False)
-    follows = choose_rejoin_method(server, server.received_lsn, theirs) is RejoinMethod.FOLLOW or is_behind(
-        theirs, server
-    )
-    return replace(server, streaming=follows and server.received_lsn >= source.kept.oldest_wal)
+
+    can_follow = choose_rejoin_method(server, server.received_lsn, source.server) is RejoinMethod.FOLLOW
+    shares_history = can_follow or is_behind(source.server, server)
+    wal_is_retained = server.received_lsn >= source.kept.oldest_wal
+    return replace(server, streaming=shares_history and wal_is_retained)
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,9 +108,9 @@ class PartnerView:
         """True if the witness or the partner's lease was detached in this term, or in a later one."""
         witness = self.witness
         theirs = self.pairing
-        return (witness is not None and witness.ended and witness.term >= term) or (
-            theirs is not None and not theirs.is_attached and theirs.term >= term
-        )
+        by_witness = witness is not None and witness.ended and witness.term >= term
+        by_partner = theirs is not None and not theirs.is_attached and theirs.term >= term
+        return by_witness or by_partner
 
     def permits_until(self, own: Pairing | None) -> float:
         """Return until when the holder of a writer's lease with this pairing may write (X1)."""

@@ -26,6 +26,7 @@ def problems(s: Snapshot) -> Iterator[AgentError]:
     view = s.partner
     if item is None or item.pairing is None or not item.is_paired:
         return
+
     partner = f"partner {item.pairing.partner}"
     if view is None or view.cluster != item.pairing.partner:
         yield _about(PartnerUnreachable, partner, "not in this node's agent.yml", "the partner of the lease")
@@ -33,8 +34,11 @@ def problems(s: Snapshot) -> Iterator[AgentError]:
         yield _about(PartnerUnreachable, partner, _silence(view.silent_s), "an answer")
     if view is not None and view.has_witness and min(view.witness_silent_s, view.running_s) > SILENT_S:
         yield _about(WitnessUnreachable, "the witness", _silence(view.witness_silent_s), "its item")
-    if x.i_hold_the_writers_lease(s) and x.i_lack_write_permission(s) and not x.a_later_term_has_begun(s):
+
+    may_not_write = x.i_hold_the_writers_lease(s) and x.i_lack_write_permission(s)
+    if may_not_write and not x.a_later_term_has_begun(s):
         yield _about(NoWritePermission, f"write permission in term {item.pairing.term}", "expired", "renewed")
+
     if view is None:
         return
     has_ended = x.the_pair_has_ended(s) or view.shows_end(item.pairing.term)

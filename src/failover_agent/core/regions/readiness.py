@@ -27,13 +27,19 @@ def _of_node(r: NodeReport) -> Obstacle | None:
         (r.doing not in ("", "start"), f"is busy: {r.doing}", "wait until that has ended"),
         (held, f"has paused replay: {held}", "see `failoverctl explain ReplayHeld`"),
     )
-    return next((Obstacle(f"{r.name} {why}", remedy) for holds, why, remedy in found if holds), None)
+    for applies, why, remedy in found:
+        if applies:
+            return Obstacle(f"{r.name} {why}", remedy)
+    return None
 
 
 def of_standbys(s: Snapshot, most_members: int) -> Obstacle | None:
     """Return what this holder's cluster lacks for strict mode, whose gate waits for the sync set (S2)."""
     item = s.held_lease.item if s.held_lease else None
-    if item is None or item.pairing is None or (item.pairing.mode if item.follows else item.mode) != "strict":
+    if item is None or item.pairing is None:
+        return None
+    mode_as_writer = item.pairing.mode if item.follows else item.mode
+    if mode_as_writer != "strict":
         return None
     missing = [member.name for member in s.others if not _would_acknowledge(s, s.report_of(member.name))]
     least = least_acknowledgements(len(s.others), most_members)
@@ -51,4 +57,5 @@ def _would_acknowledge(s: Snapshot, r: NodeReport | None) -> bool:
         return False
     end = s.server.received_lsn if isinstance(s.server, Server) else 0
     follows = r.server.streaming and r.server.upstream == s.me.name
-    return follows and end - r.server.received_lsn <= BEHIND_BYTES and not (r.health.full or r.health.hung)
+    is_caught_up = end - r.server.received_lsn <= BEHIND_BYTES
+    return follows and is_caught_up and not r.health.full and not r.health.hung

@@ -35,7 +35,8 @@ def permitted_until(sent_at: float, margin_s: float) -> float:
 def term_to_take(own: Pairing, highest: int, parity: int) -> int:
     """Return the term of a takeover. One that an earlier attempt or a switchover began is finished."""
     highest = max(highest, own.term)
-    return highest if highest > own.term and highest % 2 == parity else next_own(highest, parity)
+    is_begun = highest > own.term and highest % 2 == parity
+    return highest if is_begun else next_own(highest, parity)
 
 
 def last_term(own: Pairing, view: PartnerView) -> int:
@@ -135,7 +136,8 @@ def handed_over(old: LeaseItem, parity: int, end: Fork) -> LeaseItem:
 def leading_ended(old: LeaseItem, state: PairState, term: int, view: PartnerView) -> LeaseItem:
     """End following: the next holder is promoted, above every known timeline of either cluster."""
     assert old.pairing is not None, "only a paired cluster follows"
-    reserved = max(old.highest_timeline, view.lease.highest_timeline if view.lease else 0)
+    their_highest = view.lease.highest_timeline if view.lease else 0
+    reserved = max(old.highest_timeline, their_highest)
     pairing = Pairing(old.pairing.partner, term, state)
     return _in_mode(old, old.pairing.mode).but(pairing=pairing, reserved_timeline=reserved)
 

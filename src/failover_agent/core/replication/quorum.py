@@ -92,12 +92,14 @@ def at_start(written: CommitQuorum | Unknown, counted_on: Iterable[SyncSet]) -> 
     permit it; otherwise the item's own quorum is used. None means that they contradict each other.
     """
     versions = tuple(counted_on)
-    candidates = [
-        *([written] if isinstance(written, CommitQuorum) else []),
-        *map(of_item, versions),
-        NO_QUORUM,
-    ]
-    return next((w for w in candidates if all(permits(sync, w) for sync in versions)), None)
+    candidates = [*map(of_item, versions), NO_QUORUM]
+    if isinstance(written, CommitQuorum):
+        candidates.insert(0, written)
+
+    for candidate in candidates:
+        if all(permits(sync, candidate) for sync in versions):
+            return candidate
+    return None
 
 
 def show(wait: CommitQuorum) -> str:
@@ -203,6 +205,7 @@ def next_step(at: SyncState) -> Step:
         return Recheck(at.shown.why)
     if isinstance(at.written, Unknown):
         return Recheck(at.written.why)
+
     if at.written != at.shown:
         # An unconfirmed change may take effect at any time, so complete it first.
         return SetPostgres(at.written if permits(at.sync, at.written) else at.shown)
@@ -211,6 +214,7 @@ def next_step(at: SyncState) -> Step:
     if at.shown.k > 0 and not at.proved:
         # After a restart the list shows at once, but no commit waits until the checkpointer has read it.
         return SetPostgres(at.shown)
+
     if at.shown != at.wanted:
         if permits(at.sync, at.wanted):
             return SetPostgres(at.wanted)  # no laxer than the item: PostgreSQL first
@@ -230,7 +234,8 @@ def _tighten(at: SyncState, shown: CommitQuorum) -> Step:
     if at.barrier is None or at.barrier.wait != shown:
         return SetPostgres(shown)
     behind = behind_barrier(at.barrier, at.flushed)
-    if len(shown.members) - len(behind) < shown.k:
+    caught_up = len(shown.members) - len(behind)
+    if caught_up < shown.k:
         # Sealed members receive no WAL until a later version exists, so waiting for them would deadlock.
         return _unseal(at) if at.sealed else AwaitBarrier(at.barrier.lsn, behind)
     return WriteItem(SyncSet(shown.members, shown.k, at.sync.version + 1))

@@ -29,7 +29,9 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
     me = s.me.name
     item = s.item()
     holder = o.serving_holder(s)
-    holds = s.held_lease is not None or s.claiming or (item and item.last_holder == me)
+
+    held_it_last = item is not None and item.last_holder == me
+    holds = s.held_lease is not None or s.claiming or held_it_last
     if f.i_am_primary(s) or (holds and not f.i_am_the_standby_leader(s)):
         # A standby leader copies the partner's primary.
         return Obstacle(
@@ -41,7 +43,12 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
             f"{me} sees no serving primary to copy from",
             f"Wait until `failoverctl status` on {me} shows a node `running`, {_AGAIN}",
         )
-    return _on_this_node(s) or (None if s.me.replica else _on_the_others(s, item, accepts_single_copy))
+
+    if here := _on_this_node(s):
+        return here
+    if s.me.replica:
+        return None
+    return _on_the_others(s, item, accepts_single_copy)
 
 
 def _on_this_node(s: Snapshot) -> Obstacle | None:
@@ -76,6 +83,7 @@ def _on_the_others(s: Snapshot, item: LeaseItem, accepts_single_copy: bool) -> O
         )
     if _another_standby_protects(s, item):
         return None
+
     alone = "no other standby that could take over is streaming and caught up"
     if item.mode == "strict":
         return Obstacle(
@@ -92,7 +100,8 @@ def _on_the_others(s: Snapshot, item: LeaseItem, accepts_single_copy: bool) -> O
 
 def _another_standby_protects(s: Snapshot, item: LeaseItem) -> bool:
     def protects(r: NodeReport) -> bool:
-        if not isinstance(r.server, Server) or r.nofailover or r.health.hung or r.sealed != (0, 0):
+        is_sealed = r.sealed != (0, 0)
+        if not isinstance(r.server, Server) or r.nofailover or r.health.hung or is_sealed:
             return False
         streams = r.server.streaming and r.server.upstream == item.last_holder
         return streams and item.lsn - r.server.received_lsn <= s.lag_limit_bytes
@@ -105,6 +114,7 @@ def consequences(s: Snapshot) -> list[str]:
     item = s.item()
     me = s.me.name
     assert item is not None, "a rebuild without a lease has an obstacle"
+
     found = []
     if not s.me.replica and not _another_standby_protects(s, item):
         found.append(
@@ -113,7 +123,9 @@ def consequences(s: Snapshot) -> list[str]:
         )
     elif me in item.sync.members:
         found.append(f"{me} leaves the synchronous standbys until it streams again")
-    if (source := o.serving_holder(s)) and source.differs:
+
+    source = o.serving_holder(s)
+    if source and source.differs:
         found.append(f"the data of {source.name} may be damaged, and {me} would copy that: {source.differs}")
     if s.replay_delay_min:
         found.append(f"{me} is a delayed standby: it can no longer restore to a time before the new copy")
@@ -124,6 +136,7 @@ def consequences(s: Snapshot) -> list[str]:
 
 def may_begin(s: Snapshot) -> bool:
     """True if an operator asked for a rebuild in this epoch, and nothing is in its way."""
-    if not s.reinit_epoch or (item := s.item()) is None or item.epoch != s.reinit_epoch:
+    item = s.item()
+    if not s.reinit_epoch or item is None or item.epoch != s.reinit_epoch:
         return False
     return obstacle(s, s.reinit_single_copy) is None

@@ -131,14 +131,18 @@ def plan(
     nothing, because it cannot know which WAL is still needed. A standby that `leads` knows that itself.
     """
     names = list(others)
-    if not seen.primary and not leads and (theirs is None or not theirs.oldest_wal):
-        return ()
-    goals = _on_primary(seen, names) if seen.primary else _on_standby(seen, names, holder, theirs)
     if leads:
         goals = _on_primary(seen, names) | {holder: seen.restart_point}
+    elif seen.primary:
+        goals = _on_primary(seen, names)
+    elif theirs is not None and theirs.oldest_wal:
+        goals = _on_standby(seen, names, holder, theirs)
+    else:
+        return ()
     changes: list[Change] = [*_drops(seen, names), *_in_the_way(seen, theirs)]
     for name in names:
         changes += _for_member(seen, slot_name(name), goals.get(name, 0))
+
     held = tuple(_consumers(seen))
     if seen.primary and seen.subscribes_impatiently and not held:
         changes.append(RaiseReceiverTimeout(seen.consumers_wait_for or ()))
@@ -158,19 +162,19 @@ def within_room(
     takes_users_slots = follows and is_almost_full
     goals = {c.name: c.lsn for c in planned if isinstance(c, AdvanceSlot)}
     dropped = {c.name for c in planned if isinstance(c, DropSlot)}
+
     changes: list[AdvanceSlot | DropSlot] = []
     for slot in seen.kept.slots:
-        is_ours = slot.name.startswith(PREFIX) and not slot.logical
-        if (
-            slot.active
-            or slot.lost
-            or slot.synced
-            or slot.name in dropped
-            or not (is_ours or takes_users_slots)
-        ):
+        if slot.active or slot.lost or slot.synced or slot.name in dropped:
             continue
+        is_ours = slot.name.startswith(PREFIX) and not slot.logical
+        if not is_ours and not takes_users_slots:
+            continue
+
         start = goals.get(slot.name, slot.lsn)
-        if 0 < start < seen.restart_point and 0 <= seen.free_bytes < end - start:
+        retains_old_wal = 0 < start < seen.restart_point
+        exceeds_free_space = 0 <= seen.free_bytes < end - start
+        if retains_old_wal and exceeds_free_space:
             changes.append(DropSlot(slot.name) if slot.logical else AdvanceSlot(slot.name, end))
     return tuple(changes)
 
@@ -231,7 +235,9 @@ def _in_the_way(seen: SlotsSeen, theirs: RetainedWal | None) -> Iterator[Change]
     there = {slot.name for slot in theirs.slots if slot.logical and slot.failover}
     for slot in seen.kept.slots:
         stale = slot.logical and not slot.synced and not slot.active
-        if stale and ((slot.failover and slot.name in there) or slot.name.startswith(f"{PREFIX}migration_")):
+        blocks_synchronization = slot.failover and slot.name in there
+        is_of_a_migration = slot.name.startswith(f"{PREFIX}migration_")
+        if stale and (blocks_synchronization or is_of_a_migration):
             yield DropSlot(slot.name)
 
 
@@ -249,13 +255,12 @@ def _consumers(seen: SlotsSeen) -> Iterator[Change]:
         yield HoldConsumers(wanted)
 
 
+def _is_lasting_logical(slot: Slot) -> bool:
+    return slot.logical and not slot.temporary and not slot.lost
+
+
 def lost_by_promotion(primary: RetainedWal, target: RetainedWal) -> tuple[str, ...]:
     """Return the names of the primary's logical slots that consumers would not find on `target`."""
-    ready = {s.name for s in target.slots if s.logical and s.synced and not s.temporary and not s.lost}
-    return tuple(
-        sorted(
-            s.name
-            for s in primary.slots
-            if s.logical and not s.temporary and not s.lost and s.name not in ready
-        )
-    )
+    ready = {slot.name for slot in target.slots if _is_lasting_logical(slot) and slot.synced}
+    needed = [slot.name for slot in primary.slots if _is_lasting_logical(slot)]
+    return tuple(sorted(name for name in needed if name not in ready))

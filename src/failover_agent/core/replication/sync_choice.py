@@ -77,18 +77,23 @@ def choose(
     all_standbys = sorted(standbys, key=lambda s: s.name)
     if mode == "async":
         return Choice(NO_QUORUM, enough=True, waiting_for=())
-    usable = [
-        s
-        for s in all_standbys
-        if (s.fit and s.silent_s == 0) or (s.name in present.members and s.fit and s.silent_s < leave_after_s)
-    ]
+
+    usable = [s for s in all_standbys if _is_usable(s, present, leave_after_s)]
+    undrained = [s for s in usable if not s.drained]
     needed = least_acknowledgements(len(all_standbys), most) if mode == "strict" else 1
-    chosen = _spread(az, _intact_first(az, [s for s in usable if not s.drained], needed), present, most)
+    chosen = _spread(az, _intact_first(az, undrained, needed), present, most)
     if mode == "quorum":
         return Choice(waits(chosen, acknowledgements(len(chosen))), enough=True, waiting_for=())
+
     if len(chosen) < least_acknowledgements(len(all_standbys), most):
         chosen = _spread(az, usable, present, most)
     return _strict(all_standbys, chosen, present, most)
+
+
+def _is_usable(standby: Standby, present: CommitQuorum, leave_after_s: float) -> bool:
+    streams = standby.silent_s == 0
+    may_stay = standby.name in present.members and standby.silent_s < leave_after_s
+    return standby.fit and (streams or may_stay)
 
 
 def least_acknowledgements(standbys: int, most: int = MOST_MEMBERS) -> int:
@@ -103,7 +108,9 @@ def _intact_first(az: str, usable: list[Standby], needed: int) -> list[Standby]:
     """
     streaming = [s for s in usable if not s.differs and s.silent_s == 0]
     spans_zones = any(s.az != az for s in streaming) or all(s.az == az for s in usable)
-    return [s for s in usable if not s.differs] if len(streaming) >= needed and spans_zones else usable
+    if len(streaming) >= needed and spans_zones:
+        return [s for s in usable if not s.differs]
+    return usable
 
 
 def _spread(az: str, usable: list[Standby], present: CommitQuorum, most: int) -> list[str]:
@@ -124,7 +131,8 @@ def _strict(all_standbys: list[Standby], chosen: list[str], present: CommitQuoru
     least = least_acknowledgements(len(all_standbys), most)
     waiting_for = tuple(s.name for s in all_standbys if s.name not in chosen)
     if len(chosen) >= least:
-        return Choice(waits(chosen, max(least, acknowledgements(len(chosen)))), True, ())
+        k = max(least, acknowledgements(len(chosen)))
+        return Choice(waits(chosen, k), enough=True, waiting_for=())
     if present.k >= least:
         return Choice(present, enough=True, waiting_for=waiting_for)
     return Choice(NO_QUORUM, enough=False, waiting_for=waiting_for)

@@ -13,16 +13,21 @@ from primacy.common.cluster_status import UpgradeStatus
 def summary(item: LeaseItem | None, reports: Iterable[NodeReport]) -> UpgradeStatus | None:
     """Return the state of the last upgrade; None if no node knows of one."""
     parts_by_node = {report.name: report.upgrading for report in reports if report.upgrading is not None}
-    plans = [part.plan for part in parts_by_node.values()] + ([item.upgrade] if item and item.upgrade else [])
+    plans = [part.plan for part in parts_by_node.values()]
+    if item and item.upgrade:
+        plans.append(item.upgrade)
     if not plans:
         return None
+
     plan = max(plans, key=lambda one: (one.epoch, one.attempt))
     parts = {name: part for name, part in sorted(parts_by_node.items()) if part.plan == plan}
     primary = next((part for name, part in parts.items() if part.by == name), None)
     state = _state(plan, item, primary, parts.values())
+
     times = primary.times if primary else ()
     at = dict(times)
     downtime_s = round(at["serving"] - at["stop"], 2) if {"stop", "serving"} <= at.keys() else None
+
     failures = [part.failure for part in (primary, *parts.values()) if part and part.failure]
     return {
         "attempt": plan.attempt,
