@@ -141,7 +141,8 @@ _die: Callable[[], None] = _kill_myself
 def arm(name: str, die: Callable[[], None]) -> None:
     """For a test that runs many agents in one process: die this way at `name`, once; "" disarms."""
     global _armed, _die
-    _armed, _die = name, die
+    _armed = name
+    _die = die
 
 
 def crash_point(name: str) -> None:

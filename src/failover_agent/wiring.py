@@ -87,7 +87,8 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
     heartbeats = make_heartbeats(config, clock, peers)
     ports = replace(make_ports(config, clock, peers, heartbeats, unit), replicas=of_replicas)
     agent = Agent(ports, settings(config, version), lambda: uuid.uuid4().hex)
-    members, journal = [m.name for m in config.members], agent.context.journal
+    members = [m.name for m in config.members]
+    journal = agent.context.journal
     saved = SavedDecisions(config.state_dir / "decisions", version, journal.event)
     changes = PrimaryChanges(journal, clock, agent.context.sealer.last_contact_at, saved.save_later)
     agent.loop.on_decision = changes.update
@@ -208,7 +209,8 @@ def make_ports(
 
 
 def store_of(config: Config, dynamodb: DynamoDBClient, generation: int) -> DynamoLeaseStore:
-    key, timeout_s = partition_key(config.cluster, generation), config.timing().request_timeout_s
+    key = partition_key(config.cluster, generation)
+    timeout_s = config.timing().request_timeout_s
     return DynamoLeaseStore(dynamodb, table=config.store.table, cluster=key, request_timeout_s=timeout_s)
 
 

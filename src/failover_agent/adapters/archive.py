@@ -145,7 +145,8 @@ def run(
 
     `meanwhile` fills the time between two calls of `why_stop`, for at most RECHECK_S.
     """
-    signals, early = (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT), list[int]()
+    signals = (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT)
+    early: list[int] = []
     for number in signals:  # dying while the command starts would leave it running unsupervised
         signal.signal(number, lambda caught, _frame: early.append(caught))
     process = subprocess.Popen(("/bin/sh", "-c", command), process_group=0)

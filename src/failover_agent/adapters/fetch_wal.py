@@ -20,7 +20,8 @@ from pathlib import Path
 
 from failover_agent.adapters import wal_batch
 
-NOT_PLANNED, ABORT_RECOVERY = 1, 200
+NOT_PLANNED = 1
+ABORT_RECOVERY = 200
 TIMEOUT_S = 120.0
 # PostgreSQL removes this at every start, so no later recovery finds it. Backups and rewinds skip it.
 PREFETCHED = Path("base/pgsql_tmp/pgsql_tmp.wal")

@@ -13,7 +13,9 @@ from collections.abc import Callable, Sequence
 from itertools import takewhile
 from pathlib import Path
 
-SEGMENTS_MAX, BYTES_MAX, PROCESSES = 64, 1 << 30, 12
+SEGMENTS_MAX = 64
+BYTES_MAX = 1 << 30
+PROCESSES = 12
 START_WITHIN_S = 20  # no upload begins later, because PostgreSQL's statistics stand still during a batch
 STOP_XARGS = 255  # after this exit status, xargs starts no further command
 

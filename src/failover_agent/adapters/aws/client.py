@@ -152,7 +152,8 @@ def _refuse_what_no_role_may(model: OperationModel, **_more: object) -> None:
 def why(error: Exception, *, about: str) -> str:
     """Describe a failed call in one line for `Unknown`, with a remedy if there is one."""
     if isinstance(error, ClientError):
-        code, text = code_of(error), _text_of(error)
+        code = code_of(error)
+        text = _text_of(error)
         if code in _NO_RIGHT:
             return f"{about}: not allowed ({code}); grant the permission to the instance role: {text}"
         if code == _NO_TABLE:
@@ -200,7 +201,8 @@ _WAY = {
 
 
 def _refused(error: ClientError, about: str, action: str) -> AgentError:
-    code, text = code_of(error), _text_of(error)
+    code = code_of(error)
+    text = _text_of(error)
     if code in _NO_RIGHT:
         return RightMissing.about(
             action,

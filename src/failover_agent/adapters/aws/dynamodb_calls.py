@@ -90,7 +90,8 @@ def signed(
     url: str, body: bytes, target: str, credentials: ReadOnlyCredentials, region: str, now: float
 ) -> dict[str, str]:
     """Return the request's headers, signed with Signature Version 4."""
-    at, where = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(now)), urlsplit(url)
+    at = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(now))
+    where = urlsplit(url)
     headers = {
         "content-type": _CONTENT,
         "host": where.netloc,

@@ -65,7 +65,8 @@ class _Ec2:
         try:
             return self._bounded.call(lambda: call(self._client()), self._timeout_s)
         except (ClientError, BotoCoreError, CallTimedOut, OSError) as error:
-            answer, now = aws.unknown(error, about=about, action=f"ec2:{action}"), time.monotonic()
+            answer = aws.unknown(error, about=about, action=f"ec2:{action}")
+            now = time.monotonic()
         if is_throttled(answer):
             until = now + backoff_s(failures + 1, THROTTLED_S, str(now))
             self._throttled[action] = (failures + 1, until, answer)

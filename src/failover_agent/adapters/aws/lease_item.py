@@ -23,7 +23,9 @@ from failover_agent.core.upgrade.upgrading import LeaseUpgrade
 
 Attributes = Mapping[str, Mapping[str, Any]]
 
-PARTITION_KEY, SORT_KEY, LEASE_KEY = "cluster", "item", "lease"
+PARTITION_KEY = "cluster"
+SORT_KEY = "item"
+LEASE_KEY = "lease"
 
 
 class NotReadable(Exception):

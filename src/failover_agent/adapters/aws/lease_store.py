@@ -138,7 +138,8 @@ class DynamoLeaseStore:
             request = {**request, "ExclusiveStartKey": page["LastEvaluatedKey"]}
 
     def _records_request(self, prefix: str) -> QueryInputTypeDef:
-        condition, names = "#cluster = :cluster", {"#cluster": PARTITION_KEY}
+        condition = "#cluster = :cluster"
+        names = {"#cluster": PARTITION_KEY}
         values: dict[str, AttributeValueTypeDef] = {":cluster": {"S": self._cluster}}
         if prefix:  # DynamoDB refuses an empty string here
             condition += " AND begins_with(#item, :prefix)"
@@ -178,7 +179,8 @@ class DynamoLeaseStore:
         )
 
     def _ask(self, action: str, call: Callable[[], T]) -> T | Unknown:
-        about, right = f"table {self._table}", f"dynamodb:{action}"
+        about = f"table {self._table}"
+        right = f"dynamodb:{action}"
         try:
             return self._bounded.call(call, self._timeout_s)
         except ClientError as error:

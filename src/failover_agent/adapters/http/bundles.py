@@ -32,7 +32,8 @@ class HttpBundles:
     """Implements `ports.Bundles`."""
 
     def __init__(self, peers: HttpPeers, file: Path) -> None:
-        self._peers, self._file = peers, file
+        self._peers = peers
+        self._file = file
 
     @contextmanager
     def fetched(self, name: str, progress: Progress) -> Iterator[Path]:

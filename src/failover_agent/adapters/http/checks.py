@@ -90,14 +90,17 @@ class Checks:
         status: int
         body: object
         if path not in ANSWERS and cluster is None:
-            status, body = 404, {"why": f"unknown path; use one of {', '.join(ANSWERS)}"}
+            status = 404
+            body = {"why": f"unknown path; use one of {', '.join(ANSWERS)}"}
         elif environ.get("REQUEST_METHOD") not in ASKING:
-            status, body = 405, {"why": "this port is read-only"}
+            status = 405
+            body = {"why": "this port is read-only"}
         else:
             try:
                 status, body = (200, cluster()) if cluster else ANSWERS[path](self._report())
             except Exception as error:  # without a response, the client would consider the host dead
-                status, body = 500, {"why": type(error).__name__}
+                status = 500
+                body = {"why": type(error).__name__}
         plain = body if isinstance(body, bytes) else json.dumps(body).encode()
         kind = "text/plain; version=0.0.4" if isinstance(body, bytes) else "application/json"
         start_response(_STATUS[status], [("Content-Type", kind), ("Content-Length", str(len(plain)))])

@@ -175,13 +175,17 @@ class App:
             status, body = self._answer(environ)
             self._clear_mistake(route)
         except Answer as answer:
-            status, body = answer.status, answer.body
+            status = answer.status
+            body = answer.body
         except NotUnderstood as error:
-            status, body = 400, {"why": str(error)}
+            status = 400
+            body = {"why": str(error)}
         except AgentError as error:
-            status, body = 409, error.refusal(route)
+            status = 409
+            body = error.refusal(route)
         except Exception as error:  # always respond, and keep the server running
-            status, body = 500, {"ok": False, "why": self._mistake(route, error)}
+            status = 500
+            body = {"ok": False, "why": self._mistake(route, error)}
         if isinstance(body, io.BufferedReader):
             size = str(os.fstat(body.fileno()).st_size)
             start_response(
@@ -210,7 +214,8 @@ class App:
             self._journal.resolved(f"answering {route}")
 
     def _answer(self, environ: Mapping[str, Any]) -> tuple[int, object]:
-        path, method = str(environ.get("PATH_INFO", "")), str(environ.get("REQUEST_METHOD", ""))
+        path = str(environ.get("PATH_INFO", ""))
+        method = str(environ.get("REQUEST_METHOD", ""))
         if self._is_of_partner(environ):
             return self._answer_partner(environ, method, path)
         self._check_who(environ)
@@ -264,7 +269,8 @@ class App:
 
     def _status(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         """Return the report. A claim to hold the lease counts only for the name in the certificate."""
-        name, holds = str(environ.get("SSL_CLIENT_S_DN_CN", "")), _parameter(environ, "holds")
+        name = str(environ.get("SSL_CLIENT_S_DN_CN", ""))
+        holds = _parameter(environ, "holds")
         if environ.get("wsgi.url_scheme") != "https" or not holds.isdecimal():
             return 200, encode(self._agent.report())
         if int(holds):
@@ -321,7 +327,8 @@ class App:
         return name
 
     def _promise(self, environ: Mapping[str, Any]) -> tuple[int, object]:
-        asker, request = _certified(environ), decode(Promise, _body(environ))
+        asker = _certified(environ)
+        request = decode(Promise, _body(environ))
         if request.holder.name != asker:
             raise Answer(403, {"why": f"{asker} cannot ask on behalf of {request.holder.name}"})
         return 200, {"why_not": self._agent.promise(request)}

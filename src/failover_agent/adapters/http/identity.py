@@ -58,7 +58,8 @@ class AgentConnection(HTTPSConnection):
 
     def __init__(self, *args: Any, member: str, identities: AgentIdentities, **more: Any) -> None:
         super().__init__(*args, **more)
-        self._member, self._identities = member, identities
+        self._member = member
+        self._identities = identities
 
     def connect(self) -> None:
         super().connect()

@@ -34,7 +34,8 @@ class _Collector:
         self._report = report
 
     def collect(self) -> Iterator[Metric]:
-        report, server = self._report, self._report.server
+        report = self._report
+        server = self._report.server
         yield InfoMetricFamily(
             "primacy_node",
             "Name, Availability Zone, version and state of this node",

@@ -166,7 +166,8 @@ class HttpPeers:
         return answer
 
     def announce_epoch(self, epoch: Callable[[], int], on_ack: Callable[[NodeReport, float], None]) -> None:
-        self._epoch, self._on_ack = epoch, on_ack
+        self._epoch = epoch
+        self._on_ack = on_ack
 
     def ask_rejoin(self, name: str) -> bool | Unknown:
         for pause_s in REJOIN_PAUSES_S:
@@ -252,7 +253,8 @@ class HttpPeers:
         self._ask_now[name].set()
 
     def ask_every(self, seconds: float) -> None:
-        sooner, self._ask_s = seconds < self._ask_s, seconds
+        sooner = seconds < self._ask_s
+        self._ask_s = seconds
         if sooner:
             self._wake_askers()
 
@@ -271,7 +273,8 @@ class HttpPeers:
         client = self._clients.get(name)
         if client is None:
             return Unknown(f"{name} is not a member")
-        holds, sent_at = self._epoch(), self._clock.now()
+        holds = self._epoch()
+        sent_at = self._clock.now()
         path = f"/status?holds={holds}" if self._lists_clients else "/status"
         try:
             response = made(lambda: client.request("GET", path))

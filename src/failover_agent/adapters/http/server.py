@@ -39,7 +39,8 @@ class HttpServers:
         adapter = DeferredTls(str(cert), str(key), str(ca))
         adapter.context = server_context(ca, cert, key)
         server = BoundedServer((address, port), self._app, MOST_CONNECTIONS)
-        server.ssl_adapter, server.timeout = adapter, idle_s
+        server.ssl_adapter = adapter
+        server.timeout = idle_s
         self._serve(server, f"{address}:{port}")
 
     def https_port(self) -> int:

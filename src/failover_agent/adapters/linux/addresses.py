@@ -97,7 +97,8 @@ class DummyAddresses:
         done = nft("-f", "-", stdin=text, error=VipNotBound, hint=_NFT_HINT, timeout_s=IP_TIMEOUT_S)
         if not done.ok:
             raise VipNotBound(f"nft refused table {forwarding.TABLE}: {done.error_line()}", hint=_NFT_HINT)
-        self._forwarding, self._forwarding_at = plans, now
+        self._forwarding = plans
+        self._forwarding_at = now
 
     def _where(self) -> dict[str, list[str]]:
         """Return the interfaces that have each address, considering only the dummy interface and lo."""
@@ -110,7 +111,8 @@ class DummyAddresses:
             now = time.monotonic()
             if changed or self._found is None or now - self._found_at >= RECHECK_S:
                 self._found = None  # stays None if listing fails
-                self._found, self._found_at = self._list(), now
+                self._found = self._list()
+                self._found_at = now
             return self._found
 
     def _list(self) -> dict[str, list[str]]:

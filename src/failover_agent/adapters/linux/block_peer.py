@@ -25,8 +25,10 @@ TIMEOUT_S = 3.0
 
 _PRIORITY = -20
 _HOOKS = {"input": 1, "output": 3}
-_META_FAMILY, _META_PROTOCOL = 15, 16
-_IP_HEADER, _TCP_HEADER = 1, 2
+_META_FAMILY = 15
+_META_PROTOCOL = 16
+_IP_HEADER = 1
+_TCP_HEADER = 2
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 # Offsets of the peer's address and port in a packet's headers.
 _ADDRESS_AT = {("input", 4): 12, ("output", 4): 16, ("input", 6): 8, ("output", 6): 24}

@@ -32,7 +32,8 @@ class TcpClients:
         self._refusal: ClientsNotTold | None = None  # of the last attempt
 
     def connected(self, vips: frozenset[str]) -> list[Connection]:
-        now, (of, at, found) = self._clock.now(), self._listed
+        now = self._clock.now()
+        (of, at, found) = self._listed
         if of == vips and now - at < LISTED_FOR_S:
             return found
         try:
@@ -47,7 +48,8 @@ class TcpClients:
 
     def copy_syns(self, plan: SynCopies) -> None:
         if self._clock.now() >= self._check_at:
-            self._check_at, self._refusal = self._clock.now() + CHECK_TABLE_S, None
+            self._check_at = self._clock.now() + CHECK_TABLE_S
+            self._refusal = None
             try:
                 self._load(plan)
             except ClientsNotTold as error:

@@ -26,7 +26,8 @@ _SO_ATTACH_FILTER = 26
 _BY_OFFSET = 12  # of the port id in a message's header
 
 # Placeholders for the values that each refresh fills in; these bytes occur nowhere else in the template.
-_TIMEOUT_MS, _UNTIL_NS = 0x7E57_0001_5AFE_0001, 0x7E57_0002_5AFE_0002
+_TIMEOUT_MS = 0x7E57_0001_5AFE_0001
+_UNTIL_NS = 0x7E57_0002_5AFE_0002
 _NUMBER = struct.Struct(">Q")
 
 
@@ -75,7 +76,8 @@ class _Opening:
                 )
             )
         )
-        timeout, until = _NUMBER.pack(_TIMEOUT_MS), _NUMBER.pack(_UNTIL_NS)
+        timeout = _NUMBER.pack(_TIMEOUT_MS)
+        until = _NUMBER.pack(_UNTIL_NS)
         self._timeouts = (self._batch.index(timeout), self._batch.rindex(timeout))
         self._until = self._batch.index(until)
 

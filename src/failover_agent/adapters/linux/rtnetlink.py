@@ -15,8 +15,12 @@ from dataclasses import dataclass
 
 from primacy.common import netlink
 
-_NEWADDR, _DELADDR, _GETADDR = 20, 21, 22
-_IFA_ADDRESS, _IFA_LOCAL, _IFA_FLAGS = 1, 2, 8
+_NEWADDR = 20
+_DELADDR = 21
+_GETADDR = 22
+_IFA_ADDRESS = 1
+_IFA_LOCAL = 2
+_IFA_FLAGS = 8
 _FLAG_NODAD = 0x02
 _SCOPE_GLOBAL = 0
 

@@ -68,7 +68,8 @@ def _read(status: str, constraints: str) -> PacemakerSeen:
     """Parse the output of crm_mon and cibadmin. Raises ParseError."""
     tree = ET.fromstring(status)  # noqa: S314  # output of root's own programs
     left = ET.fromstring(constraints) if constraints.strip() else None  # noqa: S314
-    dc, options = tree.find("summary/current_dc"), tree.find("summary/cluster_options")
+    dc = tree.find("summary/current_dc")
+    options = tree.find("summary/cluster_options")
     devices = tree.iterfind(".//resource[@resource_agent='stonith:fence_primacy'][@role='Started']")
     return PacemakerSeen(
         has_quorum=dc is not None and dc.get("with_quorum") == "true",

@@ -58,7 +58,8 @@ class NodeProbes:
             self._session.round(now)
         else:
             self._session.pause()
-        session, disk = self._session, self._disk
+        session = self._session
+        disk = self._disk
         self._shown = Readings(
             at=now,
             watched_s=self._watched_s,

@@ -72,7 +72,9 @@ class UdpHeartbeats:
         answer: Callable[[str, Heartbeat], HeartbeatAnswer],
         answered: Callable[[HeartbeatAnswer, int, float], None],
     ) -> None:
-        self._heartbeat, self._answer, self._answered = heartbeat, answer, answered
+        self._heartbeat = heartbeat
+        self._answer = answer
+        self._answered = answered
         if self._pulse_s and self._others:
             threading.Thread(target=self._run, name="pulses", daemon=True).start()
 
@@ -147,12 +149,15 @@ class UdpHeartbeats:
                 self._here.sendto(b"", self._here.getsockname())
 
     def _send(self) -> None:
-        heartbeat, now, here = self._heartbeat(), self._clock.now(), self._here
+        heartbeat = self._heartbeat()
+        now = self._clock.now()
+        here = self._here
         if heartbeat is None or here is None:
             return
         sent = SentHeartbeat(self._me, now, heartbeat)
         for name, address in self._others.items():
-            key, silent_s = self._keys.get(name), now - self._last_contact_at.get(name, now)
+            key = self._keys.get(name)
+            silent_s = now - self._last_contact_at.get(name, now)
             if key is None or silent_s > SILENT_S:
                 self._renew_key(name, now)
             if MISSED * self._pulse_s < silent_s <= 2 * SILENT_S:  # later, the decision rounds poll faster

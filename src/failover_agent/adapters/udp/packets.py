@@ -13,7 +13,8 @@ from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 
 MOST_BYTES = 512
 _CODE_BYTES = 16
-_HEARTBEAT, _ANSWER = "pulse-1", "answer-1"
+_HEARTBEAT = "pulse-1"
+_ANSWER = "answer-1"
 
 
 @dataclass(frozen=True, slots=True)

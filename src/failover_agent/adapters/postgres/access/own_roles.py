@@ -63,7 +63,8 @@ class OwnRoles:
         that tells a change that it missed from the roles of another cluster.
         """
         for role in (REPLICATOR, REWINDER):
-            secret, has = passwords.own(self._plan, role), roles.get(role)
+            secret = passwords.own(self._plan, role)
+            has = roles.get(role)
             may = "LOGIN REPLICATION" if role == REPLICATOR else "LOGIN"
             if has is None:
                 yield f"CREATE ROLE {role} {may} {_clause(secret)}", f"created {role}"

@@ -14,7 +14,9 @@ from failover_agent.adapters.postgres.plan import MIGRATOR, REPLICATOR, REWINDER
 from failover_agent.errors import PostgresFailed
 from primacy.common.wait import poll
 
-CHANNEL, WATCH = "primacy_handover", "primacy_pool_watch"  # as in pool_watch/login.py
+# Both as in pool_watch/login.py.
+CHANNEL = "primacy_handover"
+WATCH = "primacy_pool_watch"
 TIMEOUT_S = 1.0  # for all statements, in addition to the time allowed for transactions
 POLL_S = 0.005
 # By then a pooler has paused. A remaining idle session is another client on its host, with nothing to lose.

@@ -69,7 +69,8 @@ class Polling:
 
         psycopg forgets its own prepared statements at each rollback.
         """
-        name, prepare = self._names.get(query), ""
+        name = self._names.get(query)
+        prepare = ""
         if name is None:
             name = self._names[query] = f"poll{len(self._names)}"
             prepare = f"PREPARE {name} AS {query}; "
@@ -103,7 +104,8 @@ class LocalSql:
                 self._turn.release()
 
     def _observe(self) -> Any:
-        kept, self._kept = self._kept, None
+        kept = self._kept
+        self._kept = None
         try:
             if kept is None or kept.connection.closed:
                 kept = Polling(self._connect(_STATE_TIMEOUT_MS, autocommit=True))
@@ -119,7 +121,8 @@ class LocalSql:
 
     def forget(self) -> None:
         """Close the persistent connection after the server has stopped."""
-        kept, self._kept = self._kept, None
+        kept = self._kept
+        self._kept = None
         if kept is not None:
             with contextlib.suppress(psycopg.Error):
                 kept.connection.close()
@@ -150,7 +153,8 @@ class LocalSql:
         """Return the first row of a read-only query on a persistent connection. Raises PostgresFailed."""
 
         def run() -> tuple[Any, ...] | None:
-            kept, self._persistent = self._persistent, None
+            kept = self._persistent
+            self._persistent = None
             if kept is None or _has_news(kept.connection):
                 kept = Polling(self._connect(int(timeout_s * 1000), autocommit=True))
             try:

@@ -18,7 +18,8 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.backup.archive import Unarchived, is_segment
 from primacy.common import files
 
-DONE, READY = ".done", ".ready"
+DONE = ".done"
+READY = ".ready"
 
 
 def offer(

@@ -58,10 +58,13 @@ def _newest_line(wal_dir: Path, timeline: int) -> tuple[int, dict[int, int]]:
     Like PostgreSQL's `latest` (timeline.c, findNewestTimeLine), it counts up while history files exist. It
     skips those that do not descend from `timeline`: another node's, or a reserved ID (see `timelines`).
     """
-    newest, past, number = timeline, on_disk.read_history(wal_dir, timeline), timeline + 1
+    newest = timeline
+    past = on_disk.read_history(wal_dir, timeline)
+    number = timeline + 1
     while (wal_dir / f"{number:08X}.history").exists():
         history = on_disk.read_history(wal_dir, number)
         if any(fork.timeline == timeline for fork in history):
-            newest, past = number, history
+            newest = number
+            past = history
         number += 1
     return newest, {fork.timeline: fork.lsn for fork in past}

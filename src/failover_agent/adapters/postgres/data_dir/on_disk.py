@@ -41,7 +41,8 @@ _SEGMENT = re.compile(r"^[0-9A-F]{24}$")
 _RECORD = re.compile(
     r"len \(rec/tot\):\s*\d+/\s*(?P<total>\d+),.*? lsn: (?P<lsn>[0-9A-F]+/[0-9A-F]+),.*? desc: (?P<desc>\S+)"
 )
-_SHORT_HEADER, _LONG_HEADER = 24, 40
+_SHORT_HEADER = 24
+_LONG_HEADER = 40
 _ALIGN = 8
 _CONTROL_BYTES = 8192
 # A record may span segments. This many hold the longest possible one (1 GB).
@@ -194,7 +195,8 @@ def written_segments(wal_dir: Path, segment_bytes: int, *, partial: bool = False
 
 def segment_name(timeline: int, position: int, segment_bytes: int) -> str:
     """The file that holds `position` (xlog_internal.h, XLogFileName)."""
-    number, per_log = position // segment_bytes, (1 << 32) // segment_bytes
+    number = position // segment_bytes
+    per_log = (1 << 32) // segment_bytes
     return f"{timeline:08X}{number // per_log:08X}{number % per_log:08X}"
 
 

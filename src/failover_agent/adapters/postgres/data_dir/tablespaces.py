@@ -34,7 +34,9 @@ from failover_agent.errors import PostgresFailed, TablespaceFolderMissing
 from failover_agent.killpoints import crash_point
 from primacy.common import files, programs
 
-_CLONE, _REWIND, _KEPT = "primacy-clone-", "primacy-rewind-", "primacy-kept-"
+_CLONE = "primacy-clone-"
+_REWIND = "primacy-rewind-"
+_KEPT = "primacy-kept-"
 _OLD = "pgsql_tmp.primacy-"  # pg_rewind copies no path with this prefix, and PostgreSQL does not look here
 _LOCATIONS = "SELECT pg_tablespace_location(oid), oid::text FROM pg_tablespace ORDER BY 1"
 

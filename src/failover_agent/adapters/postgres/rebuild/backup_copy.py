@@ -57,7 +57,10 @@ class BackupCopies:
         self, plan: PostgresPlan, forget: Callable[[], None], *, always: bool, settings_file: str = ""
     ) -> None:
         """`forget` clears what was known about the replaced data. `settings_file` has the backup settings."""
-        self._plan, self._forget, self._always, self._settings_file = plan, forget, always, settings_file
+        self._plan = plan
+        self._forget = forget
+        self._always = always
+        self._settings_file = settings_file
 
     def take(self, upstream: str, progress: Progress) -> Source:
         try:

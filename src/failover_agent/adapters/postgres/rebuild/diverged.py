@@ -75,7 +75,8 @@ def _records(
     plan: PostgresPlan, place: Path, control: ControlFile, fork: int, timeout_s: float
 ) -> Iterator[str]:
     """Yield pg_waldump's lines from `fork` on, through every later timeline. Raises TookTooLong, OSError."""
-    kept, start = on_disk.written_segments(place, control.segment_bytes), fork
+    kept = on_disk.written_segments(place, control.segment_bytes)
+    start = fork
     ends = (end for end in on_disk.read_history(place, control.timeline) if end.lsn > fork)
     for end in (*ends, Fork(control.timeline, 0)):
         names = [segment.path.name for segment in kept if segment.timeline == end.timeline]

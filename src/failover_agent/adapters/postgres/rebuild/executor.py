@@ -26,7 +26,9 @@ from primacy.common import files, programs
 Query = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises PostgresFailed
 Progress = Callable[[str], None]
 
-COPY_S, COMMAND_S, POLL_S = 7 * 86400.0, 120.0, 0.2
+COPY_S = 7 * 86400.0
+COMMAND_S = 120.0
+POLL_S = 0.2
 FETCH = (sys.executable, "-m", "failover_agent.adapters.fetch_wal")
 FETCH_TRIES = 6  # over half a minute
 STALLED_S = 300.0
@@ -143,7 +145,9 @@ class Executor:
 
     def await_recovery(self, query: Query, is_running: Callable[[], bool], progress: Progress) -> Position:
         """Wait until recovery pauses or ends. Raises PostgresFailed, with the position that it reached."""
-        position, advanced_at, last_activity = Position(), time.monotonic(), tuple[int, ...]()
+        position = Position()
+        advanced_at = time.monotonic()
+        last_activity: tuple[int, ...] = ()
         limit_s = STANDBY_STALLED_S if self.request.by else STALLED_S
         while is_running():
             with contextlib.suppress(PostgresFailed):  # it accepts no connections before it is consistent
@@ -154,7 +158,8 @@ class Executor:
                 return position
             progress(f"replayed up to {position.last_commit[:19].replace('T', ' ') or 'the backup'}")
             if last_activity != (now := (position.lsn, *self._disk_activity())):
-                advanced_at, last_activity = time.monotonic(), now
+                advanced_at = time.monotonic()
+                last_activity = now
             if time.monotonic() - advanced_at > limit_s:
                 raise self._short(f"nothing was replayed for {limit_s:g} s", position)
             time.sleep(POLL_S)

@@ -47,7 +47,9 @@ class LocalRestore:
     """Implements `ports.InPlaceRestore`."""
 
     def __init__(self, plan: PostgresPlan, sql: LocalSql, control: ServerControl) -> None:
-        self._plan, self._sql, self._control = plan, sql, control
+        self._plan = plan
+        self._sql = sql
+        self._control = control
 
     def archive_all(self, timeout_s: float) -> tuple[str, int]:
         """Archive all WAL. A commit follows the returned time, which makes that time a valid target."""
@@ -86,7 +88,8 @@ class LocalRestore:
     def _restore_files(self, executor: Executor, progress: Progress) -> None:
         """Restore the backup's files, but keep the ALTER SYSTEM settings, which are not in the WAL."""
         plan = self._plan
-        own, saved = plan.data_dir / "postgresql.auto.conf", plan.state_dir / "postgresql.auto.conf"
+        own = plan.data_dir / "postgresql.auto.conf"
+        saved = plan.state_dir / "postgresql.auto.conf"
         if not is_half_rewound(plan):
             saved.write_bytes(own.read_bytes() if own.exists() else b"")
             files.sync_file(saved)
@@ -107,7 +110,8 @@ class LocalRestore:
                     raise
 
     def _replay(self, request: Restoring, progress: Progress) -> None:
-        executor, control = self._executor(request), self._control
+        executor = self._executor(request)
+        control = self._control
 
         def ask(statement: str) -> tuple[Any, ...] | None:
             return self._sql.do(statement, ASK_S)

@@ -61,7 +61,8 @@ class NeededWal:
             )
 
     def _why_not_fetched(self, name: str) -> str:
-        plan, copy = self.plan, self.plan.wal_dir / "RECOVERYXLOG"
+        plan = self.plan
+        copy = self.plan.wal_dir / "RECOVERYXLOG"
         show = (plan.program("postgres"), "-C", "restore_command", "-D", str(plan.data_dir))
         if not (command := self._run(*show, "-c", f"config_file={plan.config_file}").out.strip()):
             return "there is no archive"

@@ -78,7 +78,8 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
         progress("rewind: looking for the fork")
         needed = _needed_wal(plan, upstream)
         options = _working_options(plan, upstream, needed.fork, progress)
-        theirs, own = tablespaces.by_oid(plan, upstream), plan.data_dir / "pg_tblspc"
+        theirs = tablespaces.by_oid(plan, upstream)
+        own = plan.data_dir / "pg_tblspc"
         tablespaces.refuse_missing(plan, (at for oid, at in theirs.items() if not (own / oid).exists()))
         space.require_for_rewind(plan, upstream)
         kept, summary = _keep_diverged(plan, upstream, needed.fork, progress)
@@ -173,8 +174,10 @@ def _await_checkpoint(plan: PostgresPlan, upstream: str, progress: Progress) -> 
 
 def _needed_wal(plan: PostgresPlan, upstream: str) -> NeededWal:
     """Find the fork. Raises PostgresFailed if the source's WAL from there on is gone."""
-    control, (timeline, text) = on_disk.read_control(plan), history_of(plan, upstream)
-    fork, history = _fork(plan, control.timeline, timeline, text), on_disk.parse_history(text)
+    control = on_disk.read_control(plan)
+    (timeline, text) = history_of(plan, upstream)
+    fork = _fork(plan, control.timeline, timeline, text)
+    history = on_disk.parse_history(text)
     needed = NeededWal(plan, upstream, fork, timeline, history, control.segment_bytes)
     name = needed.segment_at(fork)
     if fork and not _ask(plan, upstream, "SELECT (pg_stat_file(%s, true)).size", f"pg_wal/{name}"):
@@ -197,7 +200,8 @@ def _wal_fits(plan: PostgresPlan, fork: int) -> bool:
 @contextlib.contextmanager
 def _fetched_removed(plan: PostgresPlan, options: Sequence[str], always: bool = False) -> Iterator[None]:
     """Remove the fetched WAL after a failure, or `always`. It is archived, and a clone may need the space."""
-    before, has_failed = set(plan.wal_dir.iterdir()), True
+    before = set(plan.wal_dir.iterdir())
+    has_failed = True
     try:
         yield
         has_failed = False

@@ -55,7 +55,8 @@ class Sealing:
     def keep_blocked(self, name: str) -> None:
         """Block `name` in the kernel. Idempotent. Raises PostgresFailed."""
         address = self._address(name)
-        was_blocked, self.block_peer = self.block_peer == name, name
+        was_blocked = self.block_peer == name
+        self.block_peer = name
         if not was_blocked or not self._kernel.stands(address):  # the first block replaces any existing table
             self._kernel.block(address)
 
@@ -138,7 +139,8 @@ class Sealing:
     def _position(self, timeline: int, row: tuple[object, ...] | None) -> Position:
         if row is None or not row[0]:
             raise PostgresFailed("only a standby can be sealed", hint="This server is not a standby.")
-        received, replayed = int(str(row[1] or 0)), int(str(row[2] or 0))
+        received = int(str(row[1] or 0))
+        replayed = int(str(row[2] or 0))
         timeline = max(timeline, int(str(row[3] or 0)))
         if row[1] is None:
             timeline = max(timeline, self._line_replayed_to_its_end(replayed))

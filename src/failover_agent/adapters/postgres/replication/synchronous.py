@@ -129,7 +129,8 @@ class Synchronous:
         self._shown = ("", "")
         settings.write_agent_config(self._plan, "", wait)
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
-        wanted, shown = standby_names(wait), ""
+        wanted = standby_names(wait)
+        shown = ""
         for left in poll(SHOWN_S, POLL_S):
             row = self._sql.do(_SHOW, COMMAND_TIMEOUT_S)
             shown = str(row[0]) if row else ""

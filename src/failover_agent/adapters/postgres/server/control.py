@@ -200,7 +200,8 @@ class ServerControl:
             assert control is not None, "there is one control file"
             timelines.pass_over(self._plan, control[0], above)
             # Before the promotion: its first checkpoint may recycle what counts as archived.
-            size, offered = control[1], list[str]()
+            size = control[1]
+            offered: list[str] = []
             if unarchived:
                 offered = archive_status.offer(self._plan, unarchived, size)
             crash_point("offered-before-promote")

@@ -140,10 +140,13 @@ class ServerObserver:
             if row.receiver != "streaming" and row.replayed == row.received:
                 # Past a fork, the old number would look like divergence, and cause a rewind.
                 timeline = local_wal.replayed_timeline(self._plan.wal_dir, timeline, int(row.replayed or 0))
-        self._since, self._timeline = row.since, timeline
-        received, local = int(row.received or 0), self._local_end(row)
+        self._since = row.since
+        self._timeline = timeline
+        received = int(row.received or 0)
+        local = self._local_end(row)
         if local.lsn > received:  # not all of it is replayed yet
-            received, timeline = local.lsn, max(timeline, local.timeline)
+            received = local.lsn
+            timeline = max(timeline, local.timeline)
         if not row.in_recovery:
             self._flushed = on_disk.Flushed(timeline, int(row.received or 0))
         return Server(

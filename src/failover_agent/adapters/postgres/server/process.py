@@ -107,7 +107,8 @@ def is_exiting(pid: int) -> bool:
     """True if the process has left its last system call, so that it can write nothing more."""
     try:
         fields = _stat(pid)
-        flags, threads = int(fields[6]), int(fields[17])
+        flags = int(fields[6])
+        threads = int(fields[17])
     except (OSError, IndexError):
         return False
     return bool(flags & _PF_EXITING) and threads <= 1
@@ -124,7 +125,8 @@ def _stat(pid: int) -> list[str]:
 
 def _is_started_from_outside(pid: int, members: set[int]) -> bool:
     fields = _stat(pid)
-    parent, flags = int(fields[1]), int(fields[6])
+    parent = int(fields[1])
+    flags = int(fields[6])
     return parent not in members and not flags & _PF_FORKNOEXEC
 
 

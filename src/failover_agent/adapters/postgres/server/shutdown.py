@@ -48,7 +48,8 @@ class Shutdown:
         self._sql.forget()
 
     def await_exit(self) -> None:
-        pid, self._exiting = self._exiting, None
+        pid = self._exiting
+        self._exiting = None
         if pid is not None and pid in self._unit.processes():
             process.wait_for_end(pid, KILL_TIMEOUT_S)
         if pid is not None and self._unit.processes():

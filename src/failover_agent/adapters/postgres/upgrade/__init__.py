@@ -44,7 +44,8 @@ __all__ = ["PGOPTIONS", "LocalUpgrade", "discard", "prepare", "read_prepared"]
 START_SWITCH = ("systemctl", "start", "--no-block", "failover-upgrade.service")
 PROGRESS_EVERY_S = 0.1
 T = TypeVar("T")
-_IDENTIFIER, _CHECKPOINT = "Database system identifier", "Latest checkpoint location"
+_IDENTIFIER = "Database system identifier"
+_CHECKPOINT = "Latest checkpoint location"
 _NEXT_XID = "Latest checkpoint's NextXID"
 _STOPPED_AT = (_IDENTIFIER, _CHECKPOINT, "Latest checkpoint's TimeLineID", _NEXT_XID)
 _UNDER_WAY = (Step.BEGUN, Step.BUILT)
@@ -89,7 +90,8 @@ class LocalUpgrade:
         return self._work.bundle
 
     def upgrade(self, progress: Progress) -> str:
-        plan, work = self._plan, self._work
+        plan = self._plan
+        work = self._work
         with self._busy, work.locked("run pg_upgrade"):
             if identifier := self.built():
                 return identifier
@@ -111,7 +113,8 @@ class LocalUpgrade:
             return self._complete(replace(state, system_identifier=identifier), stopped_at, progress)
 
     def link(self, bundle: Path, progress: Progress) -> str:
-        plan, work = self._plan, self._work
+        plan = self._plan
+        work = self._work
         with self._busy, work.locked("link the new data directory"):
             manifest = bundles.read_manifest(bundle)
             if self.built() == manifest.system_identifier:
@@ -228,7 +231,8 @@ class LocalUpgrade:
 
     def _refuse_later_writes(self, stopped_at: dict[str, str]) -> None:
         """Refuse if a transaction ran on pg_upgrade's old server: the standbys would silently lack it."""
-        plan, copy = self._plan, self._work.path / "control"
+        plan = self._plan
+        copy = self._work.path / "control"
         shutil.copyfile(plan.data_dir / DISABLED_CONTROL, self._work.make(copy / "global") / "pg_control")
         if (found := tools.control(plan, plan.bin_dir, copy)[_NEXT_XID]) != stopped_at[_NEXT_XID]:
             raise UpgradeFailed.about(
@@ -240,7 +244,8 @@ class LocalUpgrade:
 
     def _complete(self, state: State, stopped_at: dict[str, str], progress: Progress) -> str:
         """Add this node's own files to the new directory, make it durable, and record that."""
-        plan, new = self._plan, Path(state.data_dir)
+        plan = self._plan
+        new = Path(state.data_dir)
         origin = {
             "system_identifier": stopped_at[_IDENTIFIER],
             "data_dir": str(plan.data_dir),
@@ -259,7 +264,8 @@ class LocalUpgrade:
             shutil.copyfile(self._plan.data_dir / "postgresql.auto.conf", new / "postgresql.auto.conf")
 
     def _undo(self) -> None:
-        plan, work = self._plan, self._work
+        plan = self._plan
+        work = self._work
         state = work.load()
         new = Path(state.data_dir)
         started = state.step is Step.BUILT and control_digest(new) not in ("", state.control_digest)

@@ -69,7 +69,8 @@ def remove_unused(work: Workspace) -> None:
 
 def make_room(work: Workspace, prepared: Prepared) -> None:
     """Remove our unused directory, and refuse anything else in its place: `undo` would delete it."""
-    plan, new = work.plan, prepared.data_dir
+    plan = work.plan
+    new = prepared.data_dir
     if work.load().step in (Step.BEGUN, Step.BUILT):
         raise UpgradeFailed(
             f"an upgrade is under way on {plan.node}",

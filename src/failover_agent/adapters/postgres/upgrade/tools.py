@@ -128,7 +128,8 @@ def initdb_command(plan: PostgresPlan, prepared: Prepared) -> tuple[list[str], s
 def _configure(work: Workspace, name: str, source: Path, data_dir: Path) -> Path:
     """Write a configuration directory for a private server, and return it."""
     directory = work.make(work.path / name)
-    hba, ident = directory / "pg_hba.conf", directory / "pg_ident.conf"
+    hba = directory / "pg_hba.conf"
+    ident = directory / "pg_ident.conf"
     own = {
         "data_directory": data_dir,
         "hba_file": hba,

@@ -25,7 +25,8 @@ from failover_agent.errors import UpgradeFailed
 from primacy.common import files, programs
 from primacy.common.wait import poll
 
-CONTROL, DISABLED_CONTROL = "global/pg_control", "global/pg_control.old"
+CONTROL = "global/pg_control"
+DISABLED_CONTROL = "global/pg_control.old"
 SHUTDOWN_S = 10.0  # for a leftover server's fast shutdown, before it is killed
 KILL_S = 10.0
 _PROGRAMS = frozenset(
@@ -155,14 +156,16 @@ class Workspace:
 
     def _programs(self) -> dict[int, str]:
         """Find the process groups that name this directory, as our servers do in `cluster_name`."""
-        uid, ours = pwd.getpwnam(self.plan.user).pw_uid, os.fsencode(self.path)
+        uid = pwd.getpwnam(self.plan.user).pw_uid
+        ours = os.fsencode(self.path)
         groups: dict[int, tuple[int, str]] = {}
         named = set()
         for entry in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 if entry.stat().st_uid == uid:
                     head, _, tail = (entry / "stat").read_text(errors="replace").rpartition(")")
-                    name, (state, _, group) = head.partition("(")[2], tail.split()[:3]
+                    name = head.partition("(")[2]
+                    (state, _, group) = tail.split()[:3]
                     if name in _PROGRAMS and state != "Z":
                         groups[int(entry.name)] = int(group), name
                         if ours in _command(int(entry.name)):
