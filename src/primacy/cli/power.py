@@ -58,7 +58,8 @@ class Side:
     @property
     def nodes(self) -> list[str]:
         """The instance IDs of the database nodes, without the read replicas."""
-        return [one for one in self.record.ids("db") if not self.record.instances[one][0].startswith("read")]
+        instances = self.record.instances
+        return [one for one in self.record.ids("db") if not instances[one][0].startswith("read")]
 
     def save(self, **changes: Any) -> None:
         self.record = replace(self.record, **changes)
@@ -97,24 +98,32 @@ def stop(cluster: Cluster, yes: bool, partner: Sequence[str]) -> None:
     """
     other = pair.partner_of(cluster, partner)
     operations.require(cluster, "stop")
+
     with _locked("primacy stop", cluster, other) as powers:
         quiet = [side for side in _recorded(powers) if side.record.is_quiet]
-        if all(side.record.ids("db")[0] in side.power.running() for side in quiet):
-            quiet = []  # no primary is off yet, so all are checked again
-        left = [one for one in powers if one not in {side.cluster for side in quiet}]
-        serving = [_checked(one, powers[one]) for one in (pair.writer_first(*left) if left[1:] else left)]
+        no_primary_is_off = all(side.record.ids("db")[0] in side.power.running() for side in quiet)
+        if no_primary_is_off:
+            quiet = []  # so all are checked again
+
+        quiet_clusters = {side.cluster for side in quiet}
+        to_check = [one for one in powers if one not in quiet_clusters]
+        in_order = pair.writer_first(*to_check) if len(to_check) > 1 else to_check
+        serving = [_checked(one, powers[one]) for one in in_order]
         sides = serving + quiet
         if not yes:
             names = "; ".join(map(_running_names, sides))
             raise Failure("NotConfirmed", f"these instances would stop: {names}", "Confirm that with --yes.")
+
         for side in sides:
             side.save()
             side.power.mute(side.record.alarms)
             side.switch(side.record.ids("mon"), on=False)
+
         if serving:
             _quiesce(serving)
         for side in sides:
             _power_off(side)
+
     again = shlex.join(["primacy", "start", *(f"--partner={one}" for one in partner)])
     for side in sides:
         click.echo(printable(f"{side.cluster.name} is stopped. `{again}` starts it again."))
@@ -131,9 +140,12 @@ def start(cluster: Cluster, partner: Sequence[str]) -> None:
     """
     other = pair.partner_of(cluster, partner) if partner else None
     with _locked("primacy start", cluster, other) as powers:
-        sides, failures = _recorded(powers), []
+        sides = _recorded(powers)
+        failures = []
+
         for one in powers.keys() - {side.cluster for side in sides}:
             _require_running(one, powers[one])
+
         for step in (_power_on, _resume_failover, _start_monitors, _finish_start):
             for side in tuple(sides):
                 try:
@@ -143,21 +155,29 @@ def start(cluster: Cluster, partner: Sequence[str]) -> None:
                     sides.remove(side)
                     if other:
                         note(f"{side.cluster.name} has not started: {failure.message}")
+
         if failures:
             raise failures[0]
 
 
 def _recorded(powers: Mapping[Cluster, Power]) -> list[Side]:
-    return [Side(one, power, record) for one, power in powers.items() if (record := power.recorded())]
+    sides = []
+    for cluster, power in powers.items():
+        record = power.recorded()
+        if record:
+            sides.append(Side(cluster, power, record))
+    return sides
 
 
 def _running_names(side: Side) -> str:
-    return f"{', '.join(name for name, _ in side.power.running().values()) or 'none'} of {side.cluster.name}"
+    names = ", ".join(name for name, _ in side.power.running().values())
+    return f"{names or 'none'} of {side.cluster.name}"
 
 
 def _require_running(cluster: Cluster, power: Power) -> None:
     running = power.running()
-    if down := ", ".join(node.name for node in cluster.nodes if node.instance_id not in running):
+    down = ", ".join(node.name for node in cluster.nodes if node.instance_id not in running)
+    if down:
         hint = "It may have been fenced. See `primacy ctl status` before you start it in EC2."
         raise Failure("NotStopped", f"`primacy stop` has not stopped {down} of {cluster.name}", hint)
     click.echo(printable(f"{cluster.name} is not stopped."))
@@ -168,10 +188,13 @@ def _checked(cluster: Cluster, power: Power) -> Side:
     from primacy.controller.power import Stop
 
     status = _await_healthy(cluster, 15, "Nothing was stopped. See `primacy ctl status`.")
-    if cluster.run(status["holder"], MIGRATES).ok or any(one.group == "db_next" for one in cluster.hosts):
+    has_migration_service = cluster.run(status["holder"], MIGRATES).ok
+    if has_migration_service or any(host.group == "db_next" for host in cluster.hosts):
         operations.require(cluster, "stop", {"migration": "see `primacy migrate status`"})
+
     stop = power.recorded() or Stop(time.time(), "", status["paused"], {}, [])
-    alarms, instances = sorted({*stop.alarms, *power.enabled_alarms()}), stop.instances | power.running()
+    alarms = sorted({*stop.alarms, *power.enabled_alarms()})
+    instances = stop.instances | power.running()
     return Side(cluster, power, replace(stop, primary=status["holder"], instances=instances, alarms=alarms))
 
 
@@ -180,17 +203,24 @@ def _quiesce(sides: Sequence[Side]) -> None:
     progress("Stopping the monitors, and pausing failover")
     for side in sides:
         _run(side, _running_nodes, "sh", "-c", MUTE)
+
     for side in sides:
         _run(side, _primary, "failoverctl", "pause")
         primary = _await_healthy(side.cluster, ORDER_S, AGAIN)["holder"]
-        side.save(primary=primary, instances=side.record.instances | side.power.running(), is_quiet=True)
+        instances = side.record.instances | side.power.running()
+        side.save(primary=primary, instances=instances, is_quiet=True)
 
 
 def _power_off(side: Side) -> None:
-    nodes, nat = side.record.ids("db"), side.record.ids("nat")
-    for ids in (nodes[:1], nodes[1:], side.record.ids(but=("db", "mon", "nat"))):
-        side.switch(ids, on=False)
-    if nat and (users := side.power.egress_users()):
+    nodes = side.record.ids("db")
+    nat = side.record.ids("nat")
+    others = side.record.ids(but=("db", "mon", "nat"))
+    side.switch(nodes[:1], on=False)  # the primary
+    side.switch(nodes[1:], on=False)
+    side.switch(others, on=False)
+
+    users = side.power.egress_users() if nat else []
+    if users:
         note(f"the NAT instances keep running for {', '.join(users)}")
     else:
         side.switch(nat, on=False)
@@ -198,8 +228,9 @@ def _power_off(side: Side) -> None:
 
 def _power_on(side: Side) -> None:
     """Start all but Prometheus. Only a node that fails ends this; `_finish_start` tries the others again."""
+    others = [one for one in side.record.ids(but=("mon",)) if one not in side.nodes]
     try:
-        side.switch([one for one in side.record.ids(but=("mon",)) if one not in side.nodes], on=True)
+        side.switch(others, on=True)
     except errors.Failure as failure:
         note(failure.message)
     side.switch(side.nodes, on=True)
@@ -207,7 +238,8 @@ def _power_on(side: Side) -> None:
 
 def _resume_failover(side: Side) -> None:
     progress(f"Waiting until {side.cluster.name} is healthy")
-    side.save(is_quiet=False, primary=_await_healthy(side.cluster, HEALTHY_S, AGAIN)["holder"])
+    primary = _await_healthy(side.cluster, HEALTHY_S, AGAIN)["holder"]
+    side.save(is_quiet=False, primary=primary)
     if not side.record.was_paused:
         _run(side, _primary, "failoverctl", "resume")
 
@@ -225,6 +257,7 @@ def _finish_start(side: Side) -> None:
     finally:
         for alarm in side.power.unmute(side.record.alarms, waiting.tell):
             note(f"the alarm {alarm} has not returned to OK")
+
     side.power.forget()
     paused = " Failover is still paused, as before the stop." if side.record.was_paused else ""
     click.echo(printable(f"{side.cluster.name} is running, and {side.record.primary} leads it.{paused}"))
@@ -259,7 +292,8 @@ def _run(side: Side, hosts: Callable[[Side], list[str]], *argv: str) -> None:
 
     def attempt() -> None:
         for host in hosts(side):
-            if not (done := side.cluster.run(host, argv, COMMAND_S)).ok:
+            done = side.cluster.run(host, argv, COMMAND_S)
+            if not done.ok:
                 raise Failure("RemoteCommandFailed", f"{host}: {done.stderr.strip()}", AGAIN)
 
     call_with_retry(attempt, lambda error: isinstance(error, Failure), ORDER_S, 2)
@@ -278,7 +312,8 @@ def _power(cluster: Cluster, command: str) -> Iterator[Power]:
     from primacy.controller.power import Power
 
     cluster.reload()
-    owner, table = Owner(cluster.name, cluster.region), cluster.store_table
+    owner = Owner(cluster.name, cluster.region)
+    table = cluster.store_table
     with operations.locked(cluster, command, AGAIN):
         try:
             yield Power(aws.clients(aws.session(cluster.region)), owner, table)

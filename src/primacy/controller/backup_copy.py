@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
     from mypy_boto3_s3.type_defs import ReplicationConfigurationOutputTypeDef, ReplicationRuleOutputTypeDef
 
-RULE, PREFIX = "primacy-copy", "primacy/"
+RULE = "primacy-copy"
+PREFIX = "primacy/"
 REPLICATED_WITHIN = timedelta(minutes=15)  # typically
 NAME_MAX = 63
 
@@ -53,7 +54,8 @@ def copy_names(owner: Owner, account: str, region: str) -> tuple[str, str]:
     The first cluster of a name gets primacy-CLUSTER-ACCOUNT-REGION-copy. For its namesakes in other regions,
     CLUSTER is followed by their own region.
     """
-    suffix, second = f"-{account}-{region}-copy", f"primacy-{owner.cluster}-{owner.region}"
+    suffix = f"-{account}-{region}-copy"
+    second = f"primacy-{owner.cluster}-{owner.region}"
     if len(second + suffix) > NAME_MAX:
         digest = hashlib.sha256(second.encode()).hexdigest()[:6]
         second = second[: NAME_MAX - len(suffix + digest)] + digest
@@ -63,18 +65,22 @@ def copy_names(owner: Owner, account: str, region: str) -> tuple[str, str]:
 def find_copy(client: Client, owner: Owner, bucket: str, region: str) -> tuple[str, Resource | None]:
     """Return the name of the copy's bucket in a region, and that bucket if it exists."""
     account = bucket.removesuffix(f"-{owner.region}").rpartition("-")[2]
-    s3, (usual, second) = client("s3", region), copy_names(owner, account, region)
+    s3 = client("s3", region)
+    usual, second = copy_names(owner, account, region)
+
     # The second name may be outside the controller's policy, or belong to a cluster named shop-eu-west-1.
     found_second = unless(lambda: backup_bucket.find(s3, second), "403")
     if found_second and not is_foreign(found_second, owner):
         return second, found_second
+
     found = backup_bucket.find(s3, usual)
     if found is None or found.tags.get(CLUSTER) != owner.cluster:
         remedy = f"choose another primacy_backup_copy_region. {backup_bucket.IF_UNTAGGED}"
-        return usual, found and replace(found, remedy=remedy)
-    if not is_foreign(found, owner) and (
-        REGION in found.tags or _is_our_released_copy(client, owner, bucket, s3, usual)
-    ):
+        return usual, replace(found, remedy=remedy) if found else None
+
+    if is_foreign(found, owner):
+        return second, found_second
+    if REGION in found.tags or _is_our_released_copy(client, owner, bucket, s3, usual):
         return usual, found
     return second, found_second
 
@@ -85,7 +91,9 @@ def _is_our_released_copy(client: Client, owner: Owner, bucket: str, other: S3Cl
         return True
     role = backup_role.name_of(owner.cluster)
     is_unused = unless(lambda: not is_foreign(backup_role.find(client("iam"), role), owner), *DENIED)
-    return bool(is_unused) and _system(other, copy, owner) in ([], _system(client("s3"), bucket, owner))
+    if not is_unused:
+        return False
+    return _system(other, copy, owner) in ([], _system(client("s3"), bucket, owner))
 
 
 def destination(s3: S3Client, bucket: str) -> str:
@@ -110,32 +118,43 @@ def replicate(
     client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], *, check: bool = False
 ) -> Iterator[str]:
     """Apply and yield each change. With `check`, only yield it. Raises Taken."""
-    s3, is_wanted = client("s3"), bool(copy.get("region"))
+    s3 = client("s3")
+    is_wanted = bool(copy.get("region"))
     refuse_foreign(owner, backup_bucket.find(s3, bucket))
+
     before = _replication(s3, bucket, is_needed=is_wanted)
-    own = next((rule for rule in before.get("Rules", ()) if rule.get("ID") == RULE), None)
-    if len(before.get("Rules", ())) > bool(own) and (own or is_wanted):
+    rules = before.get("Rules", ())
+    own = next((rule for rule in rules if rule.get("ID") == RULE), None)
+    has_foreign_rules = any(rule is not own for rule in rules)
+    would_change_rules = bool(own) or is_wanted
+    if has_foreign_rules and would_change_rules:
         raise Failure(
             "ReplicationOfYourOwn",
             f"the bucket {bucket} has replication rules other than {RULE}. Nothing was changed.",
             "remove them; or remove that rule and leave primacy_backup_copy_region empty.",
         )
+
     if is_wanted:
         yield from _start(client, owner, bucket, copy, before, check=check)
     elif own:
         name = _destination(own)[0]
+        role = before["Role"].rpartition("/")[2]
         diff.change(f"bucket {bucket}", "copied to", name, None)
-        diff.deletion(f"IAM role {before['Role'].rpartition('/')[2]}")
+        diff.deletion(f"IAM role {role}")
         if check:
             yield "replication ended"
             return
-        if found := unless_missing(lambda: s3.head_bucket(Bucket=name)):
+
+        found = unless_missing(lambda: s3.head_bucket(Bucket=name))
+        if found:
             other = client("s3", found["ResponseMetadata"]["HTTPHeaders"]["x-amz-bucket-region"])
-            if not is_foreign(kept := backup_bucket.find(other, name), owner):
+            kept = backup_bucket.find(other, name)
+            if not is_foreign(kept, owner):
                 complete_tags(kept, owner)  # without the rule, nothing else shows whose a released copy is
                 yield from _catch_up(s3, bucket, other, name, timedelta())
+
         # The rule goes last, because it names the role.
-        yield from backup_role.delete(client("iam"), owner, before["Role"].rpartition("/")[2])
+        yield from backup_role.delete(client("iam"), owner, role)
         s3.delete_bucket_replication(Bucket=bucket)
         yield "replication ended"
 
@@ -149,10 +168,15 @@ def _start(
     *,
     check: bool,
 ) -> Iterator[str]:
-    s3, other, iam = client("s3"), client("s3", copy["region"]), client("iam")
+    s3 = client("s3")
+    other = client("s3", copy["region"])
+    iam = client("iam")
     name, found = find_copy(client, owner, bucket, copy["region"])
-    copy, role = {**copy, "bucket": name}, backup_role.name_of(copy["iam_prefix"])
-    refuse_foreign(owner, found, found_role := backup_role.find(iam, role))
+    copy = {**copy, "bucket": name}
+    role = backup_role.name_of(copy["iam_prefix"])
+    found_role = backup_role.find(iam, role)
+    refuse_foreign(owner, found, found_role)
+
     wanted = rule_for(copy)
     is_new = [_destination(rule) for rule in before.get("Rules", ())] != [_destination(wanted)]
     if is_new and _system(other, name, owner) not in ([], _system(s3, bucket, owner)):
@@ -162,15 +186,18 @@ def _start(
             f"the bucket {name} has the backups of an earlier cluster of this name.",
             "if they are no longer needed, delete its backup/ and archive/.",
         )
+
     if is_new:
         old_name, old_key = _destination(before["Rules"][0]) if before["Rules"] else ("", "")
         diff.change(f"bucket {bucket}", "copied to", old_name or None, name)
         diff.change(f"bucket {bucket}", "key of the copies", old_key or None, copy["kms_key"] or None)
+
     yield from settle(other, copy["region"], name, owner, copy["kms_key"], check=check)
     source = {"bucket": bucket, "region": owner.region, "kms_key": copy["source_kms_key"]}
     yield from backup_role.settle(iam, owner, copy, backup_role.policy_for(source, copy), check=check)
     if check and (is_new or not found or not found_role):
-        yield from ["replication"] * is_new
+        if is_new:
+            yield "replication"
         return
 
     arn = iam.get_role(RoleName=role)["Role"]["Arn"]
@@ -179,12 +206,15 @@ def _start(
         if check:
             yield "replication"
             return
-        if (former := (before["Role"] or arn).rpartition("/")[2]) != role:
+        former = (before["Role"] or arn).rpartition("/")[2]
+        if former != role:
             yield from backup_role.delete(iam, owner, former)
         s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": arn, "Rules": [wanted]})
         is_new = True
         yield "replication"
-    yield from _catch_up(s3, bucket, other, name, timedelta() if is_new else REPLICATED_WITHIN, check=check)
+
+    older_than = timedelta() if is_new else REPLICATED_WITHIN
+    yield from _catch_up(s3, bucket, other, name, older_than, check=check)
 
 
 def _system(s3: S3Client, bucket: str, owner: Owner) -> list[bytes]:
@@ -211,22 +241,26 @@ def _catch_up(
     s3: S3Client, bucket: str, other: S3Client, copy: str, older_than: timedelta, *, check: bool = False
 ) -> Iterator[str]:
     """Copy the missing objects. Backup catalogs come last, so that they never list a missing file."""
-    have, before = _objects(other, copy), datetime.now(UTC) - older_than
-    missing = [
-        key
-        for key, at in _objects(s3, bucket).items()
-        if (not older_than or at < before) and (key not in have or have[key] < at)
-    ]
+    have = _objects(other, copy)
+    before = datetime.now(UTC) - older_than
+    missing = []
+    for key, at in _objects(s3, bucket).items():
+        is_old_enough = not older_than or at < before
+        is_copied = key in have and have[key] >= at
+        if is_old_enough and not is_copied:
+            missing.append(key)
 
     def copy_one(key: str) -> None:
         unless_missing(
             lambda: other.copy_object(Bucket=copy, Key=key, CopySource={"Bucket": bucket, "Key": key})
         )
 
-    lists = {key for key in missing if key.endswith((".info", ".info.copy", "/snapshot.json"))}
-    with ThreadPoolExecutor(8) as pool:
-        for keys in () if check else (set(missing) - lists, lists):
-            list(pool.map(copy_one, keys))
+    if not check:
+        catalogs = {key for key in missing if key.endswith((".info", ".info.copy", "/snapshot.json"))}
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(copy_one, set(missing) - catalogs))
+            list(pool.map(copy_one, catalogs))
+
     if missing:
         diff.change(f"bucket {copy}", "missing objects", len(missing), 0)
         yield f"{len(missing)} objects"

@@ -41,30 +41,35 @@ def of_nodes(ec2: EC2Client, *clusters: str) -> list[tuple[str, VolumeTypeDef]]:
         for device in one["BlockDeviceMappings"]
         if device["DeviceName"] == DATA_DEVICE
     }
-    volumes = ec2.describe_volumes(Filters=_by_id(*names))["Volumes"] if names else []
+    if not names:
+        return []
+
+    volumes = ec2.describe_volumes(Filters=_by_id(*names))["Volumes"]
     return [(names[volume["VolumeId"]], volume) for volume in volumes]
 
 
 def apply(ec2: EC2Client, request: Request) -> dict[str, object]:
     """Modify and tag the volumes, and wait until their sizes are usable. One that fails stops no other."""
     tags = {"primacy:cluster": request.cluster, "primacy:volume": "data"} if request.autoscaling else {}
-    changed, refused, modified, sizes_gib = [], [], {}, {}
+    changed = []
+    refused = []
+    modified = {}
+    sizes_gib = {}
     for node, volume in of_nodes(ec2, request.cluster):
         volume_id = volume["VolumeId"]
         name = f"{volume_id} of {node}"
         sizes_gib[volume_id] = max(request.size_gib, volume["Size"])
         modification = _modification(volume, request)
         differing = {key: value for key, value in modification.items() if key != "VolumeId"}
+        missing_tags = {key: value for key, value in tags.items() if tag_of(volume, key) != value}
+
         try:
-            if missing := tag_list(
-                {key: value for key, value in tags.items() if tag_of(volume, key) != value}
-            ):
-                diff.change(
-                    f"volume {name}", "tags", {key: tag_of(volume, key) or None for key in tags}, tags
-                )
+            if missing_tags:
+                old_tags = {key: tag_of(volume, key) or None for key in tags}
+                diff.change(f"volume {name}", "tags", old_tags, tags)
                 changed.append(f"{name}: tags")
                 if not request.check_mode:
-                    ec2.create_tags(Resources=[volume_id], Tags=missing)
+                    ec2.create_tags(Resources=[volume_id], Tags=tag_list(missing_tags))
             if differing:
                 for key, value in differing.items():
                     diff.change(f"volume {name}", key, volume.get(key), value)
@@ -74,7 +79,11 @@ def apply(ec2: EC2Client, request: Request) -> dict[str, object]:
                     modified[volume_id] = name
         except ClientError as error:
             refused.append(f"{name}: {error}")
-    refused += [f"{name}: {why}" for each, name in modified.items() if (why := _await_usable(ec2, each))]
+
+    for volume_id, name in modified.items():
+        if why := _await_usable(ec2, volume_id):
+            refused.append(f"{name}: {why}")
+
     if refused:
         raise Failure(
             "VolumeNotModified",

@@ -6,6 +6,7 @@ in calls that are short enough for an SSH tunnel.
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
@@ -29,12 +30,15 @@ def is_parked(member: MemberStatus) -> bool:
 
 def awaited(status: ClusterStatus, nodes: Sequence[str] | None) -> Sequence[str]:
     """Return `nodes`; for None, all members except the parked replicas."""
-    return [m["name"] for m in status["members"] if not is_parked(m)] if nodes is None else nodes
+    if nodes is not None:
+        return nodes
+    return [member["name"] for member in status["members"] if not is_parked(member)]
 
 
 def _of_the_holder(status: ClusterStatus, states: Mapping[str, str]) -> Iterator[str]:
     primaries = list(states.values()).count("running")
     partner = status.get("partner")
+    leaders = [member["name"] for member in status["members"] if member.get("leader")]
     if not partner or partner["state"] != "standby":
         if primaries != 1:
             yield f"{primaries or 'no'} running primaries"
@@ -42,7 +46,7 @@ def _of_the_holder(status: ClusterStatus, states: Mapping[str, str]) -> Iterator
             yield "the primary does not hold the lease"
     elif primaries:
         yield "a primary runs in the standby cluster"
-    elif [member["name"] for member in status["members"] if member.get("leader")] != [status["holder"]]:
+    elif leaders != [status["holder"]]:
         yield "no standby leader"
     elif states[status["holder"]] != "streaming":
         yield f"the standby leader does not stream from {partner['cluster']}"
@@ -55,9 +59,12 @@ def problems(status: ClusterStatus, nodes: Sequence[str] | None, routed: bool) -
     for name in awaited(status, nodes):
         if states.get(name) not in HEALTHY:
             yield f"{name} {states.get(name, 'is not a member')}"
-    routed = routed and status.get("clients", True)  # else another generation or the partner writes
-    if routed and [e["target"] for e in status["endpoints"] if e["name"] == "writer"] != [status["holder"]]:
-        yield "the writer endpoint is not routed to the primary"
+
+    has_clients = status.get("clients", True)  # else another generation or the partner writes
+    if routed and has_clients:
+        targets = [endpoint["target"] for endpoint in status["endpoints"] if endpoint["name"] == "writer"]
+        if targets != [status["holder"]]:
+            yield "the writer endpoint is not routed to the primary"
 
 
 def wait(
@@ -66,7 +73,8 @@ def wait(
     """Poll until nothing is wrong or the time is up. Returns the last status and its problems."""
     for left_s in poll(timeout_s, 0.5):
         deadline = time.monotonic() + left_s
-        status = read(min(READ_S, max(1.0, left_s)) if timeout_s else READ_S)
+        read_s = min(READ_S, max(1.0, left_s)) if timeout_s else READ_S
+        status = read(read_s)
         found = list(problems(status, nodes, routed)) if status else [NO_ANSWER]
         if not found or time.monotonic() >= deadline:
             break
@@ -86,29 +94,44 @@ class Progress:
         record: Mapping[str, Any],
         now: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._read, self._nodes, self._now = read, nodes, now
+        self._read = read
+        self._nodes = nodes
+        self._now = now
         # JSON, so that the next call can continue from it.
         self.record: dict[str, Any] = {"at": now(), "states": {}, "lags": {}, "copies": False, **record}
 
     def __call__(self, timeout_s: float) -> ClusterStatus | None:
-        if (status := self._read(timeout_s)) is None:
+        status = self._read(timeout_s)
+        if status is None:
             return None
+
         self.record["copies"] = False
         for member in status["members"]:
-            name, state, lag = member["name"], member["state"], member.get("lag_bytes")
-            if state in HEALTHY or name not in awaited(status, self._nodes):
-                continue
-            if state not in (states := self.record["states"].setdefault(name, [])):
-                states.append(state)
-                self.record["at"] = self._now()
-            if lag is not None and lag < self.record["lags"].get(name, lag + 1):
-                self.record["lags"][name], self.record["at"] = lag, self._now()
-            takes_long = job_of(member) in ("clone", "rewind", "start") or state == "starting"
-            self.record["copies"] |= takes_long and state == states[-1]
+            if member["state"] not in HEALTHY and member["name"] in awaited(status, self._nodes):
+                self._record_progress(member)
         return status
 
+    def _record_progress(self, member: MemberStatus) -> None:
+        name = member["name"]
+        state = member["state"]
+        states = self.record["states"].setdefault(name, [])
+        if state not in states:
+            states.append(state)
+            self.record["at"] = self._now()
+
+        lag = member.get("lag_bytes")
+        lags = self.record["lags"]
+        if lag is not None and lag < lags.get(name, math.inf):
+            lags[name] = lag
+            self.record["at"] = self._now()
+
+        takes_long = job_of(member) in ("clone", "rewind", "start") or state == "starting"
+        if takes_long and state == states[-1]:
+            self.record["copies"] = True
+
     def has_stalled(self, stalled_s: float) -> bool:
-        return bool(self._now() - self.record["at"] > (STEP_S if self.record["copies"] else stalled_s))
+        limit_s = STEP_S if self.record["copies"] else stalled_s
+        return bool(self._now() - self.record["at"] > limit_s)
 
 
 def wait_healthy(
@@ -132,11 +155,13 @@ def _state_of(node: str, status: ClusterStatus) -> str:
 def wait_idle(node: str, timeout_s: float) -> None:
     """Wait until the agent runs no job that its restart would abort."""
     for _ in poll(timeout_s, 1):
-        members = status["members"] if (status := agent_status()) else []
+        status = agent_status()
+        members = status["members"] if status else []
         member = next((member for member in members if member["name"] == node), None)
         if member is None or job_of(member) not in ("clone", "rewind", "initdb"):
             return
         state = member["state"]
+
     hint = "run this playbook again when `failoverctl status` shows that it has finished."
     raise Failure("AgentStillBusy", f"{node} is still in the state {state}, so it was not restarted.", hint)
 
@@ -147,10 +172,14 @@ def wait_restarted(node: str, state: str, epoch: int, paused: bool, timeout_s: f
     A primary that has lost the lease of `epoch` never will be, unless failover is paused. That ends the wait.
     """
     for _ in poll(timeout_s, 1):
-        if status := agent_status():
-            deposed = state == "running" and not paused and (status["epoch"] or 0) > epoch
-            if state not in ("running", "streaming") or deposed or _state_of(node, status) == state:
-                return status
+        status = agent_status()
+        if not status:
+            continue
+        was_working = state in ("running", "streaming")
+        is_deposed = state == "running" and not paused and (status["epoch"] or 0) > epoch
+        if not was_working or is_deposed or _state_of(node, status) == state:
+            return status
+
     found = f"{node} is {_state_of(node, status)}, not {state}" if status else NO_ANSWER
     hint = f"check `journalctl -u failover-agent` on {node}, then run this playbook again."
     raise Failure("AgentNotBack", f"{timeout_s:g} s after its restart, {found}.", hint)

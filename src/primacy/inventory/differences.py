@@ -24,25 +24,33 @@ def in_aws(wanted: Values, found: Values, hosts: Sequence[Values]) -> Iterator[D
     if elsewhere:
         yield from elsewhere
         return
+
     if found["instances"] and not found["has_secrets"]:
         yield Difference(
             "primacy_secrets_dir", wanted["primacy_secrets_dir"], "its secrets elsewhere", "the cluster"
         )
-    yield from _vpc(wanted, found) or _subnets(wanted, found)
+
+    if of_vpc := _vpc(wanted, found):
+        yield from of_vpc
+    else:
+        yield from _subnets(wanted, found)
     yield from _volumes(wanted, found)
     yield from _iam(wanted, found)
 
 
 def _elsewhere(wanted: Values, found: Values, hosts: Sequence[Values]) -> Iterator[Difference]:
     """Detect a name or region with which a second cluster would be built next to the first."""
-    cluster, region = str(wanted["primacy_cluster"]), wanted["primacy_region"]
+    cluster = str(wanted["primacy_cluster"])
+    region = wanted["primacy_region"]
     for host in hosts:
         where = f"the instance {host['inventory_hostname']}"
-        if (tag := host.get("ec2_tags", {}).get("primacy:cluster", cluster)) != cluster:
+        tag = host.get("ec2_tags", {}).get("primacy:cluster", cluster)
+        if tag != cluster:
             yield Difference("primacy_cluster", cluster, tag, where)
         zone = re.match(r"[a-z]+(-[a-z]+)+-\d+", host.get("primacy_az", ""))
         if zone and zone[0] != region:
             yield Difference("primacy_region", region, zone[0], where)
+
     if found["recorded_name"] not in ("", cluster):
         yield Difference(
             "primacy_cluster", cluster, found["recorded_name"], "the cluster of this secrets directory"
@@ -52,12 +60,15 @@ def _elsewhere(wanted: Values, found: Values, hosts: Sequence[Values]) -> Iterat
 
 
 def _vpc(wanted: Values, found: Values) -> list[Difference]:
-    named, own = wanted.get("primacy_vpc_id") or "", found["vpcs"]
+    named = wanted.get("primacy_vpc_id") or ""
+    own = found["vpcs"]
     used = {one["vpc"] for one in found["instances"]}
+
     if named:
         return [Difference("primacy_vpc_id", named, vpc, "the cluster") for vpc in sorted(used - {named})]
     if others := sorted(used - set(own)):
         return [Difference("primacy_vpc_id", "", others[0], "the cluster")]
+
     cidr = wanted.get("primacy_vpc_cidr")
     return [
         Difference("primacy_vpc_cidr", cidr, blocks[0], f"the VPC {vpc}")
@@ -79,20 +90,26 @@ def _subnets(wanted: Values, found: Values) -> Iterator[Difference]:
         return str(dict(zip(zones, wanted.get(setting) or (), strict=False)).get(zone, ""))
 
     for one in found["instances"]:
-        setting = f"primacy_{'public' if one['role'] == 'nat' else 'private'}_subnet_ids"
+        kind = "public" if one["role"] == "nat" else "private"
+        setting = f"primacy_{kind}_subnet_ids"
         named = of_zone(setting, one["az"])
-        if named != one["subnet"] and (named or one["subnet"] not in own):
+        is_in_own_subnet = not named and one["subnet"] in own
+        if named != one["subnet"] and not is_in_own_subnet:
             yield Difference(setting, named, one["subnet"], f"{one['name']} in {one['az']}")
+
     for one in own.values():
-        cidr = of_zone(f"primacy_{one['kind']}_cidrs", one["az"])
-        if cidr and cidr != one["cidr"] and not of_zone(f"primacy_{one['kind']}_subnet_ids", one["az"]):
-            yield Difference(f"primacy_{one['kind']}_cidrs", cidr, one["cidr"], f"the subnet {one['name']}")
+        setting = f"primacy_{one['kind']}_cidrs"
+        cidr = of_zone(setting, one["az"])
+        differs = cidr not in ("", one["cidr"])
+        if differs and not of_zone(f"primacy_{one['kind']}_subnet_ids", one["az"]):
+            yield Difference(setting, cidr, one["cidr"], f"the subnet {one['name']}")
 
 
 def _iam(wanted: Values, found: Values) -> Iterator[Difference]:
     prefix = str(wanted.get("primacy_iam_prefix") or wanted["primacy_cluster"])
     path = wanted.get("primacy_iam_path") or defaults.literals()["primacy_iam_path"]
-    for one in (one for one in found["instances"] if one["role"] == "db"):
+    nodes = [one for one in found["instances"] if one["role"] == "db"]
+    for one in nodes:
         if one["iam_prefix"] != prefix:
             yield Difference("primacy_iam_prefix", prefix, one["iam_prefix"], one["name"])
         folder, _, profile = one["profile"].rpartition("/")
@@ -107,18 +124,23 @@ def _volumes(wanted: Values, found: Values) -> Iterator[Difference]:
     smallest = min(volumes, key=lambda one: one["gib"], default=None)
     if smallest and setting in wanted and int(float(wanted[setting])) != smallest["gib"]:
         yield Difference(setting, wanted[setting], smallest["gib"], smallest["name"])
-    key, own = wanted.get("primacy_kms_key") or "", found["own_key"]
+
+    key = wanted.get("primacy_kms_key") or ""
+    own = found["own_key"]
     for one in found["volumes"]:
         has = "create" if own and one["key"] == own else one["key"]
         # Without a setting, any key but the cluster's own may be the account's default.
         differs = key not in (has, one["key"]) if key else has == "create"
-        if differs and (own is not None or key != "create"):
+        cannot_tell = key == "create" and own is None
+        if differs and not cannot_tell:
             yield Difference("primacy_kms_key", key, has, one["name"])
 
 
 def on_node(wanted: Values, found: Values, node: str) -> Iterator[Difference]:
     """Compare with the output of `read_node`, in which `agent` is the parsed agent.yml."""
-    agent, version, mount = found["agent"], wanted["postgresql_version"], wanted["postgresql_data_mount"]
+    agent = found["agent"]
+    version = wanted["postgresql_version"]
+    mount = wanted["postgresql_data_mount"]
     has: dict[str, Any] = {
         "primacy_cluster": agent["cluster"],
         "primacy_region": agent["store"]["region"],
@@ -130,26 +152,32 @@ def on_node(wanted: Values, found: Values, node: str) -> Iterator[Difference]:
         "failover_agent_replication_port": agent["postgres"]["replication_port"],
         "failover_agent_peer_port": agent["peers"]["port"],
     }
+
     wants = {"postgresql_data_dir": defaults.data_dir(mount, version), **wanted}
     # The default directory follows the version and the mount point: name only the cause.
-    if "postgresql_data_dir" not in wanted and has["postgresql_data_dir"] == (
-        defaults.data_dir(has["postgresql_data_mount"], has["postgresql_version"])
-    ):
+    default_dir = defaults.data_dir(has["postgresql_data_mount"], has["postgresql_version"])
+    if "postgresql_data_dir" not in wanted and has["postgresql_data_dir"] == default_dir:
         del has["postgresql_data_dir"]
+
     for setting, value in has.items():
         if str(wants[setting]).rstrip("/") != str(value).rstrip("/"):
             yield Difference(setting, wants[setting], value, node)
+
     if found["backup"] and is_true(wanted["primacy_backup"]):
         yield from _backups(wanted, found["backup"], agent, node)
     yield from _databases(wanted.get("postgresql_databases") or (), found)
 
 
 def _backups(wanted: Values, conf: Values, agent: Values, node: str) -> Iterator[Difference]:
-    bucket, has = wanted["primacy_backup_bucket"], conf["repo1-s3-bucket"]
+    bucket = wanted["primacy_backup_bucket"]
+    has = conf["repo1-s3-bucket"]
     is_created = re.fullmatch(rf"primacy-{agent['cluster']}-\d{{12}}-{agent['store']['region']}", has)
-    if bucket != has and not (bucket == "create" and is_created):
+    is_as_created = bucket == "create" and is_created
+    if bucket != has and not is_as_created:
         yield Difference("primacy_backup_bucket", bucket, has, node)
-    key, has_key = wanted["primacy_backup_kms_key"], conf.get("repo1-s3-kms-key-id")
+
+    key = wanted["primacy_backup_kms_key"]
+    has_key = conf.get("repo1-s3-kms-key-id")
     if has_key and key != has_key:
         yield Difference("primacy_backup_kms_key", key, has_key, node)
 
@@ -160,6 +188,7 @@ def _databases(declared: Sequence[Values], found: Values) -> Iterator[Difference
         row = found["databases"].get(str(each["name"]))
         if not row:
             continue
+
         provider = {"c": "libc", "i": "icu", "b": "builtin"}[row.get("datlocprovider", "c")]
         has = {
             "encoding": row["encoding"],
@@ -168,10 +197,13 @@ def _databases(declared: Sequence[Values], found: Values) -> Iterator[Difference
             "lc_collate": row["datcollate"],
             "lc_ctype": row["datctype"],
         }
+
         if provider == "libc" and each.get("lc_collate"):  # overrides that part of `locale`
             has["locale"] = None if each.get("lc_ctype") else row["datctype"]
-        if provider == "icu" and not re.fullmatch(r"[a-z]{2}([-_][A-Za-z]{2})?", str(each.get("locale"))):
+        is_simple_locale = re.fullmatch(r"[a-z]{2}([-_][A-Za-z]{2})?", str(each.get("locale")))
+        if provider == "icu" and not is_simple_locale:
             has["locale"] = None  # PostgreSQL stores the canonical form, which only ICU can compute
+
         for key, value in has.items():
             typed = each.get(key)
             canonical = found["encodings"].get(plain(typed), typed) if key == "encoding" else typed
@@ -187,7 +219,8 @@ def plain(name: object) -> str:
 
 def abandoned_addresses(wanted: Values, agent: Values) -> list[str]:
     """Return the node's virtual IPs that the inventory no longer has. Nothing deletes their routes."""
-    kept = [wanted.get(name) for name in ADDRESSES]
     if "primacy_endpoints" in wanted:
         kept = [one.get("vip") for one in wanted["primacy_endpoints"]]
+    else:
+        kept = [wanted.get(name) for name in ADDRESSES]
     return [one["vip"] for one in agent["endpoints"] if one["vip"] not in kept]

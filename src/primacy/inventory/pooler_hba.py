@@ -53,12 +53,13 @@ def lines(
     # PostgreSQL judges a client on the pooler's own host by that host's address.
     for address in (*client_cidrs, *poolers, "127.0.0.1", "::1"):
         found.append(Rule("hostssl", every, every, address, "password"))
-    return [
-        str(replace(each, method=METHOD[pooler] if _admits(rule) else "reject"))
-        for rule in found
-        for plain in _plain(rule, delegates=bool(poolers))
-        for each in _with_readers(plain, reader_databases)
-    ]
+
+    written = []
+    for rule in found:
+        method = METHOD[pooler] if _admits(rule) else "reject"
+        for plain in _plain(rule, delegates=bool(poolers)):
+            written += [str(replace(each, method=method)) for each in _with_readers(plain, reader_databases)]
+    return written
 
 
 def delegated(
@@ -70,14 +71,17 @@ def delegated(
     """
     declared = _over_tls(entries, poolers)
     clients = [*client_cidrs, *(rule.address for rule in declared if rule.method != "reject")]
-    found = (
-        Rule("hostssl", tuple(_databases(rule)), rule.users, f"{pooler}/32", "reject")
-        for group in _groups(declared)
-        if not (_is_forwarded(group, poolers) and _covers(group, clients))
-        for rule in group
-        if not _has_plain_names(rule) and (not _admits(rule) or _trusts(rule, poolers))
-        for pooler in poolers
-    )
+
+    found = []
+    for group in _groups(declared):
+        if _is_forwarded(group, poolers) and _covers(group, clients):
+            continue
+        for rule in group:
+            if _has_plain_names(rule):
+                continue
+            if not _admits(rule) or _trusts(rule, poolers):
+                databases = tuple(_databases(rule))
+                found += [Rule("hostssl", databases, rule.users, f"{one}/32", "reject") for one in poolers]
     return [str(rule) for rule in dict.fromkeys(found)]
 
 
@@ -86,16 +90,22 @@ def warnings(entries: Sequence[Entry] | None, pooler: str = "") -> list[str]:
     found = []
     groups = _groups(_over_tls(entries, _ANY_POOLER)) if pooler == "pgpool" else []
     forwarded = [rule for group in groups if _is_forwarded(group, _ANY_POOLER) for rule in group]
+
     for rule in _over_tls(entries, ()):
+        is_forwarded = rule in forwarded
+        has_unknown_method = not _admits(rule) and rule.method != "reject"
         hint = "connect them directly, or list roles and networks, with scram-sha-256"
-        if rule not in forwarded and pooler == "pgpool" and rule.method in _ASKS_ELSEWHERE:
-            what, hint = f"passes on {rule.method} only if the entry covers it", "add the address `poolers`"
-        elif rule not in forwarded and ((not _admits(rule) and rule.method != "reject") or _trusts(rule, ())):
-            what = f"cannot check the method {rule.method}{' with options' if rule.options else ''}"
+        if not is_forwarded and pooler == "pgpool" and rule.method in _ASKS_ELSEWHERE:
+            what = f"passes on {rule.method} only if the entry covers it"
+            hint = "add the address `poolers`"
+        elif not is_forwarded and (has_unknown_method or _trusts(rule, ())):
+            options = " with options" if rule.options else ""
+            what = f"cannot check the method {rule.method}{options}"
         elif not _has_plain_names(rule) or not _networks(rule.address):
             what = "understands only plain names and networks"
         else:
             continue
+
         found.append(
             f"HbaEntryNotPooled: postgresql_hba_entries has database '{','.join(rule.databases)}' user"
             f" '{','.join(rule.users)}' address '{rule.address}'. A pooler {what}, so it may refuse these"
@@ -137,10 +147,12 @@ def _networks(address: str) -> tuple[Network, ...]:
 
 def _may_match(rule: Rule, poolers: Sequence[str]) -> bool:
     """True if PostgreSQL may apply the rule to a pooler's connections."""
-    return not _networks(rule.address) or any(
-        any(ip_address(pooler) in network for pooler in poolers) if poolers else not network.is_loopback
-        for network in _networks(rule.address)
-    )
+    networks = _networks(rule.address)
+    if not networks:
+        return True
+    if not poolers:
+        return any(not network.is_loopback for network in networks)
+    return any(ip_address(pooler) in network for network in networks for pooler in poolers)
 
 
 def _trusts(rule: Rule, poolers: Sequence[str]) -> bool:
@@ -151,10 +163,12 @@ def _outside(rule: Rule, poolers: Sequence[str]) -> Iterator[Rule]:
     """Reject the rule's roles from all other networks, if pgpool would extend the rule to its clients."""
     if not _may_match(rule, poolers):
         return
+
     networks = _networks(rule.address)
     for whole in EVERYWHERE:
         inside = [network for network in networks if network.version == whole.version]
-        for rest in whole.address_exclude(inside[0]) if inside else [whole]:  # type: ignore[arg-type]
+        outside = whole.address_exclude(inside[0]) if inside else [whole]  # type: ignore[arg-type]
+        for rest in outside:
             yield replace(rule, address=str(rest), method="reject")
 
 
@@ -165,11 +179,11 @@ def _groups(declared: Sequence[Rule]) -> list[list[Rule]]:
 
 def _covers(group: Sequence[Rule], addresses: Iterable[str]) -> bool:
     own = [network for rule in group for network in _networks(rule.address)]
-    return all(
-        any(network[0] in each and network[-1] in each for each in own)
-        for address in addresses
-        for network in _networks(address)
-    )
+
+    def is_covered(network: Network) -> bool:
+        return any(network[0] in each and network[-1] in each for each in own)
+
+    return all(is_covered(network) for address in addresses for network in _networks(address))
 
 
 def _is_forwarded(group: Sequence[Rule], poolers: Sequence[str]) -> bool:
@@ -185,36 +199,66 @@ def _for_pgpool(declared: Sequence[Rule], poolers: Sequence[str]) -> list[Rule]:
     found: list[Rule] = []
     groups = _groups(declared)
     for at, group in enumerate(groups):
-        rule, earlier = group[0], [each for each in groups[:at] if each[0].method != "reject"]
-        matched = [pooler for pooler in poolers if any(_may_match(each, [pooler]) for each in group)]
-        if rule.method in _SKIPS_THE_PASSWORD and any(_may_match(each, poolers) for each in group):
-            for other in earlier if rule.method == "trust" or _has_plain_names(rule) else ():
-                if other[0].method != "trust" and not (matched and _covers(other, matched)):
-                    first += [_rejecting_both(each, rule) for each in other]
+        rule = group[0]
+        earlier = [each for each in groups[:at] if each[0].method != "reject"]
+        if rule.method in _SKIPS_THE_PASSWORD:
+            first += _overtaken(group, earlier, poolers)
+
         if _is_forwarded(group, poolers):
-            for other in earlier if _has_plain_names(rule) else ():
-                if any(_may_match(each, poolers) for each in other):
-                    apart = [each for each in group if not _covers(other, [each.address])]
-                    found += [_rejecting_both(each, other[0]) for each in apart]
+            found += _shadowed(group, earlier, poolers)
             found += [replace(each, method="password", options="") for each in group]
             found.append(replace(rule, address="all", method="reject"))
             continue
+
         if rule.method in _SKIPS_THE_PASSWORD:
-            first += [outside for each in group for outside in _outside(each, poolers)]
+            for each in group:
+                first += _outside(each, poolers)
         found += group
     return first + found
 
 
+def _overtaken(group: list[Rule], earlier: list[list[Rule]], poolers: Sequence[str]) -> Iterator[Rule]:
+    """Reject the clients of earlier entries, if PostgreSQL would apply this one to their pooler instead."""
+    rule = group[0]
+    if not _any_may_match(group, poolers):
+        return
+    if rule.method != "trust" and not _has_plain_names(rule):
+        return
+
+    matched = [pooler for pooler in poolers if _any_may_match(group, [pooler])]
+    for other in earlier:
+        applies_first = bool(matched) and _covers(other, matched)
+        if other[0].method != "trust" and not applies_first:
+            yield from (_rejecting_both(each, rule) for each in other)
+
+
+def _shadowed(group: list[Rule], earlier: list[list[Rule]], poolers: Sequence[str]) -> Iterator[Rule]:
+    """Reject this entry's clients, if PostgreSQL would apply an earlier one to their pooler instead."""
+    if not _has_plain_names(group[0]):
+        return
+
+    for other in earlier:
+        if _any_may_match(other, poolers):
+            apart = [each for each in group if not _covers(other, [each.address])]
+            yield from (_rejecting_both(each, other[0]) for each in apart)
+
+
+def _any_may_match(group: Sequence[Rule], poolers: Sequence[str]) -> bool:
+    return any(_may_match(rule, poolers) for rule in group)
+
+
 def _rejecting_both(rule: Rule, other: Rule) -> Rule:
     """Return a rule that rejects, from the first one's address, the logins that both name."""
-    databases, users = _both(rule.databases, other.databases), _both(rule.users, other.users)
+    databases = _both(rule.databases, other.databases)
+    users = _both(rule.users, other.users)
     return replace(rule, databases=databases, users=users, method="reject")
 
 
 def _both(names: tuple[str, ...], others: tuple[str, ...]) -> tuple[str, ...]:
     """Return the names that match both lists, or more if a list has keywords or groups."""
     for one, other in ((names, others), (others, names)):
-        if {"all", "sameuser"} & set(one) or not all(map(_is_plain, one)):
+        has_keyword = {"all", "sameuser"} & set(one)
+        if has_keyword or not all(map(_is_plain, one)):
             return other if all(map(_is_plain, other)) else ("all",)
     return tuple(name for name in names if _quoted(name) in map(_quoted, others))
 
@@ -225,6 +269,7 @@ def _replication(entries: Sequence[Entry] | None, poolers: Sequence[str]) -> Ite
     for rule in hba.rules(entries, poolers):
         if rule.kind not in _OVER_TLS or "replication" not in rule.databases:
             continue
+
         users = rule.users if _has_plain_names(rule) else ("all",)
         if rule.method != "reject" and _may_match(rule, poolers):
             yield from _outside(replace(rule, databases=("all",), users=users), poolers)
@@ -244,10 +289,16 @@ def _plain(rule: Rule, delegates: bool) -> Iterator[Rule]:
             return ("all",)
         return tuple(name if name in keywords else _quoted(name) for name in names if _is_plain(name))
 
-    databases, users = quoted(_databases(rule), ("all", "sameuser")), quoted(rule.users, ("all",))
-    if databases and users:
-        for network in _networks(rule.address) or (EVERYWHERE if widens else ()):
-            yield Rule("hostssl", databases, users, str(network), rule.method)
+    databases = quoted(_databases(rule), ("all", "sameuser"))
+    users = quoted(rule.users, ("all",))
+    if not databases or not users:
+        return
+
+    networks = _networks(rule.address)
+    if not networks and widens:
+        networks = EVERYWHERE
+    for network in networks:
+        yield Rule("hostssl", databases, users, str(network), rule.method)
 
 
 def _quoted(name: str) -> str:

@@ -24,7 +24,8 @@ def findings(found: Sequence[Json]) -> Iterator[str]:
 
 def differences(found: Sequence[Json]) -> Iterator[str]:
     for one in found[:DIFFERENCES_SHOWN]:
-        yield f"  {': '.join(filter(None, (one['database'], one['object'], one['value'])))}"
+        parts = [one["database"], one["object"], one["value"]]
+        yield f"  {': '.join(filter(None, parts))}"
     if len(found) > DIFFERENCES_SHOWN:
         yield f"  and {len(found) - DIFFERENCES_SHOWN} more, which --json lists"
 
@@ -33,13 +34,17 @@ def status(state: Json) -> Iterator[str]:
     if state["phase"] == "none":
         yield "There is no migration."
         return
+
     yield f"Source:     {state['source']}"
-    yield f"Phase:      {state['phase']}" + (f" ({state['step']})" if state["step"] else "")
+    step = f" ({state['step']})" if state["step"] else ""
+    yield f"Phase:      {state['phase']}{step}"
     yield f"Clients on: the {state['clients_on']}"
     if state["phase"] == "copying":
         yield f"Copied:     {copy_progress(state)}"
     yield f"Comparison: {_comparison(state['comparison'])}"
-    yield from differences(state["comparison"]["differences"] if state["comparison"] else ())
+    if state["comparison"]:
+        yield from differences(state["comparison"]["differences"])
+
     yield from _columns(("DATABASE", "TABLES COPIED", "LAG", "ERRORS"), [_row(d) for d in state["databases"]])
     yield from _unfinished(state["databases"])
     if problem := state["problem"]:
@@ -48,17 +53,21 @@ def status(state: Json) -> Iterator[str]:
 
 def switching(state: Json, to: str, timeout_s: float) -> Iterator[str]:
     """Yield what `switch` or `back` would do."""
-    old, names = state["clients_on"], ", ".join(database["name"] for database in state["databases"])
+    old = state["clients_on"]
+    names = ", ".join(database["name"] for database in state["databases"])
     if old == to:
         yield f"The clients are already on the {to}."
         return
+
     yield f"Would end and refuse the sessions in {names} on the {old}, and admit them on the {to}."
     yield f"If the last commit takes more than {timeout_s:g} s to arrive, the {old} admits them again."
     if not state["generation"]:
         yield f"Clients must then connect to the {to}'s address."
     if to == "target" and not state["reverse"]:
         yield "Changes will not flow back to the source, so this cannot be undone."
-    yield f"Comparison: {_comparison(last := state['comparison'])}"
+
+    last = state["comparison"]
+    yield f"Comparison: {_comparison(last)}"
     if state["phase"] != "replicating":
         yield f"It would be refused now: the migration is still {state['phase']}."
     elif to == "source" and not state["reverse"]:
@@ -73,7 +82,8 @@ def ending(
     """Yield what `finish` or `abort` would do."""
     if state["phase"] != "none":
         sides = "the target only" if source_is_gone else "both sides"
-        if verb == "finish" and state["reverse"] and not (waive or source_is_gone):
+        compares = not (waive or source_is_gone)
+        if verb == "finish" and state["reverse"] and compares:
             yield "Would compare both sides, and refuse if they differ. `primacy migrate verify` tries that."
         yield f"Would stop replicating, and drop the migration's slots, publications and triggers on {sides}."
         if keep_copy and not is_generation:
@@ -81,16 +91,23 @@ def ending(
         elif verb == "abort" and not (is_generation or source_is_gone):
             how = "without a comparison" if waive else "unless they hold something that the source lacks"
             yield f"Would undo the changes to the target's roles, and drop the copies {how}."
+
     yield "Would disable failover-migration.service."
     if is_generation:
-        yield f"Would stop the {'old' if verb == 'finish' else 'new'} generation, and run site.yml."
-    yield "`back` is then no longer possible." if verb == "finish" else "The source keeps its clients."
+        generation = "old" if verb == "finish" else "new"
+        yield f"Would stop the {generation} generation, and run site.yml."
+    if verb == "finish":
+        yield "`back` is then no longer possible."
+    else:
+        yield "The source keeps its clients."
 
 
 def copy_progress(state: Json) -> str:
     parts = [f"{size(state['copied_bytes'])} of {size(state['bytes'])}"]
-    parts += [f"{size(state['rate_bytes_per_s'])}/s"] if state["rate_bytes_per_s"] else []
-    parts += [f"about {duration(state['left_s'])} left"] if state["left_s"] else []
+    if state["rate_bytes_per_s"]:
+        parts.append(f"{size(state['rate_bytes_per_s'])}/s")
+    if state["left_s"]:
+        parts.append(f"about {duration(state['left_s'])} left")
     return ", ".join(parts)
 
 
@@ -99,13 +116,15 @@ def _comparison(last: Json | None) -> str:
         return "none yet"
     at = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(last["at"]))
     stale = f"; outdated: {last['stale']}" if last["stale"] else ""
-    return f"{'no differences' if last['clean'] else 'differences'} at {at}{stale}"
+    result = "no differences" if last["clean"] else "differences"
+    return f"{result} at {at}{stale}"
 
 
 def _row(database: Json) -> tuple[str, ...]:
     tables = database["tables"]
     lag = "unknown" if database["lag_bytes"] is None else size(database["lag_bytes"])
-    lag += f", {database['lag_s']:.1f} s" if database["lag_s"] else ""
+    if database["lag_s"]:
+        lag += f", {database['lag_s']:.1f} s"
     copied = sum(table["state"] == COPIED for table in tables)
     return database["name"], f"{copied} of {len(tables)}", lag, str(database["errors"])
 

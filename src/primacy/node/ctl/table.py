@@ -47,14 +47,18 @@ def _show_summary(cluster: ClusterStatus, console: Console) -> None:
     )
     for line in filter(None, (generation_line(cluster), *partner_lines(cluster.get("partner")))):
         console.print(line)
+
     if cluster.get("paused"):
         console.print(f"[yellow]failover has been paused since {cluster.get('paused_since')}[/]")
-    if (order := cluster.get("restore")) and order["step"] not in ("done", "refused", "given up", "handed"):
+    order = cluster.get("restore")
+    if order and order["step"] not in ("done", "refused", "given up", "handed"):
         state = "has failed" if order["step"] == "failed" else "is in progress"
         console.print(f"[yellow]a restore to {order['until']} {state}; clients are locked out[/]")
+
     if scheduled := cluster.get("scheduled_switchover"):
         colour = "red" if scheduled["state"] in ("failed", "missed") else "yellow"
         console.print(f"[{colour}]{escape(describe(scheduled))}[/]")
+
     if cluster.get("sync"):
         console.print(sync_line(cluster))
 
@@ -84,13 +88,16 @@ def _show_upkeep(cluster: ClusterStatus, console: Console) -> None:
 
 
 def _show_warnings(cluster: ClusterStatus, console: Console) -> None:
-    if (archive := cluster.get("archive")) and archive["failing"]:
+    archive = cluster.get("archive")
+    if archive and archive["failing"]:
         console.print(f"[red]{archive_line(archive)}[/]")
+
     for member in cluster["members"]:
         if why := member.get("no_room"):
             console.print(f"[red]{member['name']} waits for {escape(why)}[/]", soft_wrap=True)
         if alarms := member.get("alarms"):
             console.print(f"[red]{member['name']}: {', '.join(alarms)}[/]")
+
     for line in certificate_lines(cluster["members"], time.time()):
         console.print(f"[yellow]{line}[/]", soft_wrap=True)
     show_problems(cluster.get("problems", []), console)
@@ -98,7 +105,8 @@ def _show_warnings(cluster: ClusterStatus, console: Console) -> None:
 
 def generation_line(cluster: ClusterStatus) -> str:
     """Say which generation this is and whether it has the clients; nothing for a first and only one."""
-    number, other = cluster.get("generation", 1), cluster.get("other_generation")
+    number = cluster.get("generation", 1)
+    other = cluster.get("other_generation")
     if not cluster.get("clients", True) and not cluster.get("partner"):
         return f"[yellow]generation {number} does not have the clients: only its standbys admit readers[/]"
     if other:
@@ -118,22 +126,35 @@ def partner_lines(partner: PartnerStatus | None) -> list[str]:
                 f"[red]no witness confirms the end of the pair[/]: {other} could still accept writes"
             )
         return lines
-    role = {
-        "writer": f"writer in term {partner['term']}; its standby cluster is {other}",
-        "standby": f"standby cluster of {other}, which writes in term {partner['term']}",
-    }.get(partner["state"], f"[yellow]{partner['state']}[/] from {other}, in term {partner['term']}")
+
+    if partner["state"] == "writer":
+        role = f"writer in term {partner['term']}; its standby cluster is {other}"
+    elif partner["state"] == "standby":
+        role = f"standby cluster of {other}, which writes in term {partner['term']}"
+    else:
+        role = f"[yellow]{partner['state']}[/] from {other}, in term {partner['term']}"
+    return [role, f"between the regions: {_between_regions(partner)}"]
+
+
+def _between_regions(partner: PartnerStatus) -> str:
     parts = []
     if not partner["reachable"]:
         lasting = f" for {duration(partner['silent_s'])}" if partner["silent_s"] else ""
         parts.append(f"[red]{partner['cluster']} is unreachable{lasting}[/]")
     if partner["streaming"] is not None:
         parts.append("[green]streaming[/]" if partner["streaming"] else "[red]not streaming[/]")
-    lags = [in_bytes(partner["lag_bytes"])] if partner["lag_bytes"] is not None else []
-    lags += [f"{partner['lag_s']:.2f} s"] if partner.get("lag_s") is not None else []
-    parts += [f"lag {' and '.join(lags)}"] if lags else []
+
+    lags = []
+    if partner["lag_bytes"] is not None:
+        lags.append(in_bytes(partner["lag_bytes"]))
+    if partner.get("lag_s") is not None:
+        lags.append(f"{partner['lag_s']:.2f} s")
+    if lags:
+        parts.append(f"lag {' and '.join(lags)}")
+
     witness = {"none": "no witness", "reachable": "witness reachable"}
     parts.append(witness.get(partner["witness"], "[red]witness unreachable[/]"))
-    return [role, f"between the regions: {', '.join(parts)}"]
+    return ", ".join(parts)
 
 
 def upkeep_line(cluster: ClusterStatus, now: float) -> str:
@@ -146,6 +167,7 @@ def upkeep_line(cluster: ClusterStatus, now: float) -> str:
         parts.append(f"last backup {duration(now - ended)} ago")
     elif cluster.get("backups_enabled"):
         parts.append("no backup is known yet")
+
     days = [d for member in cluster["members"] for d in member.get("certificate_days_left", {}).values()]
     if days and min(days) >= CERTIFICATE_WARNING_DAYS:  # otherwise `certificate_lines` warns
         parts.append(f"certificates are valid for {int(min(days))} more days")
@@ -154,8 +176,10 @@ def upkeep_line(cluster: ClusterStatus, now: float) -> str:
 
 def updates_line(member: MemberStatus, now: float) -> str:
     """Describe what is due on a node; in yellow, unless these are only updates without security fixes."""
-    if not (due := member.get("updates")):
+    due = member.get("updates")
+    if not due:
         return ""
+
     urgent = []
     if due["security"]:
         oldest = duration(now - due["security_since"])
@@ -168,9 +192,11 @@ def updates_line(member: MemberStatus, now: float) -> str:
         urgent.append("its package lists could not be refreshed")
     elif now - due["lists_refreshed_at"] > LISTS_WARNING_S:
         urgent.append(f"its package lists are {duration(now - due['lists_refreshed_at'])} old")
+
     parts = [f"[yellow]{part}[/]" for part in urgent]
     if due["other"]:
-        parts.append(f"{_count(due['other'], 'other update' if due['security'] else 'update')} available")
+        noun = "other update" if due["security"] else "update"
+        parts.append(f"{_count(due['other'], noun)} available")
     return f"{member['name']}: {'; '.join(parts)}" if parts else ""
 
 
@@ -183,8 +209,10 @@ def certificate_lines(members: list[MemberStatus], now: float) -> list[str]:
     soon: dict[str, dict[str, float]] = {}
     for member in members:
         for kind, expires_at in member.get("certificates_expire_at", {}).items():
-            if (days := (expires_at - now) / 86400) < CERTIFICATE_WARNING_DAYS:
+            days = (expires_at - now) / 86400
+            if days < CERTIFICATE_WARNING_DAYS:
                 soon.setdefault(kind, {})[member["name"]] = days
+
     lines = []
     for kind, left in soon.items():
         days = min(left.values())
@@ -201,12 +229,12 @@ def sync_line(cluster: ClusterStatus) -> str:
         return "a standby cluster has no commits: the mode applies once it is the writer"
     if not sync:
         return "commits wait for no standby: a failover may lose the latest commits"
+
     who = f"any {sync['k']} of {', '.join(sync['members'])}" if sync["k"] else "no standby: none is available"
     line = f"commits wait for {who} (version {sync['version']})"
     if sync["commits_hang_for"]:
-        return (
-            f"{line}[red]; they block until enough of these return: {', '.join(sync['commits_hang_for'])}[/]"
-        )
+        awaited = ", ".join(sync["commits_hang_for"])
+        return f"{line}[red]; they block until enough of these return: {awaited}[/]"
     if sync["in_place"] is None:
         return f"{line}; the primary has not reported whether this is in effect"
     waiting_for = escape(sync["waiting_for"])
@@ -238,7 +266,8 @@ def describe_stack(outcome: dict[str, Any]) -> str:
 
 def describe_pause(outcome: dict[str, Any]) -> str:
     """Describe the outcome of `pause` or `resume`."""
-    changed, before = outcome.get("changed"), outcome.get("before_since")
+    changed = outcome.get("changed")
+    before = outcome.get("before_since")
     if outcome.get("paused"):
         return f"failover {'paused' if changed else 'was already paused'} at {outcome.get('since')}"
     return f"failover resumed; it had been paused since {before}" if changed else "failover was not paused"
@@ -256,20 +285,31 @@ def _members(members: list[MemberStatus]) -> Table:
     for name in ("node", "az", "role", "state", "lag", "replay lag", "timeline", "agent"):
         table.add_column(name, overflow="fold")  # a narrow terminal wraps a cell, and cuts nothing off
     for member in members:
-        state = str(member["state"])
-        colour = "green" if state in HEALTHY else "dim" if is_parked(member) else "yellow"
-        role = "replica" if member.get("replica") else "standby leader" if member.get("leader") else ""
         table.add_row(
             str(member["name"]),
             str(member["az"]),
-            role or str(member["role"]),
-            f"[{colour}]{state}[/]{_delay(member)}{_marks(member)}",
+            _role(member),
+            f"[{_colour(member)}]{member['state']}[/]{_delay(member)}{_marks(member)}",
             in_bytes(member.get("lag_bytes")),
             in_bytes(member.get("replay_lag_bytes")),
             _or_dash(member.get("timeline")),
             _or_dash(member.get("version")),
         )
     return table
+
+
+def _role(member: MemberStatus) -> str:
+    if member.get("replica"):
+        return "replica"
+    if member.get("leader"):
+        return "standby leader"
+    return str(member["role"])
+
+
+def _colour(member: MemberStatus) -> str:
+    if member["state"] in HEALTHY:
+        return "green"
+    return "dim" if is_parked(member) else "yellow"
 
 
 def _delay(member: MemberStatus) -> str:
@@ -296,18 +336,20 @@ def _endpoints(endpoints: list[EndpointStatus], follows: bool) -> Table:
         if follows and endpoint["leads_to"] == "primary":
             table.add_row(*who, "-", "-", "unused in a standby cluster")
             continue
+
         zones = endpoint.get("zones") or []
+        if not zones:
+            table.add_row(*who, "-", "-", "-")
+            continue
+
         routes: dict[tuple[str, str], list[str]] = {}
         for zone in zones:
             routes.setdefault((zone["node"], zone["because"]), []).append(zone["az"] or zone["table_id"])
-        for (node, because), places in routes.items() or [(("", ""), [])]:
-            every = len(places) == len(zones) > 1
-            table.add_row(
-                *who,
-                node or ("nowhere" if places else "-"),
-                "every zone" if every else ", ".join(places) or "-",
-                escape(because or ("follows the primary" if places else "-")),
-            )
+
+        for (node, because), places in routes.items():
+            is_everywhere = len(zones) > 1 and len(places) == len(zones)
+            origin = "every zone" if is_everywhere else ", ".join(places)
+            table.add_row(*who, node or "nowhere", origin or "-", escape(because or "follows the primary"))
             who = ["", "", ""]
     return table
 

@@ -42,13 +42,15 @@ NEW_ROLE = "has been created on the target since the switch, and is missing on t
 def survey(work: Work) -> Roles:
     """Return what the cluster has before anything is copied."""
     shared = _shared(work)
-    groups = _closure(
-        set(shared), {(one.role, one.name) for one in _memberships(roles.read(work.target.session()))}
-    )
+    memberships = _memberships(roles.read(work.target.session()))
+    groups = _closure(set(shared), {(one.role, one.name) for one in memberships})
     shared = {group: False for group in sorted(groups) if not group.startswith("pg_")} | shared
+
     there, here = _read(work, work.state.names, shared)
     members = {(one.name, one.role) for one in _memberships(there) if one not in here}
-    wide = _closure({*shared, *(group for group, _ in members if group.startswith("pg_"))}, members)
+    predefined = {group for group, _ in members if group.startswith("pg_")}
+    wide = _closure({*shared, *predefined}, members)
+
     own = [
         fact
         for fact in here.keys() - there.keys()
@@ -62,9 +64,11 @@ def _memberships(facts: Facts) -> list[Fact]:
 
 
 def _closure(found: set[str], steps: set[tuple[str, str]]) -> set[str]:
-    while more := {to for start, to in steps if start in found} - found:
+    while True:
+        more = {to for start, to in steps if start in found} - found
+        if not more:
+            return found
         found = found | more
-    return found
 
 
 def _shared(work: Work) -> dict[str, bool]:
@@ -86,10 +90,15 @@ def _record(work: Work) -> Roles:
 
 def _read(work: Work, databases: Collection[str], shared: Collection[str]) -> tuple[Facts, Facts]:
     """Return both sides' facts. Settings that would reach other databases become those of `databases`."""
-    there, here = (roles.read(server.session(), databases) for server in (work.source, work.target))
-    for facts in () if work.state.options.generation else (there, here):
+    there = roles.read(work.source.session(), databases)
+    here = roles.read(work.target.session(), databases)
+    if work.state.options.generation:
+        return there, here
+
+    for facts in (there, here):
         for fact in list(facts):
-            if fact.kind == "setting" and not fact.database and fact.role in ("", *shared):
+            applies_everywhere = fact.kind == "setting" and not fact.database
+            if applies_everywhere and fact.role in ("", *shared):
                 value = facts.pop(fact)
                 for database in databases:
                     facts.setdefault(fact._replace(database=database), value)
@@ -98,34 +107,56 @@ def _read(work: Work, databases: Collection[str], shared: Collection[str]) -> tu
 
 def _unequal(work: Work, databases: Collection[str]) -> dict[Fact, tuple[str | None, str | None]]:
     """Return the source's and the target's value of each fact that should be equal, and is not."""
-    record, state = _record(work), work.state
+    record = _record(work)
+    state = work.state
     there, here = _read(work, databases, record.shared)
     for database in databases:
         settings.add_inherited(work, database, there, here)
-    own, mover, moved = set(record.own), work.source.session().user, roles.names(there)
+
+    own = set(record.own)
+    mover = work.source.session().user
+    moved = roles.names(there)
     if state.clients_on == "target":
         newer = {role for role in roles.names(here) - moved if Fact(role, "role").key not in own}
         moved |= newer - {role for role, evidently in _shared(work).items() if evidently}
+
     found = {}
     passed_on = _rotated(there, here) if state.options.generation else ()  # by `verify` and each switch
     for fact in sorted((there.keys() | here.keys()).difference(passed_on)):
-        old, new = there.get(fact), here.get(fact)
+        old = there.get(fact)
+        new = here.get(fact)
         if old == new:
             continue
+
         if old is None:
-            is_common = fact.kind != "membership" or fact.name in moved or fact.name.startswith("pg_")
-            is_ours = fact.role in ("", *moved) and fact.role not in record.shared and is_common
-            counts = fact.kind != "password" and fact.key not in own and (is_ours or fact.key in record.undo)
+            counts = _counts_on_target_only(fact, record, own, moved)
         elif fact.name == "SUPERUSER" and old == "SUPERUSER":  # on a foreign server, the operator decides
             counts = state.options.generation
         else:
             counts = fact.role not in record.shared or fact.kind not in ("password", "comment", "label")
-        if fact.role == mover:  # it needs these only for the migration, and only on the source
-            counts &= fact.kind != "privilege" and not (fact.name in settings.OF_WORKERS and fact.database)
-            counts &= fact.kind != "membership" or not record.shared.get(fact.name)
-        if counts and not (_is_conflict(fact, record) and "shared_roles" in state.options.ignore):
+
+        is_for_the_move = fact.role == mover and _serves_only_the_migration(fact, record)
+        is_ignored = _is_conflict(fact, record) and "shared_roles" in state.options.ignore
+        if counts and not is_for_the_move and not is_ignored:
             found[fact] = old, new
     return found
+
+
+def _counts_on_target_only(fact: Fact, record: Roles, own: set[str], moved: Collection[str]) -> bool:
+    """True if a fact that the source lacks is a difference, and not the cluster's own."""
+    if fact.kind == "password" or fact.key in own:
+        return False
+
+    is_common = fact.kind != "membership" or fact.name in moved or fact.name.startswith("pg_")
+    is_ours = fact.role in ("", *moved) and fact.role not in record.shared and is_common
+    return is_ours or fact.key in record.undo
+
+
+def _serves_only_the_migration(fact: Fact, record: Roles) -> bool:
+    """True if the migration's role needs this fact only for the migration, and only on the source."""
+    is_worker_setting = fact.name in settings.OF_WORKERS and bool(fact.database)
+    joins_shared_role = fact.kind == "membership" and bool(record.shared.get(fact.name))
+    return fact.kind == "privilege" or is_worker_setting or joins_shared_role
 
 
 def _rotated(there: Facts, here: Facts) -> list[Fact]:
@@ -139,16 +170,21 @@ def pass_rotated_passwords(work: Work) -> None:
 
     It gets the same verifiers, because PgBouncer logs in with the keys of its clients' SCRAM exchange.
     """
-    if work.state.options.generation:
-        old, new = (roles.read(server.session()) for server in (work.publisher, work.subscriber))
-        if changes := {fact: old.get(fact) for fact in _rotated(old, new) if old.get(fact) != new.get(fact)}:
-            roles.change(work.subscriber.session(), changes)
+    if not work.state.options.generation:
+        return
+
+    old = roles.read(work.publisher.session())
+    new = roles.read(work.subscriber.session())
+    changes = {fact: old.get(fact) for fact in _rotated(old, new) if old.get(fact) != new.get(fact)}
+    if changes:
+        roles.change(work.subscriber.session(), changes)
 
 
 def _is_conflict(fact: Fact, record: Roles) -> bool:
     """True if copying the fact would change what a role can do in another database."""
     if fact.kind == "membership":
-        return fact.role in record.shared and (fact.name in record.wide_groups or fact.name.startswith("pg_"))
+        is_wide = fact.name in record.wide_groups or fact.name.startswith("pg_")
+        return fact.role in record.shared and is_wide
     if fact.kind == "privilege" and not fact.role:
         return bool(record.shared)
     return fact.role in record.shared and fact.kind in ("attribute", "privilege")
@@ -160,13 +196,18 @@ def copy(work: Work, databases: Collection[str], kinds: Collection[str] = ()) ->
     remaining = roles.names(roles.read(work.source.session()))  # a dropped role becomes what it was here
     changes: dict[Fact, str | None] = {}
     for fact, (old, new) in _unequal(work, databases).items():
-        if not _is_conflict(fact, record) and (not kinds or fact.kind in kinds):
-            if fact.database in ("", "postgres"):  # other databases are replaced as a whole
-                record.undo.setdefault(fact.key, new)
-            changes[fact] = record.undo.get(fact.key) if fact.role not in ("", *remaining) else old
+        is_selected = not kinds or fact.kind in kinds
+        if _is_conflict(fact, record) or not is_selected:
+            continue
+        if fact.database in ("", "postgres"):  # other databases are replaced as a whole
+            record.undo.setdefault(fact.key, new)
+        is_dropped = fact.role not in ("", *remaining)
+        changes[fact] = record.undo.get(fact.key) if is_dropped else old
+
     work.save(work.state.step)
     roles.change(work.target.session(), changes)
     _drop(work, [fact.role for fact, value in changes.items() if fact.kind == "role" and value is None])
+
     for fact, value in changes.items():
         if fact.kind != "role" and record.undo.get(fact.key, "-") == value:  # as it was
             del record.undo[fact.key]
@@ -174,7 +215,8 @@ def copy(work: Work, databases: Collection[str], kinds: Collection[str] = ()) ->
 
 def _drop(work: Work, dropped: list[str]) -> list[str]:
     """Drop roles, and return those that something still depends on."""
-    target, left = work.target.session(), []
+    target = work.target.session()
+    left = []
     for role in dropped:
         try:
             target.run(f"DROP ROLE IF EXISTS {name(role)}")
@@ -190,13 +232,14 @@ def restore(work: Work) -> list[str]:
     undo = {Fact(*json.loads(key)): value for key, value in _record(work).undo.items()}
     present = roles.names(roles.read(work.target.session())) | {""}
     new = roles.names(undo) & present
-    changes = {
-        fact: value
-        for fact, value in undo.items()
-        if fact.role in present
-        and (fact.role not in new or fact.kind == "privilege")  # DROP ROLE removes the rest
-        and (fact.kind != "membership" or fact.name in present or fact.name.startswith("pg_"))
-    }
+
+    changes = {}
+    for fact, value in undo.items():
+        goes_with_its_role = fact.role in new and fact.kind != "privilege"  # DROP ROLE removes it
+        group_exists = fact.kind != "membership" or fact.name in present or fact.name.startswith("pg_")
+        if fact.role in present and group_exists and not goes_with_its_role:
+            changes[fact] = value
+
     roles.change(work.target.session(), changes)
     return _drop(work, sorted(new))
 
@@ -204,7 +247,8 @@ def restore(work: Work) -> list[str]:
 def record_own_roles(work: Work) -> None:
     """Before the clients move to the target, record the roles that only the cluster has by now."""
     record = _record(work)
-    there, here = (roles.names(roles.read(server.session())) for server in (work.source, work.target))
+    there = roles.names(roles.read(work.source.session()))
+    here = roles.names(roles.read(work.target.session()))
     record.own = sorted({*record.own, *(Fact(role, "role").key for role in here - there)})
 
 
@@ -213,12 +257,18 @@ def differences(work: Work) -> Iterator[Difference]:
     record = _record(work)
     unequal = _unequal(work, [one for one in work.state.names if catalog.exists(work.target, one)])
     for fact, (old, _) in unequal.items():
-        value = f"differs in {fact}"
-        if fact.kind == "role":
-            value = f"is missing on the {'source' if old is None else 'target'}"
-            value = NEW_ROLE if old is None and fact.key not in record.undo else value
-        elif unequal.keys() & {Fact(fact.role, "role"), Fact(fact.name, "role")}:
-            continue
+        if fact.kind != "role":
+            lacks_a_role = unequal.keys() & {Fact(fact.role, "role"), Fact(fact.name, "role")}
+            if lacks_a_role:
+                continue
+            value = f"differs in {fact}"
+        elif old is not None:
+            value = "is missing on the target"
+        elif fact.key in record.undo:
+            value = "is missing on the source"
+        else:
+            value = NEW_ROLE
+
         what = f"role {fact.role or 'ALL'}"
         yield Difference("", what, value, "manual" if _is_conflict(fact, record) else "roles")
 
@@ -239,8 +289,10 @@ def findings(work: Work) -> Iterator[Finding]:
             value = f"would gain the rights of {fact.name} in the cluster's other databases"
             hint = f"Rename {fact.name} on the source, or accept that with --ignore shared_roles."
             yield refusal("shared_roles", what, value, hint)
+
     for role in sorted(record.shared):
-        if (password := Fact(role, "password")) in there and there[password] != here.get(password):
+        password = Fact(role, "password")
+        if password in there and there[password] != here.get(password):
             hint = f"Its clients need the cluster's password after the switch. {_RENAME}"
             yield warning(
                 "shared_roles", f"role {role}", "serves other databases, and keeps its password", hint

@@ -22,15 +22,25 @@ WATCH_S = 2.0
 RETRY_S = 2.0
 LONGEST_RETRY_S = 60.0
 FAILING_S = 12.0
-STATUS_FILE, RESULT_FILE = "status.json", "result.json"
+STATUS_FILE = "status.json"
+RESULT_FILE = "result.json"
 Json = dict[str, Any]
 
 
 class Service:
+    """Owns the migration's work while this node is the primary, and the figures for the monitor.
+
+    The thread that calls `run` changes every field. A second one writes the status file. It needs no lock,
+    because it only reads, and `_work` and `_figures` are replaced as a whole.
+    """
+
     def __init__(self, node: Node) -> None:
-        self._node, self._target = node, node.target()
+        self._node = node
+        self._target = node.target()
         self._work: Work | None = None
-        self._due_at, self._retry_s, self._watched_at = 0.0, RETRY_S, 0.0
+        self._due_at = 0.0
+        self._retry_s = RETRY_S
+        self._watched_at = 0.0
         self._figures: Json = {}
         self._faults: dict[str, tuple[int, float, float]] = {}  # errors; the first and last recent fault
 
@@ -46,46 +56,63 @@ class Service:
         self._forget()
 
     def _forget(self) -> None:
-        (self._work or self._target).close()
-        self._work, self._due_at = None, 0.0
+        if self._work:
+            self._work.close()
+        else:
+            self._target.close()
+        self._work = None
+        self._due_at = 0.0
 
     def _round(self) -> None:
         store = Store(self._target)
         if self._work is None:
             state = store.load() if store.is_primary() else None
             if state is None:
-                return self._forget()
+                self._forget()
+                return
             self._work = Work(self._node, self._target, state)
         work = self._work
+
         request, _ = store.request_and_result()
-        is_due = time.monotonic() >= self._due_at and not (request and request["verb"] == "abort")
-        if is_due or (request and work.state.phase == "switching"):
+        is_aborting = bool(request and request["verb"] == "abort")
+        is_due = time.monotonic() >= self._due_at and not is_aborting
+        must_settle_first = bool(request) and work.state.phase == "switching"
+        if is_due or must_settle_first:
             self._advance(work)
-        if request is None:
-            return None
+
+        if request is not None:
+            self._answer(store, work, request)
+
+    def _answer(self, store: Store, work: Work, request: Json) -> None:
+        """Serve a request, and store its result. A migration that has ended leaves that in a file instead."""
         _log("request", verb=request["verb"])
         try:
             result = {"ok": True, "id": request["id"]} | self._serve(work, request)
         except MigrationFailed as error:
             result = {"ok": False, "id": request["id"]} | error.problem()
         _log("result", **{key: value for key, value in result.items() if key != "differences"})
+
         work.close()  # ends whatever a failed step still holds
-        self._due_at, self._retry_s = 0.0, RETRY_S
+        self._due_at = 0.0
+        self._retry_s = RETRY_S
+
         if result["ok"] and work.state.phase == "ending":
             self._write(RESULT_FILE, result)
             store.drop()
-            return self._forget()
-        work.save()
-        return store.answer(result)
+            self._forget()
+        else:
+            work.save()
+            store.answer(result)
 
     def _advance(self, work: Work) -> None:
         """Do the phase's own work. A failure is recorded as the problem, and retried."""
-        state, problem = work.state, None
+        state = work.state
+        problem = None
         try:
             if state.phase == "switching":
                 switch.settle(work)
                 self._watched_at = 0.0
-            if state.phase != "ending" and (state.problem or time.monotonic() > self._watched_at + WATCH_S):
+            if state.phase != "ending" and self._is_watch_due(work):
                 self._watched_at = time.monotonic()
                 problem = self._watch(work)
             if state.phase == "copying":
@@ -98,62 +125,89 @@ class Service:
             self._due_at = time.monotonic() + self._retry_s
             if any(database.stage == "new" for database in state.databases):  # each try dumps the schema
                 self._retry_s = min(self._retry_s * 2, LONGEST_RETRY_S)
+
         if problem != state.problem:
-            _log("problem" if problem else "problem-solved", **problem or {})
+            if problem:
+                _log("problem", **problem)
+            else:
+                _log("problem-solved")
             state.problem = problem
             work.save(state.step)
+
+    def _is_watch_due(self, work: Work) -> bool:
+        return bool(work.state.problem) or time.monotonic() > self._watched_at + WATCH_S
 
     def _watch(self, work: Work) -> dict[str, str] | None:
         """Keep the subscriber closed, write a marker, and return what keeps changes from arriving."""
         state = work.state
         begun = [database for database in state.databases if database.stage != "new"]
         if begun and not state.options.generation:
-            gate, names = clients.ConnectGate(work, work.subscriber.side), [one.name for one in begun]
+            gate = clients.ConnectGate(work, work.subscriber.side)
+            names = [one.name for one in begun]
             if admitted := gate.admitted(names):  # by a GRANT, or a failover that lost the REVOKE
                 _log("reopened", side=work.subscriber.side, roles=admitted)
                 state.comparison = None
                 work.save(state.step)
                 clients.lock_out(work, names)
+
         if not work.is_replicating or not begun:
             self._figures = {}
             return None
+
         slots = [comparison.require_slot(work, database) for database in begun]
         lags = [progress.lag_s(work, database) or 0.0 for database in begun]
         for database in begun:  # it also moves the slot on in an idle database
-            replication.mark(publisher := work.publisher.session(database.name))
+            publisher = work.publisher.session(database.name)
+            replication.mark(publisher)
             for table in replication.unpublish_keyless(publisher):
                 _log("unpublished", database=database.name, table=table)
         replication.hasten_synchronization(work.publisher.session())
+
         safe = [slot.safe_wal_bytes for slot in slots if slot.safe_wal_bytes is not None]
         self._figures = {
             "lag_bytes": max(slot.lag_bytes or 0 for slot in slots),
             "lag_s": max(lags),
             "safe_wal_bytes": min(safe, default=None),
         }
+
         failing = [one for one, lag_s in zip(begun, lags, strict=True) if self._is_failing(work, one, lag_s)]
         return _failing(work, failing[0]) if failing else None
 
     def _is_failing(self, work: Work, database: Database, lag_s: float) -> bool:
         """True if faults have kept coming for FAILING_S. PostgreSQL retries every few seconds."""
-        subscription, now = Subscription(work.subscriber.session(database.name)), time.monotonic()
+        subscription = Subscription(work.subscriber.session(database.name))
+        now = time.monotonic()
         errors = subscription.errors()
+
         counted, first_at, last_at = self._faults.get(database.name, (errors, 0.0, 0.0))
-        if errors > counted or (lag_s and not subscription.worker()):
-            first_at, last_at = first_at if now - last_at < FAILING_S else now, now
+        has_fault = errors > counted or (lag_s and not subscription.worker())
+        if has_fault:
+            if now - last_at >= FAILING_S:  # a new series of faults
+                first_at = now
+            last_at = now
         self._faults[database.name] = (errors, first_at, last_at)
-        return last_at - first_at >= FAILING_S > now - last_at
+
+        has_lasted = last_at - first_at >= FAILING_S
+        is_recent = now - last_at < FAILING_S
+        return has_lasted and is_recent
 
     def _serve(self, work: Work, request: Json) -> Json:
-        verb, state = request["verb"], work.state
+        verb = request["verb"]
+        state = work.state
         if verb in ("finish", "abort"):
-            _require_ending(work, verb, request["source_is_gone"])
-            compares = not (request["waive"] or request["source_is_gone"])
-            notes = ending.require_equal(work) if verb == "finish" and compares else []
+            source_is_gone = request["source_is_gone"]
+            _require_ending(work, verb, source_is_gone)
+            compares = not (request["waive"] or source_is_gone)
+            notes: list[str] = []
+            if verb == "finish" and compares:
+                notes += ending.require_equal(work)
             keeps_copies = request.get("keep_copy", False)  # earlier releases' requests lack it
-            return {"notes": notes + ending.end(work, request["source_is_gone"], compares, keeps_copies)}
+            notes += ending.end(work, source_is_gone, compares, keeps_copies)
+            return {"notes": notes}
         if verb == "again" and state.phase in ("copying", "replicating"):
             self._faults.clear()
             return {"notes": copying.again(work) or ["Nothing needs to be copied again."]}
+
         if state.phase != "replicating":
             why = f": {state.problem['message']}" if state.problem else ""
             hint = "`primacy migrate status` shows the progress."
@@ -161,31 +215,40 @@ class Service:
         if not work.is_replicating and verb != "switch":
             hint = "Run `primacy migrate finish`."
             raise MigrationFailed("NotReversed", "changes do not flow back, as `start` was asked", hint)
+
         if verb == "verify":
             found = comparison.compare(work, request["waive"]).differences
             if not found:
                 return {"differences": []}
             error = MigrationFailed("Differs", "the two sides differ", switch.hint_for_differences(work))
             return {"ok": False, "differences": [asdict(one) for one in found]} | error.problem()
+
         return self._switch(work, "target" if verb == "switch" else "source", request["timeout_s"])
 
     def _switch(self, work: Work, to: str, timeout_s: float) -> Json:
         if work.state.clients_on == to:  # also the answer after a crash
             return {"notes": [f"The clients are on the {to}."]}
-        pause_s, failure = None, None
+        pause_s = None
+        failure = None
         try:
             pause_s = round(switch.switch(work, timeout_s), 3)
         except MigrationFailed as error:
             failure = error
+
         work.close()
         if work.state.phase == "switching":
             self._advance(work)
-        if failure and work.state.phase == "switching":
-            failure.message += "; the clients may be stopped until both sides answer"
-        if failure and (work.state.clients_on != to or work.state.phase == "switching"):
-            raise failure
+
+        if failure:
+            is_unsettled = work.state.phase == "switching"
+            if is_unsettled:
+                failure.message += "; the clients may be stopped until both sides answer"
+            if is_unsettled or work.state.clients_on != to:
+                raise failure
+
         problem = work.state.problem
-        return {"pause_s": pause_s, "notes": [f"{problem['message']}. {problem['hint']}"] if problem else []}
+        notes = [f"{problem['message']}. {problem['hint']}"] if problem else []
+        return {"pause_s": pause_s, "notes": notes}
 
     def _report(self, stop: threading.Event) -> None:
         """Keep the monitor's file fresh, also during a step that takes hours."""
@@ -210,6 +273,7 @@ def _failing(work: Work, database: Database) -> dict[str, str]:
             "`primacy logs` has the error. Remove its cause on the target; or on the source, and then run"
             " `primacy migrate start` to copy the database again."
         )
+
     states = Subscription(work.subscriber.session(database.name)).tables()
     begun = sorted(table for table, state in states.items() if state == "d")
     what = f"copy {' or '.join(begun[:3])}" if begun else "apply changes"

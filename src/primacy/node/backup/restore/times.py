@@ -6,7 +6,7 @@ A time is an integer of microseconds since 1970. Without a time zone it is UTC.
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from zoneinfo import ZoneInfo, available_timezones
 
 US = 1_000_000
@@ -19,7 +19,8 @@ _WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
 _WEEKDAY = r"(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?"
 _MONTH = rf"(?P<month>{'|'.join(_MONTHS)})[a-z]*"
-_YEAR, _DAY = r"(?P<year>\d{4})", r"(?P<day>\d\d?)"
+_YEAR = r"(?P<year>\d{4})"
+_DAY = r"(?P<day>\d\d?)"
 _FRACTION = r"(?:[.,](?P<fraction>\d+))?"
 _CLOCK = rf"(?P<hour>\d\d?):(?P<minute>\d\d)(?::(?P<second>\d\d){_FRACTION})?(?: ?(?P<half>[ap]m)\b)?"
 _ZONE = r" ?(?P<zone>[-+a-z].*?)?"
@@ -45,20 +46,25 @@ _OFFSET = re.compile(r"(?:(?:GMT|UTC)(?=.\d\d:?\d\d))?([-+])(\d\d?)(?::?([0-5]\d
 
 def parse(text: str, now_us: int) -> int:
     """Parse a time. Raises ValueError, whose message says what is wrong or ambiguous."""
-    plain = " ".join(text.split()).strip("'\"")
-    if (ago := re.fullmatch(r"(\d+) ?([a-z]+?)s? ago", plain.lower())) and ago[2] in _UNITS_S:
-        if (time_us := now_us - int(ago[1]) * _UNITS_S[ago[2]] * US) < 0:
+    plain = _plain(text)
+    ago = re.fullmatch(r"(\d+) ?([a-z]+?)s? ago", plain.lower())
+    if ago and ago[2] in _UNITS_S:
+        time_us = now_us - int(ago[1]) * _UNITS_S[ago[2]] * US
+        if time_us < 0:
             raise ValueError("before 1970")
         return time_us
-    if epoch := re.fullmatch(r"@?(\d{10})(?:\.(\d+)|(\d{3}))?", plain):  # extract(epoch), Date.now()
+
+    epoch = re.fullmatch(r"@?(\d{10})(?:\.(\d+)|(\d{3}))?", plain)  # extract(epoch), Date.now()
+    if epoch:
         return int(epoch[1]) * US + _microseconds(epoch[2] or epoch[3])
-    found = next(filter(None, (pattern.fullmatch(plain) for pattern in _FORMATS)), None)
-    if found is None:
-        raise ValueError(_why_not(plain))
-    local = _local(found.groupdict())
-    return (local.replace(tzinfo=timezone(_offset(found["zone"] or "UTC", local))) - _EPOCH) // timedelta(
-        microseconds=1
-    )
+
+    for pattern in _FORMATS:
+        if found := pattern.fullmatch(plain):
+            local = _local(found.groupdict())
+            offset = _offset(found["zone"] or "UTC", local)
+            since_epoch = local.replace(tzinfo=timezone(offset)) - _EPOCH
+            return since_epoch // timedelta(microseconds=1)
+    raise ValueError(_why_not(plain))
 
 
 def parse_future(text: str, now_us: int) -> int:
@@ -66,13 +72,15 @@ def parse_future(text: str, now_us: int) -> int:
 
     A time of day or a weekday means its next occurrence. Raises ValueError, also for a time in the past.
     """
-    plain = " ".join(text.split()).strip("'\"")
-    if (ahead := re.fullmatch(r"(?:in |\+)(\d{1,6}) ?([a-z]+?)s?", plain.lower())) and ahead[2] in _UNITS_S:
+    plain = _plain(text)
+    ahead = re.fullmatch(r"(?:in |\+)(\d{1,6}) ?([a-z]+?)s?", plain.lower())
+    if ahead and ahead[2] in _UNITS_S:
         time_us = now_us + int(ahead[1]) * _UNITS_S[ahead[2]] * US
     elif found := _TIME_OF_DAY.fullmatch(plain):
         time_us = _next(found, now_us)
     else:
         time_us = parse(plain, now_us)
+
     if time_us <= now_us:
         raise ValueError(f"{show(time_us)} is in the past: it is {show(now_us - now_us % US)} now")
     return time_us
@@ -83,42 +91,65 @@ def parse_past(text: str, now_us: int) -> int:
 
     A time of day means its last occurrence.
     """
-    plain = " ".join(text.split()).strip("'\"")
+    plain = _plain(text)
     day, _, rest = plain.partition(" ")
     days_ago = {"today": [0], "yesterday": [1]}.get(day.lower())
     found = _TIME_OF_DAY.fullmatch(rest if days_ago else plain)
     if not found or found["day"]:
         return parse(text, now_us)
 
-    now = datetime.fromtimestamp(now_us // US, UTC)
-    zone = found["zone"] or "UTC"
-    today = (now + _offset(zone, now.replace(hour=12, tzinfo=None))).date()
-    clock = f"{found['hour']}{found['rest'] or ':00'}{found['half'] or ''}"
+    today = _today(found, now_us)
     for back in days_ago or [0, 1]:
-        if (time_us := parse(f"{today - timedelta(days=back)} {clock} {zone}", now_us)) <= now_us:
+        time_us = _on_day(today - timedelta(days=back), found, now_us)
+        if time_us <= now_us:
             break
     return time_us
 
 
+def _plain(text: str) -> str:
+    """Remove the quotes and the extra white space of a pasted time."""
+    return " ".join(text.split()).strip("'\"")
+
+
 def _next(found: re.Match[str], now_us: int) -> int:
-    now, zone = datetime.fromtimestamp(now_us // US, UTC), found["zone"] or "UTC"
-    today = (now + _offset(zone, now.replace(hour=12, tzinfo=None))).date()
+    today = _today(found, now_us)
     day = (found["day"] or "").lower()
     if day[:3] in _WEEKDAYS:
         first = (_WEEKDAYS.index(day[:3]) - today.weekday()) % 7
         days = [first, first + 7]
     else:
         days = {"": [0, 1], "today": [0], "tomorrow": [1]}[day]
-    clock = f"{found['hour']}{found['rest'] or ':00'}{found['half'] or ''}"
+
     for ahead in days:
-        if (time_us := parse(f"{today + timedelta(days=ahead)} {clock} {zone}", now_us)) > now_us:
+        time_us = _on_day(today + timedelta(days=ahead), found, now_us)
+        if time_us > now_us:
             break
     return time_us
 
 
+def _today(time_of_day: re.Match[str], now_us: int) -> date:
+    """Return the current date in the zone of that time of day."""
+    now = datetime.fromtimestamp(now_us // US, UTC)
+    offset = _offset(time_of_day["zone"] or "UTC", now.replace(hour=12, tzinfo=None))
+    return (now + offset).date()
+
+
+def _on_day(day: date, time_of_day: re.Match[str], now_us: int) -> int:
+    rest = time_of_day["rest"] or ":00"
+    half = time_of_day["half"] or ""
+    zone = time_of_day["zone"] or "UTC"
+    return parse(f"{day} {time_of_day['hour']}{rest}{half} {zone}", now_us)
+
+
 def show(time_us: int, separator: str = "T", zone: str = "Z") -> str:
     """ISO 8601 in UTC, with as many digits as the time has."""
-    digits = "microseconds" if time_us % 1000 else "milliseconds" if time_us % US else "seconds"
+    if time_us % 1000:
+        digits = "microseconds"
+    elif time_us % US:
+        digits = "milliseconds"
+    else:
+        digits = "seconds"
+
     at = (_EPOCH + timedelta(microseconds=time_us)).replace(tzinfo=None)
     return at.isoformat(separator, digits) + zone
 
@@ -132,13 +163,19 @@ def _microseconds(fraction: str | None) -> int:
 
 
 def _local(parts: dict[str, str | None]) -> datetime:
-    month, half = (parts["month"] or "").lower(), (parts.get("half") or "").lower()
+    month = (parts["month"] or "").lower()
+    half = (parts.get("half") or "").lower()
     year, day, hour, minute, second = (
         int(parts[name] or 0) for name in ("year", "day", "hour", "minute", "second")
     )
+
     if half and not 1 <= hour <= 12:
         raise ValueError(f"{hour} {half} is not a time of day")
-    hour = hour % 12 + (12 if half == "pm" else 0) if half else hour
+    if half:
+        hour %= 12
+    if half == "pm":
+        hour += 12
+
     number = int(month) if month.isdigit() else _MONTHS.index(month) + 1
     return datetime(year, number, day, hour, minute, second, _microseconds(parts.get("fraction")))
 
@@ -149,9 +186,12 @@ def _offset(zone: str, local: datetime) -> timedelta:
     if found := _OFFSET.fullmatch(zone):
         if int(found[2]) > 15:
             raise ValueError(f"{zone} is not a UTC offset")
-        return int(f"{found[1]}1") * timedelta(hours=int(found[2]), minutes=int(found[3] or 0))
+        sign = -1 if found[1] == "-" else 1
+        return sign * timedelta(hours=int(found[2]), minutes=int(found[3] or 0))
+
     if re.search(r"[-+]\d", zone):
         raise ValueError(f"the sign of {zone} is ambiguous: write the offset alone, such as +01:00")
+
     offsets = _offsets(zone, local)
     if len(offsets) == 1:
         return next(iter(offsets))

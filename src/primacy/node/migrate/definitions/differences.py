@@ -15,7 +15,8 @@ from primacy.node.migrate.server import Session
 # might, and a user may also have changed the object.
 Kind = Literal["expected", "uncertain", "built_in", "column_order", "superusers", "definitions"]
 Definitions = dict[str, Definition]
-EXISTENCE, PRIVILEGES = "existence", "privileges"
+EXISTENCE = "existence"
+PRIVILEGES = "privileges"
 SHOWN_CHARACTERS = 120
 _REIMPLEMENTED = ("extension aws_s3", "extension aws_commons")  # see omitted.grant_aws_s3
 _LABELS = {"description": "comment", "prosrc": "body", "atttypid": "type", "adbin": "default"}
@@ -44,7 +45,8 @@ class Unequal:
             return "runs with the rights of its owner, who is a superuser on only one side"
         if self.aspect.endswith(("options", "body")):  # they may hold passwords
             return f"differs in {self.aspect}"
-        there, here = (_shown(value) for value in (self.there, self.here))
+        there = _shown(self.there)
+        here = _shown(self.here)
         return f"differs in {self.aspect}: {there} on the source, {here} on the target"
 
 
@@ -57,18 +59,27 @@ def _shown(value: Any) -> str:
 def between(source: Session, target: Session, earlier: Definitions | None = None) -> list[Unequal]:
     """Return every difference. `earlier` are the source's definitions, if they have been read already."""
     oldest = min(source.version, target.version)
-    there, here = dict(earlier or read(source, oldest)), read(target, oldest)
-    for session, own, others in ((source, there, here), (target, here, there)):
-        changed = {
-            name: one.catalog
-            for name, one in others.items()
-            if one.provider == BUILT_IN and name not in own and one.catalog != "pg_ts_config"
-        }
-        if changed:
-            unchanged = read(session, oldest, set(changed.values()))
-            own.update({name: unchanged[name] for name in changed.keys() & unchanged.keys()})
-    names = sorted(there.keys() | here.keys())
-    return [one for name in names for one in _of_object(name, there.get(name), here.get(name), there, here)]
+    there = dict(earlier or read(source, oldest))
+    here = read(target, oldest)
+    _add_unchanged_built_ins(source, oldest, there, others=here)
+    _add_unchanged_built_ins(target, oldest, here, others=there)
+
+    found: list[Unequal] = []
+    for name in sorted(there.keys() | here.keys()):
+        found += _of_object(name, there.get(name), here.get(name), there, here)
+    return found
+
+
+def _add_unchanged_built_ins(session: Session, oldest: int, own: Definitions, others: Definitions) -> None:
+    """Read this side's definitions of the built-in objects that were changed only on the other side."""
+    changed = {
+        name: one.catalog
+        for name, one in others.items()
+        if one.provider == BUILT_IN and name not in own and one.catalog != "pg_ts_config"
+    }
+    if changed:
+        unchanged = read(session, oldest, set(changed.values()))
+        own.update({name: unchanged[name] for name in changed.keys() & unchanged.keys()})
 
 
 def summaries(found: Iterable[Unequal]) -> Iterator[tuple[Unequal, str]]:
@@ -76,8 +87,10 @@ def summaries(found: Iterable[Unequal]) -> Iterator[tuple[Unequal, str]]:
     groups: dict[tuple[str, str], list[Unequal]] = {}
     for one in found:
         groups.setdefault((one.object, one.kind), []).append(one)
+
     for first, *others in groups.values():
-        yield first, f"{first}, and in {len(others)} more" if others else str(first)
+        sentence = f"{first}, and in {len(others)} more" if others else str(first)
+        yield first, sentence
 
 
 def _of_object(
@@ -85,44 +98,81 @@ def _of_object(
 ) -> Iterator[Unequal]:
     present = [one for one in (old, new) if one]
     provider = next((one.provider for one in present if one.provider), "")
-    kind: Kind = "definitions"
-    if provider == BUILT_IN:
-        is_granted = any(one.has_acl for one in present) and len({one.version for one in present}) > 1
-        kind = "uncertain" if is_granted else "built_in"
-    elif provider:
-        versions = [side[provider].values["", "extversion"] for side in (there, here) if provider in side]
-        kind = "built_in" if versions[:1] == versions[1:] else "uncertain"
-    if (provider or name) in _REIMPLEMENTED:
-        kind = "expected"
+    kind = _kind_of_object(name, provider, present, there, here)
+    is_certain = kind != "uncertain"
+
     if not (old and new):
-        if not provider or (present[0].is_added and kind != "uncertain"):
+        if not provider or (present[0].is_added and is_certain):
             yield Unequal(name, EXISTENCE, kind, bool(old), bool(new))
         return
+
     odd = old.privileges ^ new.privileges
-    if odd := odd & (old.regranted | new.regranted) if provider else odd:
-        of_grants = "built_in" if kind == "uncertain" else kind
+    if provider:
+        odd = odd & (old.regranted | new.regranted)
+    if odd:
+        of_grants = kind if is_certain else "built_in"
         yield Unequal(name, PRIVILEGES, of_grants, sorted(odd & old.privileges), sorted(odd & new.privileges))
-    if not provider or any(one.is_altered or (one.is_added and kind != "uncertain") for one in present):
+
+    was_changed = any(one.is_altered or (one.is_added and is_certain) for one in present)
+    if not provider or was_changed:
         yield from _of_values(name, old, new, kind)
 
 
+def _kind_of_object(
+    name: str, provider: str, present: list[Definition], there: Definitions, here: Definitions
+) -> Kind:
+    kind: Kind = "definitions"
+    if provider == BUILT_IN:
+        has_acl = any(one.has_acl for one in present)
+        versions_differ = len({one.version for one in present}) > 1
+        kind = "uncertain" if has_acl and versions_differ else "built_in"
+    elif provider:
+        versions = [side[provider].values["", "extversion"] for side in (there, here) if provider in side]
+        kind = "built_in" if versions[:1] == versions[1:] else "uncertain"
+
+    is_reimplemented = (provider or name) in _REIMPLEMENTED
+    return "expected" if is_reimplemented else kind
+
+
 def _of_values(name: str, old: Definition, new: Definition, kind: Kind) -> Iterator[Unequal]:
-    parts = [{part for part, _ in one.values} for one in (old, new)]
-    for part in sorted(parts[0] ^ parts[1]):
-        yield Unequal(name, part or "definition", kind, *("present" * (part in side) for side in parts))
+    old_parts = {part for part, _ in old.values}
+    new_parts = {part for part, _ in new.values}
+    for part in sorted(old_parts ^ new_parts):
+        there = "present" if part in old_parts else ""
+        here = "present" if part in new_parts else ""
+        yield Unequal(name, part or "definition", kind, there, here)
+
+    common_parts = old_parts & new_parts
     printed = old.printed & new.printed
     for key in sorted(old.values.keys() | new.values.keys()):
         part, column = key
-        if (values := (old.values.get(key), new.values.get(key)))[0] == values[1]:
+        old_value = old.values.get(key)
+        new_value = new.values.get(key)
+        if old_value == new_value or part not in common_parts:
             continue
-        if part not in parts[0] & parts[1]:
-            continue
-        own = kind
-        if key in printed and kind == "definitions":
-            own = "expected"
-        elif key in printed and kind == "built_in" and column != "proconfig" and old.provider != BUILT_IN:
-            own = "uncertain"
-        elif kind == "definitions" and column in (ORDER, AS_OWNER):
-            own = "column_order" if column == ORDER else "superusers"
-        label = "owner" if column.endswith("owner") and column != AS_OWNER else _LABELS.get(column, column)
-        yield Unequal(name, f"{part}, {label}" if part else label, own, *values)
+
+        own = _kind_of_value(kind, column, old.provider, is_printed=key in printed)
+        label = _label(column)
+        aspect = f"{part}, {label}" if part else label
+        yield Unequal(name, aspect, own, old_value, new_value)
+
+
+def _kind_of_value(kind: Kind, column: str, provider: str, *, is_printed: bool) -> Kind:
+    if kind == "definitions":
+        if is_printed:
+            return "expected"
+        if column == ORDER:
+            return "column_order"
+        if column == AS_OWNER:
+            return "superusers"
+
+    is_of_extension = kind == "built_in" and provider != BUILT_IN
+    if is_of_extension and is_printed and column != "proconfig":
+        return "uncertain"
+    return kind
+
+
+def _label(column: str) -> str:
+    if column.endswith("owner") and column != AS_OWNER:
+        return "owner"
+    return _LABELS.get(column, column)

@@ -34,12 +34,15 @@ def decide(plan: Plan, seen: Seen, policy: Policy) -> Plan:
         for node in seen.nodes
         if node.is_replica
     }
+
     if not 0 <= seen.now - plan.at <= GAP_S:
         plan = replace(plan, above_since=None, below_since=None)
     for name, before in plan.replicas.items():
         after = replicas.get(name)
-        if before.state == "stopped" and after and after.state == "joining" and not after.extra:
+        is_joining = after is not None and after.state == "joining" and not after.extra
+        if before.state == "stopped" and is_joining:
             plan = _set(plan, plan.wanted + 1, f"{name} was started in EC2")  # lowered like any other number
+
     plan, may_stop = _count(plan, replicas, seen, policy)
     _scale_out(replicas, plan, seen)
     if not seen.is_held:
@@ -51,12 +54,15 @@ def decide(plan: Plan, seen: Seen, policy: Policy) -> Plan:
 
 def _as_with_clients(node: Node) -> Node:
     """Without the clients, no node passes `/reader`. One that streams would."""
-    return replace(node, load=node.load and replace(node.load, serves=node.streams and not node.drained))
+    if not node.load:
+        return node
+    return replace(node, load=replace(node.load, serves=node.streams and not node.drained))
 
 
 def _count(plan: Plan, replicas: Replicas, seen: Seen, policy: Policy) -> tuple[Plan, bool]:
     """Update the number that should run. Also returns whether the load allows stopping any others."""
-    now, most = seen.now, min(policy.max, len(replicas))
+    now = seen.now
+    most = min(policy.max, len(replicas))
     least = min(policy.min, most)
     # The sessions of a draining replica will move to the others.
     readers = [n for n in seen.nodes if n.serves or (n.is_replica and replicas[n.name].state == "draining")]
@@ -64,24 +70,32 @@ def _count(plan: Plan, replicas: Replicas, seen: Seen, policy: Policy) -> tuple[
     standbys = sum(not node.is_replica for node in readers)
     needed = max(_readers(loads, len(readers), policy, 1.0) - standbys, 0)
     plan = replace(plan, needed=needed, load=_describe(loads, policy))
+
     if seen.orders.count is not None:
         return _set(plan, min(seen.orders.count, most), f"set by {seen.orders.by}"), True
     if not seen.has_clients:
         return _set(plan, most, "ready for a switch between the generations"), False
+
     if plan.count is not None:
         plan = _set(plan, plan.wanted, "the last count that was set")
-    if not least <= plan.wanted <= most:
-        plan = _set(plan, least, "the minimum") if plan.wanted < least else _set(plan, most, "the maximum")
+    if plan.wanted < least:
+        plan = _set(plan, least, "the minimum")
+    elif plan.wanted > most:
+        plan = _set(plan, most, "the maximum")
+
     if min(needed, most) > plan.wanted:
         since = now if plan.above_since is None else plan.above_since
         if now - since >= policy.scale_out_after_s:
             return _set(plan, min(needed, most), f"scaled out at {plan.load}"), False
         return replace(plan, above_since=since, below_since=None), False
+
     is_known = len(loads) == len(readers)
     is_settled = not any(_counts(one, now) and one.state != "running" for one in _regular(replicas))
     enough = max(_readers(loads, len(readers), policy, HEADROOM) - standbys, least)
-    if not (enough < plan.wanted and is_known and is_settled and not seen.is_held):
+    may_scale_in = enough < plan.wanted and is_known and is_settled and not seen.is_held
+    if not may_scale_in:
         return replace(plan, above_since=None, below_since=None), is_known
+
     since = now if plan.below_since is None else plan.below_since
     if now - since >= policy.scale_in_after_s:
         return _set(plan, plan.wanted - 1, f"scaled in at {plan.load}"), True
@@ -97,7 +111,9 @@ def _readers(loads: list[Load], present: int, policy: Policy, share: float) -> i
 
     A present reader whose load is unknown is taken to have the others' mean.
     """
-    share *= len(loads) / present if loads else 1
+    if loads:
+        share *= len(loads) / present
+
     tracked = (
         (sum(load.cpu_percent for load in loads), policy.cpu_percent),
         (sum(load.sessions for load in loads), policy.sessions),
@@ -115,9 +131,9 @@ def _describe(loads: list[Load], policy: Policy) -> str:
     if policy.sessions:
         mean = sum(load.sessions for load in loads) / len(loads)
         parts.append(f"{mean:.0f} sessions (target {policy.sessions})")
-    return (
-        f"{' and '.join(parts)} on {'each of ' * (len(loads) > 1)}{len(loads)} reader{'s' * (len(loads) > 1)}"
-    )
+
+    readers = f"each of {len(loads)} readers" if len(loads) > 1 else "1 reader"
+    return f"{' and '.join(parts)} on {readers}"
 
 
 def _counts(replica: Replica, now: float) -> bool:
@@ -135,16 +151,17 @@ def _may_start(name: str, replica: Replica, seen: Seen) -> bool:
 
 def _zones(replicas: Replicas, seen: Seen) -> Counter[str]:
     """Count the readers of each zone, including those that are on their way."""
-    return Counter(
-        node.az
-        for node in seen.nodes
-        if (_counts(replicas[node.name], seen.now) if node.is_replica else node.serves)
-    )
+
+    def is_reader(node: Node) -> bool:
+        return _counts(replicas[node.name], seen.now) if node.is_replica else node.serves
+
+    return Counter(node.az for node in seen.nodes if is_reader(node))
 
 
 def _scale_out(replicas: Replicas, plan: Plan, seen: Seen) -> None:
     """Prefer replicas that are up already, then zones in which no start has failed, then emptier zones."""
-    now, nodes = seen.now, [node for node in seen.nodes if node.is_replica]
+    now = seen.now
+    nodes = [node for node in seen.nodes if node.is_replica]
     failed = {n.az for n in nodes if replicas[n.name].failed_to_start}
 
     def is_spare(node: Node) -> bool:
@@ -159,8 +176,10 @@ def _scale_out(replicas: Replicas, plan: Plan, seen: Seen) -> None:
     # Only one round of substitutes: what keeps two replicas from serving would keep all of them.
     overdue = sum(one.state == "joining" and is_overdue(one, now) for one in _regular(replicas))
     expected = sum(_counts(one, now) for one in _regular(replicas))
-    for _ in range(min(plan.wanted, 2 * plan.wanted - overdue) - expected):
-        if (node := min(filter(is_spare, nodes), key=rank, default=None)) is None:
+    missing = min(plan.wanted, 2 * plan.wanted - overdue) - expected
+    for _ in range(missing):
+        node = min(filter(is_spare, nodes), key=rank, default=None)
+        if node is None:
             return
         one = replace(replicas[node.name], extra=False, why=plan.why)
         if not _counts(one, now):
@@ -177,10 +196,13 @@ def _scale_in(replicas: Replicas, plan: Plan, seen: Seen) -> None:
 
     running = [node for node in seen.nodes if node.is_replica and replicas[node.name].state == "running"]
     while len(running) > plan.wanted:
-        running.remove(node := max(running, key=rank))
+        node = max(running, key=rank)
+        running.remove(node)
         one = replicas[node.name]
-        one = moved(one, "draining", "it is not needed" if one.extra else plan.why, seen.now, QUIET_S)
+        why = "it is not needed" if one.extra else plan.why
+        one = moved(one, "draining", why, seen.now, QUIET_S)
         replicas[node.name] = replace(one, lsn=seen.lsn, timeline=seen.timeline)
+
     if seen.orders.count is not None and len(running) == plan.wanted:
         for name, one in replicas.items():
             if one.state == "joining" and not one.extra:
@@ -191,6 +213,7 @@ def _catch_up(replicas: Replicas, seen: Seen) -> None:
     """Start one stopped replica at a time that would take too long to serve, or has failed to start."""
     if any(one.extra and one.state in ("starting", "joining", "running") for one in replicas.values()):
         return
+
     for name, one in sorted(replicas.items(), key=lambda item: item[1].since):
         is_behind = one.timeline != seen.timeline or seen.lsn - one.lsn > BEHIND_BYTES
         is_due = is_behind or one.failed_to_start or seen.now - one.since > LONGEST_STOP_S
