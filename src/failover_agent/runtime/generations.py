@@ -34,7 +34,7 @@ class OtherGeneration:
 
 
 class Generations:
-    """What this agent knows of the other generation: its lease's last offer, and its nodes' answers.
+    """This agent's view of the other generation: its lease's last offer, and its nodes' answers.
 
     Threads: its own thread calls `round`. The commands `turn` and `take-clients` also read and poll, and the
     routers report to it and query it. It has no lock: each field or answer is replaced as a whole.
