@@ -264,7 +264,8 @@ class PacemakerRequests:
 
     def _monitor(self, seen: Snapshot) -> Answer:
         now = self._clock.now()
-        if self.last_request is None:
+        request = self.last_request  # read once, because the loop may clear it
+        if request is None:
             role = core.ocf_role(seen)
             if role != "stopped":
                 # A newly started Pacemaker adopts the current role.
@@ -272,11 +273,11 @@ class PacemakerRequests:
                 self._save()
             return _shown(role)
 
-        self.last_request = replace(self.last_request, at=now)
+        self.last_request = replace(request, at=now)
         has_lost_lease = core.another_holds_the_lease(seen)
-        if self.last_request.role == "primary" and has_lost_lease:
+        if request.role == "primary" and has_lost_lease:
             return DONE
-        return _shown(self.last_request.role)
+        return _shown(request.role)
 
     def _wait(self, done: Callable[[], bool], limit_s: float) -> bool:
         until = self._clock.now() + limit_s

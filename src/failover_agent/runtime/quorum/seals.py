@@ -230,15 +230,17 @@ class Sealer:
         """
         with self._lock:
             own_seal = replace(request, incarnation=self._incarnation.now())
-            if self._answer is not None and self._answer.seal == own_seal == self._seal:
-                return self._answer
+            answer = self._answer
+            if answer is not None and answer.seal == own_seal == self._seal:
+                return answer
 
             if self._seal != own_seal:
                 self._take_up(own_seal, request)
                 crash_point("noted-before-cut")
             position = self._postgres.block_peer(own_seal.against)
             crash_point("cut-before-answer")
-            self._answer = Sealed(self._me, own_seal, position.timeline, position.lsn)
+            answer = Sealed(self._me, own_seal, position.timeline, position.lsn)
+            self._answer = answer
 
         self._journal.event(
             "sealed",
@@ -247,7 +249,7 @@ class Sealer:
             version=own_seal.version,
             lsn=position.lsn,
         )
-        return self._answer
+        return answer  # the loop may have ended the seal by now, and cleared `_answer`
 
     def _take_up(self, own_seal: Seal, request: Seal) -> None:
         """Show the seal before saving it: after the vote, no reply may count as support for the holder."""
