@@ -23,7 +23,7 @@ from failover_agent.core.model import (
     Unknown,
     ZoneRoute,
 )
-from failover_agent.core.network import endpoints as e
+from failover_agent.core.network import endpoints as routing
 from failover_agent.core.network import forwarding
 from failover_agent.core.network.endpoints import NOT_KNOWN
 from failover_agent.core.snapshot import Snapshot
@@ -65,7 +65,7 @@ class EndpointRouter:
         self.forwards = True  # False once the kernel has refused to forward packets
 
         self._azs = {m.name: m.az for m in (settings.me, *settings.others)}
-        self._patience_s = e.patience_s(settings.timings)
+        self._patience_s = routing.patience_s(settings.timings)
         self._interfaces = {context.me: settings.interface_id}  # as last reported by each node
         self._tables: dict[str, Mapping[str, str]] = {}  # address → table → interface, for this round
         self._zones: Mapping[str, str] = {}  # route table → the one zone that uses it
@@ -79,8 +79,8 @@ class EndpointRouter:
         self._epoch = epoch
         self._began = now
         self._round_ended = now
-        self._fitness: dict[tuple[str, str], e.Fitness] = {}  # by kind of endpoint and node
-        self._sessions: dict[tuple[str, str], e.Fitness] = {}  # the same, for keeping its sessions
+        self._fitness: dict[tuple[str, str], routing.Fitness] = {}  # by kind of endpoint and node
+        self._sessions: dict[tuple[str, str], routing.Fitness] = {}  # the same, for keeping its sessions
         self._lacking: set[tuple[str, str]] = set()  # (address, node) pairs last reported as not bound
         self._lags: dict[str, int] = {}
         self._ends: dict[float, int] = {}  # this primary's end of WAL, by observation time
@@ -249,14 +249,14 @@ class EndpointRouter:
         if not name:
             return
 
-        fitness = e.Fitness(last_contact_at=self._context.sealer.last_contact_at(name))
+        fitness = routing.Fitness(last_contact_at=self._context.sealer.last_contact_at(name))
         for kind in {x.leads_to for x in self.endpoints}:
             self._fitness[kind, name] = fitness
             self._sessions[kind, name] = fitness
 
     def _route(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
         """Judge the nodes, choose each table's target, move the routes, and publish the result."""
-        moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
+        moment = routing.Moment(now, self._patience_s, self._began + routing.SETTLING_S)
         self._update_fitness(now, reports)
 
         if now >= self._zones_at and self._routes.failure is None:  # not while reading the tables fails
@@ -272,7 +272,7 @@ class EndpointRouter:
         self._apply(self.plans)
         self._reset_connections()
 
-    def _correct_routes(self, choices: Mapping[Target, e.Choice], epoch: int) -> None:
+    def _correct_routes(self, choices: Mapping[Target, routing.Choice], epoch: int) -> None:
         """Move the routes that point to the wrong node, and log those that moved."""
         misrouted = self._misrouted(choices)
         self._settled = not misrouted
@@ -289,7 +289,7 @@ class EndpointRouter:
                 self._context.journal.event("endpoint-led", **values, because=choice.because)
         self._settled = not left
 
-    def _repeat_routes(self, choices: Mapping[Target, e.Choice], epoch: int) -> None:
+    def _repeat_routes(self, choices: Mapping[Target, routing.Choice], epoch: int) -> None:
         """Set routes again while no read can show whether a deposed holder has moved them."""
         due = []
         for endpoint in self.endpoints:
@@ -331,11 +331,13 @@ class EndpointRouter:
 
         refusing = context.ports.peers.refusing()
         for key in (key for key in self._fitness if key[1] in refusing):
-            self._fitness[key] = e.excuse(self._fitness[key], now, self._patience_s, context.settings.timings)
+            self._fitness[key] = routing.excuse(
+                self._fitness[key], now, self._patience_s, context.settings.timings
+            )
             self._sessions[key] = forwarding.excuse(self._sessions_of(*key), now, self._patience_s)
 
-        why_no_pool = e.why_no_pool(self.pooler)
-        self._fitness["pool", context.me] = e.remember(
+        why_no_pool = routing.why_no_pool(self.pooler)
+        self._fitness["pool", context.me] = routing.remember(
             self._fitness_of("pool", context.me), why_no_pool, now, self._patience_s
         )
 
@@ -352,7 +354,7 @@ class EndpointRouter:
 
     def _judge_peer(self, name: str, peer: PeerReport) -> None:
         context = self._context
-        self._lags[name] = e.lag_of(peer.report.server, self._ends, peer.at)
+        self._lags[name] = routing.lag_of(peer.report.server, self._ends, peer.at)
 
         bound = peer.report.bound_vips
         if bound is not None:
@@ -362,23 +364,23 @@ class EndpointRouter:
         # Heartbeat replies are more frequent than reports, and a missing one triggers a poll at once.
         at = max(peer.at, context.keeper.heartbeat_sent_at(name))
         for kind in {x.leads_to for x in self.endpoints}:
-            why_not = e.why_not(kind, peer.report, self._lags[name], context.settings.lag_limit_bytes)
-            self._fitness[kind, name] = e.remember(
+            why_not = routing.why_not(kind, peer.report, self._lags[name], context.settings.lag_limit_bytes)
+            self._fitness[kind, name] = routing.remember(
                 self._fitness_of(kind, name), why_not, at, self._patience_s
             )
 
             why_no_sessions = forwarding.why_no_sessions(kind, peer.report)
-            self._sessions[kind, name] = e.remember(
+            self._sessions[kind, name] = routing.remember(
                 self._sessions_of(kind, name), why_no_sessions, at, self._patience_s
             )
 
-    def _fitness_of(self, kind: str, name: str) -> e.Fitness:
-        return self._fitness.get((kind, name), e.Fitness(last_contact_at=self._began))
+    def _fitness_of(self, kind: str, name: str) -> routing.Fitness:
+        return self._fitness.get((kind, name), routing.Fitness(last_contact_at=self._began))
 
-    def _sessions_of(self, kind: str, name: str) -> e.Fitness:
-        return self._sessions.get((kind, name), e.Fitness(last_contact_at=self._began))
+    def _sessions_of(self, kind: str, name: str) -> routing.Fitness:
+        return self._sessions.get((kind, name), routing.Fitness(last_contact_at=self._began))
 
-    def _keeps_sessions(self, endpoint: Endpoint, c: e.Candidate, moment: e.Moment) -> bool:
+    def _keeps_sessions(self, endpoint: Endpoint, c: routing.Candidate, moment: routing.Moment) -> bool:
         if c.is_primary:
             is_healthy = endpoint.leads_to == "reader" or moment.is_fit(c.fitness)
             return self.forwards and is_healthy and self._is_here(endpoint.vip)
@@ -404,30 +406,30 @@ class EndpointRouter:
         context.journal.resolved("reading the zones of the route tables")
         self._zones = zones
 
-    def _choose(self, moment: e.Moment) -> dict[Target, e.Choice]:
+    def _choose(self, moment: routing.Moment) -> dict[Target, routing.Choice]:
         choices = {}
         for endpoint in self.endpoints:
             candidates = self._candidates(endpoint)
             for table, interface in self._tables.get(endpoint.vip, {}).items():
                 if not self._context.keeper.clients.are_ours():
-                    choice = e.Choice("", "another generation has the clients")
+                    choice = routing.Choice("", "another generation has the clients")
                 elif self._may_be_unreported(interface, moment):
-                    choice = e.Choice("", "the route may point to a node that has not reported yet")
+                    choice = routing.Choice("", "the route may point to a node that has not reported yet")
                 else:
                     az = self._zones.get(table, "")
                     leads_to = self._owner(interface)
-                    choice = e.choose(endpoint, az, leads_to, candidates, moment)
+                    choice = routing.choose(endpoint, az, leads_to, candidates, moment)
                 choices[endpoint.vip, table] = choice
         return choices
 
-    def _may_be_unreported(self, interface: str, moment: e.Moment) -> bool:
+    def _may_be_unreported(self, interface: str, moment: routing.Moment) -> bool:
         """True if the agent has just started and the interface may belong to a node yet to report."""
         is_known = not interface or bool(self._owner(interface))
         has_just_started = moment.now < moment.settles_until
         all_have_reported = self._azs.keys() == self._interfaces.keys()
         return not is_known and has_just_started and not all_have_reported
 
-    def _candidates(self, endpoint: Endpoint) -> list[e.Candidate]:
+    def _candidates(self, endpoint: Endpoint) -> list[routing.Candidate]:
         me = self._context.me
         found = []
         leads = self._context.keeper.leading_epoch() != 0
@@ -436,17 +438,17 @@ class EndpointRouter:
             has_address = name == me or (endpoint.vip, name) not in self._lacking
             fitness = self._fitness_of(endpoint.leads_to, name)
             lag = self._lags.get(name, 0)
-            found.append(e.Candidate(name, az, fitness, name == me, has_address, lag, leads))
+            found.append(routing.Candidate(name, az, fitness, name == me, has_address, lag, leads))
         return found
 
     def _tables_with_choice(
-        self, endpoint: Endpoint, choices: Mapping[Target, e.Choice]
+        self, endpoint: Endpoint, choices: Mapping[Target, routing.Choice]
     ) -> list[tuple[str, str]]:
         """Return the endpoint's tables and targets. One first seen after a move waits for the next round."""
         tables = sorted(self._tables.get(endpoint.vip, {}).items())
         return [(table, interface) for table, interface in tables if (endpoint.vip, table) in choices]
 
-    def _misrouted(self, choices: Mapping[Target, e.Choice]) -> list[tuple[Endpoint, str]]:
+    def _misrouted(self, choices: Mapping[Target, routing.Choice]) -> list[tuple[Endpoint, str]]:
         """Return the tables that point to the wrong node. Without an eligible node, a route is kept."""
         return [
             (endpoint, table)
@@ -456,7 +458,7 @@ class EndpointRouter:
         ]
 
     def _move(
-        self, misrouted: list[tuple[Endpoint, str]], choices: Mapping[Target, e.Choice], epoch: int
+        self, misrouted: list[tuple[Endpoint, str]], choices: Mapping[Target, routing.Choice], epoch: int
     ) -> None:
         """Change the routes in parallel, each only to a node that has the address."""
         changes = []
@@ -477,19 +479,19 @@ class EndpointRouter:
         peer = self._context.ports.peers.reports().get(node)
         return isinstance(peer, PeerReport) and vip in (peer.report.bound_vips or ())
 
-    def _publish(self, moment: e.Moment, choices: Mapping[Target, e.Choice]) -> None:
+    def _publish(self, moment: routing.Moment, choices: Mapping[Target, routing.Choice]) -> None:
         """Publish in this node's report which nodes should bind each address, and each zone's target."""
         self.plans = tuple(self._plan(endpoint, moment, choices) for endpoint in self.endpoints)
 
     def _plan(
-        self, endpoint: Endpoint, moment: e.Moment, choices: Mapping[Target, e.Choice]
+        self, endpoint: Endpoint, moment: routing.Moment, choices: Mapping[Target, routing.Choice]
     ) -> EndpointRoutes:
         zones = []
         wanted = set()  # the nodes that need the address
         for table, interface in self._tables_with_choice(endpoint, choices):
             choice = choices[endpoint.vip, table]
             leads_to = self._owner(interface)
-            instead = f"wanted: {choice.node}" if choice.node else e.NO_TARGET
+            instead = f"wanted: {choice.node}" if choice.node else routing.NO_TARGET
             because = choice.because if choice.node == leads_to else instead
             zones.append(ZoneRoute(table, self._zones.get(table, ""), leads_to, because))
             wanted |= {choice.node, leads_to}
@@ -501,7 +503,7 @@ class EndpointRouter:
             if self._is_here(endpoint.vip):
                 wanted.add(self._context.me)
 
-        holders = e.address_holders(endpoint, candidates, wanted, moment)
+        holders = routing.address_holders(endpoint, candidates, wanted, moment)
         keep = tuple(c.name for c in candidates if self._keeps_sessions(endpoint, c, moment))
         if self._is_given_up(endpoint.vip):  # bound only until the routes have left
             holders = tuple(sorted({zone.node for zone in zones} - {""}))

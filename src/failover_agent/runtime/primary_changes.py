@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from failover_agent.core import snapshot as s
+from failover_agent.core import snapshot
 from failover_agent.core.facts.upgrading import no_epoch_has_begun_since
 from failover_agent.core.failover.election import lsn_on_lease_timeline
 from failover_agent.core.model import LeaseSeen, Server
@@ -17,21 +17,30 @@ from failover_agent.core.rules.rule import Decision
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock
 
-GIVING_UP = (s.Release, s.RecoverPrimary, s.SwitchOver, s.StepDown, s.LeaveHungStorage, s.LeaveFullDisk)
+GIVING_UP = (
+    snapshot.Release,
+    snapshot.RecoverPrimary,
+    snapshot.SwitchOver,
+    snapshot.StepDown,
+    snapshot.LeaveHungStorage,
+    snapshot.LeaveFullDisk,
+)
 
-Save = Callable[[s.Snapshot, Decision, int, float], None]  # with the epoch that ends, and the wall clock
+Save = Callable[
+    [snapshot.Snapshot, Decision, int, float], None
+]  # with the epoch that ends, and the wall clock
 
 
 def step_of(decision: Decision) -> str:
     """Return the decision's part in a change of primary: `claim`, `give-up`, `stop`, or "" for none."""
-    if any(isinstance(action, s.Claim) for action in decision.actions):
+    if any(isinstance(action, snapshot.Claim) for action in decision.actions):
         return "claim"
     if any(isinstance(action, GIVING_UP) for action in decision.actions):
         return "give-up"
     return "stop" if decision.rule == "fence" else ""
 
 
-def _operation(seen: s.Snapshot) -> dict[str, object]:
+def _operation(seen: snapshot.Snapshot) -> dict[str, object]:
     """Describe the major upgrade or the restore that a claim completes. `stopped_at` is on our own clock."""
     item = seen.item()
     part = seen.upgrading
@@ -64,7 +73,7 @@ class PrimaryChanges:
         self._lease: LeaseSeen | None = None  # the last successful read
         self._renewed_at = -math.inf  # when the current token appeared, if this node saw that happen
 
-    def update(self, seen: s.Snapshot, decision: Decision) -> None:
+    def update(self, seen: snapshot.Snapshot, decision: Decision) -> None:
         try:
             self._watch_renewals(seen)
             self._watch_successor(seen)
@@ -72,7 +81,7 @@ class PrimaryChanges:
         except Exception as error:  # a bug in the record of a failover must not stop the failover
             self._journal.once("primary-change-not-logged", why=repr(error))
 
-    def _log(self, seen: s.Snapshot, decision: Decision) -> None:
+    def _log(self, seen: snapshot.Snapshot, decision: Decision) -> None:
         if seen.held_lease is not None:
             self._held = seen.held_lease.epoch
 
@@ -94,7 +103,7 @@ class PrimaryChanges:
         self._journal.event("primary-change", step=step, rule=decision.rule, epoch=epoch, at=at, **facts)
         self._save(seen, decision, epoch, at)
 
-    def _claim_facts(self, seen: s.Snapshot) -> dict[str, object]:
+    def _claim_facts(self, seen: snapshot.Snapshot) -> dict[str, object]:
         if not isinstance(seen.lease, LeaseSeen):
             return {}
 
@@ -125,7 +134,7 @@ class PrimaryChanges:
         contact = self._last_contact_at(lease.item.last_holder)
         return contact if contact >= lease.token_seen_at - beat_s else self._renewed_at
 
-    def _watch_renewals(self, seen: s.Snapshot) -> None:
+    def _watch_renewals(self, seen: snapshot.Snapshot) -> None:
         """Record a new token as a sign of life, unless it may be old: after a start or a gap in the reads."""
         lease = seen.lease
         before = self._lease
@@ -137,7 +146,7 @@ class PrimaryChanges:
             self._renewed_at = lease.token_seen_at if watched else -math.inf
         self._lease = lease
 
-    def _watch_successor(self, seen: s.Snapshot) -> None:
+    def _watch_successor(self, seen: snapshot.Snapshot) -> None:
         """Log the end of a handover on the clock that saw its beginning."""
         if not self._given_up:
             return

@@ -6,7 +6,7 @@ import math
 import threading
 from typing import Any
 
-from failover_agent.core.facts import upgrading as g
+from failover_agent.core.facts import upgrading as upgrade_facts
 from failover_agent.core.facts.node import i_am_a_standby
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import Server
@@ -88,10 +88,10 @@ class Upgrades:
 
     def add_to(self, seen: Snapshot, version: int) -> Snapshot:
         """Add this node's part to the snapshot. `version` is PostgreSQL's, as configured."""
-        if self.part is None and g.plan(seen) is None:
+        if self.part is None and upgrade_facts.plan(seen) is None:
             return seen
 
-        is_committed = g.the_upgrade_is_committed(seen)
+        is_committed = upgrade_facts.the_upgrade_is_committed(seen)
         if is_committed != self._was_committed:
             self._was_committed = is_committed
             self._step_at = seen.now
@@ -99,7 +99,7 @@ class Upgrades:
         seen = seen.but(
             upgrading=self.part, upgrade_step_s=seen.now - self._step_at, postgres_version=version
         )
-        if g.i_run_the_old_version(seen):
+        if upgrade_facts.i_run_the_old_version(seen):
             return seen.but(held_back=self._is_held_back())
         return seen
 
@@ -118,10 +118,10 @@ class Upgrades:
     def round(self, seen: Snapshot, serves: bool) -> None:
         """Give up a part that has failed, and close one that is complete. `serves`: the gate is open."""
         part = self.part
-        plan = g.plan(seen)
+        plan = upgrade_facts.plan(seen)
         if part is not None and seen.upgrading is not None and seen.upgrading.plan == part.plan:
-            self.fail(g.why_give_up(seen, seen.now - self._taken_at))
-        if plan is None or not g.the_upgrade_is_committed(seen):
+            self.fail(upgrade_facts.why_give_up(seen, seen.now - self._taken_at))
+        if plan is None or not upgrade_facts.the_upgrade_is_committed(seen):
             return
 
         is_same_attempt = part is not None and part.plan == plan
@@ -129,7 +129,7 @@ class Upgrades:
             if seen.held_back and seen.held_lease is None:
                 if part is None or (part.plan, part.step) != (plan, "held back"):
                     self.take(Upgrading(plan, step="held back"))
-            elif self.is_open() and not g.i_run_the_old_version(seen) and is_same_attempt:
+            elif self.is_open() and not upgrade_facts.i_run_the_old_version(seen) and is_same_attempt:
                 self._time_the_new_version(seen, serves)
             self._journal.resolved(SAVING)
         except AgentError as error:
@@ -145,7 +145,7 @@ class Upgrades:
         elif is_served and isinstance(seen.server, Server) and seen.server.streaming:
             self.save(step="done", failure="")
         elif seen.held_lease is not None:
-            has_started = i_am_a_standby(seen) or not g.no_epoch_has_begun_since(seen)
+            has_started = i_am_a_standby(seen) or not upgrade_facts.no_epoch_has_begun_since(seen)
             self.save("promote" if has_started else "start")
 
 

@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="U1",
     wrong="the switch judges the new directory by an item from before the commit",
     function=UpgradeSteps._switch,
-    text="g.lease_item(seen)",
+    text="upgrade_facts.lease_item(seen)",
     instead="seen.item()",
 )

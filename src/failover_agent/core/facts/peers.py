@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from failover_agent.core.facts import node as f
+from failover_agent.core.facts import node as node_facts
 from failover_agent.core.failover.election import Candidate
 from failover_agent.core.lease.promises import any_node_may_claim
 from failover_agent.core.lease.suspicion import free_since
@@ -65,7 +65,7 @@ def who_is_bound_by_a_promise(s: Snapshot) -> list[str]:
     """Return the nodes known to be bound by a promise: the holder may be serving unseen (P1)."""
     item = s.item()
     epoch = item.epoch if item else 0
-    here = [s.me.name] if f.i_am_bound_by_a_promise(s) else []
+    here = [s.me.name] if node_facts.i_am_bound_by_a_promise(s) else []
     return here + [r.name for r in s.fresh() if r.promised == epoch > 0]
 
 
@@ -87,7 +87,7 @@ def outdated(s: Snapshot) -> list[str]:
 
     Otherwise each standby would compare its own position with the others' earlier ones, and rank first.
     """
-    if not f.a_claim_would_be_early(s):
+    if not node_facts.a_claim_would_be_early(s):
         return []
     old = (h.report.name for h in s.peer_reports if s.now - h.at > s.timings.ask_s + s.timings.poll_s)
     return [name for name in old if name != _last_holder(s)]
@@ -141,7 +141,7 @@ def last_holders_az(s: Snapshot) -> str:
 
 
 def myself(s: Snapshot) -> Candidate:
-    nofailover = _never_takes_over(s) or f.my_promotion_was_abandoned(s)
+    nofailover = _never_takes_over(s) or node_facts.my_promotion_was_abandoned(s)
     health = s.health
     return Candidate(
         s.me.name,
@@ -192,7 +192,7 @@ def serving_holder(s: Snapshot) -> NodeReport | None:
     may reuse its number (N2). In a standby cluster this is the standby leader, and for that the partner's
     primary.
     """
-    if f.i_am_the_standby_leader(s):
+    if node_facts.i_am_the_standby_leader(s):
         return _partners_holder(s)
 
     holder = _last_holder(s)
@@ -251,7 +251,9 @@ def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
     if not isinstance(local, Server) or local.state is ServerState.ABSENT:
         return leader.reads_open
 
-    end_of_wal_is_known = local.state is not ServerState.STARTING and not f.a_rewind_was_interrupted(s)
+    end_of_wal_is_known = local.state is not ServerState.STARTING and not node_facts.a_rewind_was_interrupted(
+        s
+    )
     if end_of_wal_is_known:
         if choose_rejoin_method(local, local.received_lsn, theirs) is RejoinMethod.FOLLOW:
             return True
@@ -290,7 +292,7 @@ def i_follow_the_wrong_node(s: Snapshot) -> bool:
 def i_start_with_the_wrong_upstream(s: Snapshot) -> bool:
     """True if a standby is starting with the wrong upstream, or none. If it lacks WAL, it waits forever."""
     starts = isinstance(s.server, Server) and s.server.state is ServerState.STARTING
-    return starts and not f.i_might_be_writing(s) and i_follow_the_wrong_node(s)
+    return starts and not node_facts.i_might_be_writing(s) and i_follow_the_wrong_node(s)
 
 
 def i_wait_for_the_wrong_primary(s: Snapshot) -> bool:
@@ -304,7 +306,7 @@ def my_copy_can_never_be_consistent(s: Snapshot) -> bool:
     the timeline switch, and pg_rewind would need the missing WAL to find the changed pages.
     """
     holder = serving_holder(s)
-    if holder is None or not f.i_am_stopped(s):
+    if holder is None or not node_facts.i_am_stopped(s):
         return False
     assert isinstance(s.server, Server), "it is seen as stopped"
     assert isinstance(holder.server, Server), "it is seen as primary"

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.failover import claiming
 from failover_agent.core.failover.election import elect
 from failover_agent.core.lease.suspicion import free_since
@@ -80,8 +80,8 @@ def a_detach_was_requested(s: Snapshot) -> bool:
 
 
 def i_could_be_promoted(s: Snapshot) -> bool:
-    is_whole = not f.a_rewind_was_interrupted(s) and not f.my_promotion_was_abandoned(s)
-    return f.i_am_a_standby(s) and not s.job and is_whole and not f.my_data_is_foreign(s)
+    is_whole = not node_facts.a_rewind_was_interrupted(s) and not node_facts.my_promotion_was_abandoned(s)
+    return node_facts.i_am_a_standby(s) and not s.job and is_whole and not node_facts.my_data_is_foreign(s)
 
 
 def term_to_begin(s: Snapshot) -> int:
@@ -116,24 +116,40 @@ def better_leader(s: Snapshot) -> str:
     after a while, one that reaches the partner: the fault may be on this node's path alone.
     """
     assert s.held_lease is not None, "called only of the standby leader"
-    is_gone = f.i_have_no_data(s) or f.a_rewind_was_interrupted(s) or f.my_promotion_was_abandoned(s)
-    fails = f.my_control_file_is_damaged(s) or f.starts_keep_failing(s) or f.my_data_is_foreign(s)
-    is_unusable = f.my_storage_hangs(s) or (not s.job and (is_gone or fails))
+    is_gone = (
+        node_facts.i_have_no_data(s)
+        or node_facts.a_rewind_was_interrupted(s)
+        or node_facts.my_promotion_was_abandoned(s)
+    )
+    fails = (
+        node_facts.my_control_file_is_damaged(s)
+        or node_facts.starts_keep_failing(s)
+        or node_facts.my_data_is_foreign(s)
+    )
+    is_unusable = node_facts.my_storage_hangs(s) or (not s.job and (is_gone or fails))
 
     if is_unusable:
-        standbys = list(o.successors(s))
+        standbys = list(peer_facts.successors(s))
     elif s.job:
         standbys = []
     else:
         standbys = _better_supplied_standbys(s)
-    return elect(map(o.candidate_of, standbys), s.held_lease.item, s.lag_limit_bytes).winner
+    return elect(map(peer_facts.candidate_of, standbys), s.held_lease.item, s.lag_limit_bytes).winner
 
 
 def _better_supplied_standbys(s: Snapshot) -> list[NodeReport]:
     """Return the standbys that have or can get the WAL that does not reach this leader."""
-    gets_none = f.i_am_a_standby(s) and f.i_do_not_stream(s) and not o.another_node_serves(s)
+    gets_none = (
+        node_facts.i_am_a_standby(s)
+        and node_facts.i_do_not_stream(s)
+        and not peer_facts.another_node_serves(s)
+    )
     is_stalled = s.unmoved_s >= STALLED_S and _state(s) == "standby" and the_partner_writes(s)
-    return [r for r in o.successors(s) if (gets_none and _has_more(s, r)) or (is_stalled and r.hears_partner)]
+    return [
+        r
+        for r in peer_facts.successors(s)
+        if (gets_none and _has_more(s, r)) or (is_stalled and r.hears_partner)
+    ]
 
 
 def _has_more(s: Snapshot, r: NodeReport) -> bool:
@@ -175,10 +191,10 @@ def no_standby_can_lead(s: Snapshot) -> bool:
     if s.me.replica or s.nofailover:
         return False
 
-    others_may_yet_start = s.now < free_since(s.lease, s.me.name) + o.READY_WAIT_S
+    others_may_yet_start = s.now < free_since(s.lease, s.me.name) + peer_facts.READY_WAIT_S
     if others_may_yet_start or s.state() is ServerState.STARTING:
         return False
-    if not i_could_be_promoted(s) and o.a_successor_answers(s):
+    if not i_could_be_promoted(s) and peer_facts.a_successor_answers(s):
         return False
 
     if the_partner_writes_in_a_later_term(s):

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.failover.pausing import failover_is_paused, i_held_it_last
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.snapshot import Snapshot
@@ -20,7 +20,7 @@ def i_have_to_restore(s: Snapshot) -> bool:
     if s.restoring is None or s.restoring.is_over:
         return False
     is_promoted_next = s.held_lease is not None and s.held_lease.epoch > s.restoring.epoch
-    return s.restoring.step != "ready" or not is_promoted_next or f.nothing_runs_here(s)
+    return s.restoring.step != "ready" or not is_promoted_next or node_facts.nothing_runs_here(s)
 
 
 def the_restore_was_canceled(s: Snapshot) -> bool:
@@ -51,7 +51,7 @@ def _with_the_old_data(s: Snapshot) -> set[str]:
 
 def a_standby_has_the_old_data(s: Snapshot) -> bool:
     """True if such a standby can take over. The election then prefers it, or one with as much WAL."""
-    return any(report.name in _with_the_old_data(s) for report in o.successors(s))
+    return any(report.name in _with_the_old_data(s) for report in peer_facts.successors(s))
 
 
 def locked_out_standbys(s: Snapshot) -> tuple[str, ...]:
@@ -68,10 +68,12 @@ def a_standby_is_locked_out(s: Snapshot) -> bool:
 def i_may_continue(s: Snapshot) -> bool:
     """True if the lease is free and was ours last, or was offered to this node because its data is ready."""
     item = s.item()
-    if s.claiming or item is None or the_restore_was_canceled(s) or f.i_am_bound_by_a_promise(s):
+    if s.claiming or item is None or the_restore_was_canceled(s) or node_facts.i_am_bound_by_a_promise(s):
         return False
-    given = s.restoring is not None and s.restoring.step == "ready" and f.the_lease_was_offered_to_me(s)
-    return f.the_lease_is_free_for_me(s) and (i_held_it_last(s, item) or given)
+    given = (
+        s.restoring is not None and s.restoring.step == "ready" and node_facts.the_lease_was_offered_to_me(s)
+    )
+    return node_facts.the_lease_is_free_for_me(s) and (i_held_it_last(s, item) or given)
 
 
 def i_get_ready_for_the_primary(s: Snapshot) -> bool:
@@ -81,7 +83,7 @@ def i_get_ready_for_the_primary(s: Snapshot) -> bool:
 
 def my_data_is_not_ready(s: Snapshot) -> bool:
     """True if the restored data is not ready, or PostgreSQL has exited since."""
-    return s.restoring is None or s.restoring.step != "ready" or f.nothing_runs_here(s)
+    return s.restoring is None or s.restoring.step != "ready" or node_facts.nothing_runs_here(s)
 
 
 def the_primary_asks_no_more(s: Snapshot) -> bool:
@@ -91,4 +93,4 @@ def the_primary_asks_no_more(s: Snapshot) -> bool:
 
 
 def no_other_node_serves(s: Snapshot) -> bool:
-    return not o.another_node_serves(s)
+    return not peer_facts.another_node_serves(s)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.failover import pacemaker as m
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.failover import pacemaker
 from failover_agent.core.model import LeaseItem, Server
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.upgrade.upgrading import LeaseUpgrade, Upgrading
@@ -86,7 +86,11 @@ def i_cannot_continue(s: Snapshot) -> bool:
 
 
 def no_node_can_continue(s: Snapshot) -> bool:
-    return f.no_agent_holds_the_lease(s) and not f.i_am_bound_by_a_promise(s) and not s.me.replica
+    return (
+        node_facts.no_agent_holds_the_lease(s)
+        and not node_facts.i_am_bound_by_a_promise(s)
+        and not s.me.replica
+    )
 
 
 def awaited(s: Snapshot) -> list[str]:
@@ -119,7 +123,7 @@ def i_have_to_stop(s: Snapshot) -> bool:
     if s.upgrading is not None and s.upgrading.plan == primary.plan:
         return False
     replayed = isinstance(s.server, Server) and s.server.replayed_lsn > primary.checkpoint
-    return replayed or f.nothing_runs_here(s) or max(s.unstreamed_s, s.blind_s) > CATCH_UP_S
+    return replayed or node_facts.nothing_runs_here(s) or max(s.unstreamed_s, s.blind_s) > CATCH_UP_S
 
 
 def i_have_to_link(s: Snapshot) -> bool:
@@ -142,7 +146,7 @@ def why_give_up(s: Snapshot, lasted_s: float) -> str:
         return f"{part.by} did not complete it" if the_lease_lacks_my_attempt(s) else ""
     if s.held_lease is None or s.held_lease.epoch != part.plan.epoch:
         return f"{s.me.name} lost the lease"
-    if m.pacemaker_demotes_me(s):
+    if pacemaker.pacemaker_demotes_me(s):
         return f"Pacemaker demoted {s.me.name}"
     if s.restoring is not None and not s.restoring.is_over:
         return "an in-place restore was requested"
@@ -184,8 +188,8 @@ def no_epoch_has_begun_since(s: Snapshot) -> bool:
 
 
 def the_new_version_does_not_start(s: Snapshot) -> bool:
-    runs = f.i_am_a_standby(s) and not i_run_the_old_version(s)
-    return not runs and (f.starts_keep_failing(s) or s.upgrade_step_s > SWITCH_S)
+    runs = node_facts.i_am_a_standby(s) and not i_run_the_old_version(s)
+    return not runs and (node_facts.starts_keep_failing(s) or s.upgrade_step_s > SWITCH_S)
 
 
 def the_primary_may_yet_claim(s: Snapshot) -> bool:
@@ -197,6 +201,6 @@ def the_primary_may_yet_claim(s: Snapshot) -> bool:
 
 
 def i_may_start_the_new_version(s: Snapshot) -> bool:
-    if not f.i_am_stopped(s) or f.my_data_is_foreign(s) or f.my_storage_hangs(s):
+    if not node_facts.i_am_stopped(s) or node_facts.my_data_is_foreign(s) or node_facts.my_storage_hangs(s):
         return False
-    return not (s.resting or f.starts_keep_failing(s) or m.pacemaker_stops_me(s))
+    return not (s.resting or node_facts.starts_keep_failing(s) or pacemaker.pacemaker_stops_me(s))

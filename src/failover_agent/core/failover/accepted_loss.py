@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.failover import claiming, pausing
 from failover_agent.core.failover.election import lsn_on_lease_timeline
 from failover_agent.core.model import LeaseSeen, Server, ServerState
@@ -48,16 +48,16 @@ def refusal(s: Snapshot) -> str:
     if not isinstance(s.lease, LeaseSeen):
         return getattr(s.lease, "why", "") or "there is no lease item"
 
-    serves = o.serving_holder(s)
+    serves = peer_facts.serving_holder(s)
     if serves is not None:
         return f"{serves.name} serves as primary"
-    if not f.the_lease_is_free_for_me(s):
+    if not node_facts.the_lease_is_free_for_me(s):
         holder = s.lease.item.holder
         return f"the lease of {holder.name if holder else s.lease.item.offered_to} has not expired"
-    if bound := o.who_is_bound_by_a_promise(s):
+    if bound := peer_facts.who_is_bound_by_a_promise(s):
         return f"its holder is running without DynamoDB, covered by promises of {', '.join(bound)}"
 
-    if f.my_data_is_foreign(s):
+    if node_facts.my_data_is_foreign(s):
         return "the data directory belongs to another cluster"
     if not isinstance(s.server, Server):
         return "PostgreSQL does not answer here"

@@ -15,8 +15,8 @@ from __future__ import annotations
 
 import math
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.failover.election import (
     Candidate,
     Verdict,
@@ -61,14 +61,14 @@ def the_lease_may_be_taken(s: Snapshot) -> bool:
     if s.me.replica:
         return False  # S11
     is_early = i_may_seal(s) if seals_decide(s) else s.may_claim_early
-    return f.the_lease_is_free_for_me(s) or (is_early and the_holder_is_suspected(s))
+    return node_facts.the_lease_is_free_for_me(s) or (is_early and the_holder_is_suspected(s))
 
 
 def seals_are_missing(s: Snapshot) -> bool:
     """True while a claim needs more seals. Sealed members stay sealed, so asking again is harmless."""
     if not isinstance(s.lease, LeaseSeen) or not seals_decide(s) or not i_may_seal(s):
         return False
-    if f.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now):
+    if node_facts.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now):
         return False
     return len(counted(s.lease.item, s.gathered.seals)) < seals_needed(s.lease.item.sync)
 
@@ -84,12 +84,17 @@ def why_not(s: Snapshot) -> str:
     """
     assert isinstance(s.lease, LeaseSeen), "requires a lease that was read"
     item = s.lease.item
-    if f.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now):
-        return unfit(o.myself(s), item, s.lag_limit_bytes)
+    if node_facts.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now):
+        return unfit(peer_facts.myself(s), item, s.lag_limit_bytes)
     if seals_decide(s):
         return _why_not_by_seals(s, item)
 
-    waits = [*o.unanswered(s), *o.outdated(s), *o.not_started_yet(s), *o.still_starting(s)]
+    waits = [
+        *peer_facts.unanswered(s),
+        *peer_facts.outdated(s),
+        *peer_facts.not_started_yet(s),
+        *peer_facts.still_starting(s),
+    ]
     chosen = verdict(s)
     if chosen.winner == s.me.name and not waits:
         return ""
@@ -100,12 +105,12 @@ def verdict(s: Snapshot) -> Verdict:
     """Run the election among this node and the reachable nodes that may claim (P2)."""
     assert isinstance(s.lease, LeaseSeen), "requires a lease that was read"
     item = s.lease.item
-    all_nodes = [o.myself(s), *(o.candidate_of(r) for r in s.fresh())]
+    all_nodes = [peer_facts.myself(s), *(peer_facts.candidate_of(r) for r in s.fresh())]
 
     # An older agent's claim leaves a single name, which must not exclude all other nodes.
     named = [c for c in all_nodes if len(item.may_claim) < 2 or c.name in item.may_claim]
     named = [c for c in named if _may_stand_in_my_way(s, c, item)]
-    chosen = elect(named, item, s.lag_limit_bytes, o.last_holders_az(s))
+    chosen = elect(named, item, s.lag_limit_bytes, peer_facts.last_holders_az(s))
 
     others = [c.name for c in all_nodes if c not in named]
     kept_out = ((n, why_not_claim(item, n, ()) or "failover is paused") for n in others)
@@ -123,7 +128,7 @@ def _may_stand_in_my_way(s: Snapshot, other: Candidate, item: LeaseItem) -> bool
 
 
 def _why_not_by_seals(s: Snapshot, item: LeaseItem) -> str:
-    if why := unfit(o.myself(s), item, math.inf):
+    if why := unfit(peer_facts.myself(s), item, math.inf):
         return why
     if why := why_not_claim(item, s.me.name, s.gathered.seals):
         return why
@@ -156,9 +161,9 @@ def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
     report = s.report_of(of.name)
     if of.name != s.me.name and report is None:
         return (False, False, *ahead, True)
-    candidate = o.candidate_of(report) if report is not None else o.myself(s)
+    candidate = peer_facts.candidate_of(report) if report is not None else peer_facts.myself(s)
     last = (bool(candidate.differs), candidate.in_cooldown)
-    preference_without_name = preference(candidate, o.last_holders_az(s))[:-1]
+    preference_without_name = preference(candidate, peer_facts.last_holders_az(s))[:-1]
     return (*last, *ahead, False, *preference_without_name)
 
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import math
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.facts import restoring
 from failover_agent.core.failover.election import lsn_on_lease_timeline, unfit
 from failover_agent.core.failover.pausing import i_held_it_last
@@ -81,11 +81,11 @@ def score(s: Snapshot) -> int:
 
     It must not track WAL positions: every change makes Pacemaker replan, so under load it never promotes.
     """
-    if f.i_hold_the_lease(s):
+    if node_facts.i_hold_the_lease(s):
         return HOLDS
     if why_not(s):
         return NEVER
-    if o.an_operator_accepted_the_loss(s):
+    if peer_facts.an_operator_accepted_the_loss(s):
         return ACCEPTED
     if _is_offered(s):
         return OFFERED
@@ -110,14 +110,14 @@ def why_not(s: Snapshot) -> str:
         return f"it is busy: {s.job}"
     if s.half_rewound:
         return "a rewind was interrupted there"
-    if o.an_operator_accepted_the_loss(s):
-        return "" if f.i_am_a_standby(s) else "its PostgreSQL is not a standby"
+    if peer_facts.an_operator_accepted_the_loss(s):
+        return "" if node_facts.i_am_a_standby(s) else "its PostgreSQL is not a standby"
 
     by_seals = item.mode != "async"
     lag_limit_bytes = math.inf if by_seals else s.lag_limit_bytes
-    if why := unfit(o.myself(s), item, lag_limit_bytes):
+    if why := unfit(peer_facts.myself(s), item, lag_limit_bytes):
         return why
-    if o.another_node_serves(s):
+    if peer_facts.another_node_serves(s):
         return "it is not streaming from the primary" if s.unstreamed_s > FOLLOWED_S else ""
     if by_seals or _is_offered(s):
         return ""
@@ -150,7 +150,7 @@ def _tells_its_position(report: NodeReport | None) -> bool:
 def _is_offered(s: Snapshot) -> bool:
     if not isinstance(s.lease, LeaseSeen):
         return False
-    return f.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now)
+    return node_facts.the_lease_was_offered_to_me(s) and not is_expired(s.lease, s.now)
 
 
 def _lets_others_go_first(s: Snapshot) -> bool:
@@ -158,7 +158,7 @@ def _lets_others_go_first(s: Snapshot) -> bool:
     if s.in_cooldown:
         return True
     item = s.item()
-    if item is None or o.another_node_serves(s) or not isinstance(s.server, Server):
+    if item is None or peer_facts.another_node_serves(s) or not isinstance(s.server, Server):
         return False
     own_lsn = lsn_on_lease_timeline(s.server, item)
     return any(
@@ -175,12 +175,12 @@ def _may_go_on(s: Snapshot) -> bool:
     Another node could wait forever for the seal of a standby that has lost its data.
     """
     item = s.item()
-    return item is not None and item.last_holder == s.me.name and not o.another_node_serves(s)
+    return item is not None and item.last_holder == s.me.name and not peer_facts.another_node_serves(s)
 
 
 def is_stranded(s: Snapshot) -> bool:
     """True if every node has had time to claim the free lease, and none could."""
-    if not isinstance(s.lease, LeaseSeen) or f.i_hold_the_lease(s):
+    if not isinstance(s.lease, LeaseSeen) or node_facts.i_hold_the_lease(s):
         return False
     return is_free(s.lease, s.me.name, s.now) and s.now >= free_since(s.lease, s.me.name) + STRANDED_S
 
@@ -188,7 +188,7 @@ def is_stranded(s: Snapshot) -> bool:
 def follows(s: Snapshot) -> int | None:
     """Return the epoch whose holder this standby follows; 0 if it lost its stream; None if unchanged."""
     item = s.item()
-    if item is None or not isinstance(s.server, Server) or not o.another_node_serves(s):
+    if item is None or not isinstance(s.server, Server) or not peer_facts.another_node_serves(s):
         return None
     if s.server.streaming and s.server.upstream == item.last_holder:
         return item.epoch
@@ -197,9 +197,9 @@ def follows(s: Snapshot) -> int | None:
 
 def ocf_role(s: Snapshot) -> Role:
     """Return the current role, for a newly started Pacemaker to adopt."""
-    if f.i_hold_the_lease(s) or _restores_here(s):
+    if node_facts.i_hold_the_lease(s) or _restores_here(s):
         return "primary"
-    return "standby" if f.i_am_a_standby(s) else "stopped"
+    return "standby" if node_facts.i_am_a_standby(s) else "stopped"
 
 
 def _restores_here(s: Snapshot) -> bool:
@@ -212,4 +212,4 @@ def _restores_here(s: Snapshot) -> bool:
 
 def another_holds_the_lease(s: Snapshot) -> bool:
     """True if another node reports that it holds the lease, so this one cannot be primary (D2)."""
-    return f.i_do_not_hold_the_lease(s) and any(r.holds_lease for r in s.fresh())
+    return node_facts.i_do_not_hold_the_lease(s) and any(r.holds_lease for r in s.fresh())

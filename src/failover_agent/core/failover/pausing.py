@@ -10,8 +10,8 @@ each predicate gives the answer that does not move the primary.
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.model import LeaseItem
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import FailoverPaused
@@ -32,7 +32,7 @@ def a_pause_lets_me_claim(s: Snapshot) -> bool:
     item = s.item()
     if item is None:
         return False
-    return not item.paused or f.the_lease_was_offered_to_me(s) or i_held_it_last(s, item)
+    return not item.paused or node_facts.the_lease_was_offered_to_me(s) or i_held_it_last(s, item)
 
 
 def i_held_it_last(s: Snapshot, item: LeaseItem) -> bool:
@@ -75,9 +75,9 @@ def why_not_write_here(s: Snapshot) -> str:
     item = s.item()
     if item is None:
         return getattr(s.lease, "why", "") or "there is no lease item"
-    if not f.the_lease_is_free_for_me(s):
+    if not node_facts.the_lease_is_free_for_me(s):
         whose = f"of {item.holder.name}" if item.holder else f"offered to {item.offered_to}"
         return f"the lease {whose} has not expired"
-    if bound := o.who_is_bound_by_a_promise(s):
+    if bound := peer_facts.who_is_bound_by_a_promise(s):
         return f"its holder is running without DynamoDB, covered by promises of {', '.join(bound)}"
     return ""

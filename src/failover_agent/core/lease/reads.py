@@ -6,7 +6,7 @@ deadline. If something is unknown, the current deadline is not extended and simp
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
+from failover_agent.core.facts import node as node_facts
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import LeaseSeen, Server, Timings, Unknown
 from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method
@@ -19,16 +19,16 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
     A standby starts serving readers once it streams from the holder, and continues for the rest of that
     epoch: reads survive the primary's death, and end with its successor's epoch.
     """
-    is_leader = f.i_am_the_standby_leader(s)
+    is_leader = node_facts.i_am_the_standby_leader(s)
     may_be_promoted = s.claiming or (s.held_lease is not None and not is_leader)
-    if f.slept_longer_than_the_lease(s) or may_be_promoted:
+    if node_facts.slept_longer_than_the_lease(s) or may_be_promoted:
         return None
-    if s.job or f.a_rewind_was_interrupted(s):
+    if s.job or node_facts.a_rewind_was_interrupted(s):
         return None
 
     if isinstance(s.server, Unknown):
         return s.server
-    if not f.i_am_a_standby(s) or s.lease is None:
+    if not node_facts.i_am_a_standby(s) or s.lease is None:
         return None
     if isinstance(s.lease, Unknown):
         return s.lease
@@ -49,13 +49,13 @@ def _may_serve_readers(s: Snapshot, server: Server, lease: LeaseSeen) -> bool:
     if own and item.follows and not own.streamed:
         return False  # it may have commits that a takeover lost (X3)
 
-    is_leader = f.i_am_the_standby_leader(s)
+    is_leader = node_facts.i_am_the_standby_leader(s)
     cascades = item.follows and not is_leader
     is_new_epoch = s.reading_epoch != item.epoch
     if cascades and is_new_epoch and _has_left_the_leader(s, server):
         return False  # its receiver may still be failing on its former upstream, and call that streaming
 
-    if f.my_data_is_foreign(s):
+    if node_facts.my_data_is_foreign(s):
         return False
     return is_leader or _follows(server, lease, s.reading_epoch)
 

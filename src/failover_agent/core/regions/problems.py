@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from failover_agent.core.facts import peers as o
-from failover_agent.core.facts import regions as x
+from failover_agent.core.facts import peers as peer_facts
+from failover_agent.core.facts import regions as region_facts
 from failover_agent.core.regions import terms
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import (
@@ -35,16 +35,18 @@ def problems(s: Snapshot) -> Iterator[AgentError]:
     if view is not None and view.has_witness and min(view.witness_silent_s, view.running_s) > SILENT_S:
         yield _about(WitnessUnreachable, "the witness", _silence(view.witness_silent_s), "its item")
 
-    may_not_write = x.i_hold_the_writers_lease(s) and x.i_lack_write_permission(s)
-    if may_not_write and not x.a_later_term_has_begun(s):
+    may_not_write = region_facts.i_hold_the_writers_lease(s) and region_facts.i_lack_write_permission(s)
+    if may_not_write and not region_facts.a_later_term_has_begun(s):
         yield _about(NoWritePermission, f"write permission in term {item.pairing.term}", "expired", "renewed")
 
     if view is None:
         return
-    has_ended = x.the_pair_has_ended(s) or view.shows_end(item.pairing.term)
+    has_ended = region_facts.the_pair_has_ended(s) or view.shows_end(item.pairing.term)
     if terms.is_detaching_alone(item.pairing, view) and not terms.partner_has_left(view):
         yield _about(DetachIncomplete, f"term {item.pairing.term}", "no cluster writes in it", "a writer")
-    elif has_ended and (item.follows or not o.any_node_has_data(s)):  # a writer with data detaches too
+    elif has_ended and (
+        item.follows or not peer_facts.any_node_has_data(s)
+    ):  # a writer with data detaches too
         yield _about(PartnerDetached, partner, "detached", "a writer to follow")
 
 

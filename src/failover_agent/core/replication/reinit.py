@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.failover.pacemaker import pacemaker_stops_me
 from failover_agent.core.model import LeaseItem, NodeReport, Server
 from failover_agent.core.snapshot import Snapshot
@@ -28,11 +28,11 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
     """Return what keeps this node from being rebuilt now, or None."""
     me = s.me.name
     item = s.item()
-    holder = o.serving_holder(s)
+    holder = peer_facts.serving_holder(s)
 
     held_it_last = item is not None and item.last_holder == me
     holds = s.held_lease is not None or s.claiming or held_it_last
-    if f.i_am_primary(s) or (holds and not f.i_am_the_standby_leader(s)):
+    if node_facts.i_am_primary(s) or (holds and not node_facts.i_am_the_standby_leader(s)):
         # A standby leader copies the partner's primary.
         return Obstacle(
             f"{me} is the primary, or the last node that held the lease",
@@ -53,14 +53,14 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
 
 def _on_this_node(s: Snapshot) -> Obstacle | None:
     me = s.me.name
-    if f.my_storage_hangs(s):
+    if node_facts.my_storage_hangs(s):
         return Obstacle(f"the storage of {me} is hung", "See `failoverctl explain storage-hung`.")
-    if f.my_data_is_foreign(s):
+    if node_facts.my_data_is_foreign(s):
         return Obstacle(
             f"the data directory of {me} belongs to another cluster",
             "See `failoverctl explain ForeignDataDirectory`.",
         )
-    if f.i_might_be_writing(s):  # the rule `fence` comes first, for as long as this lasts
+    if node_facts.i_might_be_writing(s):  # the rule `fence` comes first, for as long as this lasts
         return Obstacle(
             f"the agent of {me} cannot tell PostgreSQL's state, so it cannot rule out a primary there",
             f"Run `failoverctl doctor` on {me}, and check that the data volume is mounted, {_AGAIN}",
@@ -124,7 +124,7 @@ def consequences(s: Snapshot) -> list[str]:
     elif me in item.sync.members:
         found.append(f"{me} leaves the synchronous standbys until it streams again")
 
-    source = o.serving_holder(s)
+    source = peer_facts.serving_holder(s)
     if source and source.differs:
         found.append(f"the data of {source.name} may be damaged, and {me} would copy that: {source.differs}")
     if s.replay_delay_min:

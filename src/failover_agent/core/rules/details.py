@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
-from failover_agent.core.failover import claiming as c
-from failover_agent.core.failover import pacemaker as m
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
+from failover_agent.core.failover import claiming, pacemaker
 from failover_agent.core.failover.seals import why_not_claim
 from failover_agent.core.model import LeaseSeen, Server
 from failover_agent.core.replication.lsn import show
@@ -26,7 +25,7 @@ SHUT_OUT = (ShutGate(), UnbindVips())
 
 
 def holder(s: Snapshot) -> str:
-    report = o.serving_holder(s)
+    report = peer_facts.serving_holder(s)
     assert report is not None, "called only under another_node_serves"
     return report.name
 
@@ -43,7 +42,7 @@ def take_nothing_more(s: Snapshot) -> tuple[Action, ...]:
 
 def what_is_not_replayed(s: Snapshot) -> str:
     """Describe the backlog as a power of two, so that it is not logged again in every round."""
-    backlog_mib = f.unreplayed(s) >> 20
+    backlog_mib = node_facts.unreplayed(s) >> 20
     next_power_of_two = 1 << backlog_mib.bit_length()
     return f"less than {next_power_of_two} MiB left"
 
@@ -58,7 +57,7 @@ def what_it_lacks(s: Snapshot) -> str:
 
 
 def which_wal(s: Snapshot) -> str:
-    report = o.serving_holder(s)
+    report = peer_facts.serving_holder(s)
     need = s.server.received_lsn if isinstance(s.server, Server) else 0
     oldest = report.kept.oldest_wal if report else 0
     return f"needs {show(need)}; the primary's WAL begins at {show(oldest)}"
@@ -75,15 +74,15 @@ def claim(s: Snapshot) -> tuple[Action, ...]:
 
 def stop_a_standby(s: Snapshot) -> tuple[Action, ...]:
     """Stop a standby, so that no client reads from it and an operator can move its data directory."""
-    return (StopPostgres(),) if f.i_am_a_standby(s) else ()
+    return (StopPostgres(),) if node_facts.i_am_a_standby(s) else ()
 
 
 def stop(s: Snapshot) -> tuple[Action, ...]:
-    return () if f.nothing_runs_here(s) else (StopPostgres(),)
+    return () if node_facts.nothing_runs_here(s) else (StopPostgres(),)
 
 
 def why_not_promoted(s: Snapshot) -> str:
-    return m.why_not(s)
+    return pacemaker.why_not(s)
 
 
 def switch_over(s: Snapshot) -> tuple[Action, ...]:
@@ -92,10 +91,10 @@ def switch_over(s: Snapshot) -> tuple[Action, ...]:
 
 
 def who_is_missing(s: Snapshot) -> str:
-    missing = o.missing_for_bootstrap(s)
+    missing = peer_facts.missing_for_bootstrap(s)
     if missing:
         return "waiting for " + ", ".join(missing)
-    first_by_name = min(m.name for m in s.others)
+    first_by_name = min(pacemaker.name for m in s.others)
     return f"waiting for {first_by_name}"
 
 
@@ -123,21 +122,21 @@ def who_is_not_sealed(s: Snapshot) -> str:
 
 
 def who_is_not_fenced(s: Snapshot) -> str:
-    return "; ".join(f"{i}: {s.fences.why_open(i)}" for i in f.not_fenced(s))
+    return "; ".join(f"{i}: {s.fences.why_open(i)}" for i in node_facts.not_fenced(s))
 
 
 def why_not_me(s: Snapshot) -> str:
-    if c.seals_decide(s):
-        return c.why_not(s)
-    chosen = c.verdict(s)
-    waits = [f"waiting briefly for {name}" for name in o.unanswered(s)]
+    if claiming.seals_decide(s):
+        return claiming.why_not(s)
+    chosen = claiming.verdict(s)
+    waits = [f"waiting briefly for {name}" for name in peer_facts.unanswered(s)]
     waits += [
-        f"waiting up to {o.STARTING_WAIT_S:g} s for {name}, which is replaying its WAL"
-        for name in o.still_starting(s)
+        f"waiting up to {peer_facts.STARTING_WAIT_S:g} s for {name}, which is replaying its WAL"
+        for name in peer_facts.still_starting(s)
     ]
     waits += [
-        f"waiting up to {o.READY_WAIT_S:g} s for {name}, which has yet to start"
-        for name in o.not_started_yet(s)
+        f"waiting up to {peer_facts.READY_WAIT_S:g} s for {name}, which has yet to start"
+        for name in peer_facts.not_started_yet(s)
     ]
     return "; ".join([*waits, *(f"{name}: {why}" for name, why in chosen.why_not)])
 

@@ -5,11 +5,10 @@ Each requires `i_hold_the_lease` itself: only such rules may promote, start a pr
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
-from failover_agent.core.failover import pacemaker as m
-from failover_agent.core.failover import pausing as u
-from failover_agent.core.rules import details as p
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
+from failover_agent.core.failover import pacemaker, pausing
+from failover_agent.core.rules import details
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (
     AwaitSyncSet,
@@ -29,33 +28,37 @@ from failover_agent.core.snapshot import (
 LEASE_HOLDER = (
     Rule(
         "step-down",
-        when=(f.i_hold_the_lease, m.pacemaker_demotes_me),
+        when=(node_facts.i_hold_the_lease, pacemaker.pacemaker_demotes_me),
         then=do(StepDown()),
         because="Pacemaker is demoting this node: stopping PostgreSQL and releasing the lease",
     ),
     Rule(
         "rest-holding",
-        when=(f.i_hold_the_lease, f.nothing_runs_here, f.i_back_off_after_a_failure),
+        when=(
+            node_facts.i_hold_the_lease,
+            node_facts.nothing_runs_here,
+            node_facts.i_back_off_after_a_failure,
+        ),
         because="this node holds the lease and a job has just failed; retrying shortly",
         do="Read the preceding `event=trouble` in `journalctl -u failover-agent`.",
     ),
     Rule(
         "init",
-        when=(f.i_hold_the_lease, f.i_may_bootstrap, f.initdb_is_not_done),
+        when=(node_facts.i_hold_the_lease, node_facts.i_may_bootstrap, node_facts.initdb_is_not_done),
         then=do(Init()),
         because="this node holds the first lease of a new cluster and no node has data: running initdb",
     ),
     # Keep the lease during a pause: the operator may put the directory back, and a release is final.
     Rule(
         "data-awaited",
-        when=(f.i_hold_the_lease, f.i_have_no_data, u.failover_is_paused),
+        when=(node_facts.i_hold_the_lease, node_facts.i_have_no_data, pausing.failover_is_paused),
         because="the data directory is missing and failover is paused, so this node keeps the lease: put the"
         " directory back, or run `failoverctl resume` to let a node with data take over",
         do="Put the directory back, or run `failoverctl resume`.",
     ),
     Rule(
         "lost-data",
-        when=(f.i_hold_the_lease, f.i_have_no_data),
+        when=(node_facts.i_hold_the_lease, node_facts.i_have_no_data),
         then=do(Release("", data_lost=True)),
         because="the data directory is missing: releasing the lease, because another node may have the data",
         do="Run `mountpoint /srv/postgresql` first: the volume may only be unmounted. If it is mounted and"
@@ -66,25 +69,25 @@ LEASE_HOLDER = (
     Rule(
         "give-up",
         when=(
-            f.i_hold_the_lease,
-            f.i_am_stopped_or_a_standby,
-            f.starts_keep_failing,
-            o.another_node_may_take_over,
-            u.failover_is_not_paused,
+            node_facts.i_hold_the_lease,
+            node_facts.i_am_stopped_or_a_standby,
+            node_facts.starts_keep_failing,
+            peer_facts.another_node_may_take_over,
+            pausing.failover_is_not_paused,
         ),
-        then=do(*p.SHUT_OUT, StopPostgres(), Release("")),
+        then=do(*details.SHUT_OUT, StopPostgres(), Release("")),
         because="PostgreSQL repeatedly failed to start or to be promoted: releasing the lease",
         do="Repair PostgreSQL on this node: `journalctl -u primacy-postgresql`.",
     ),
     Rule(
         "stuck",
         when=(
-            f.i_hold_the_lease,
-            f.i_was_primary_in_this_epoch,
-            f.i_serve_or_did_when_last_seen,
-            f.my_server_is_stuck,
-            o.an_idle_standby_answers,
-            u.failover_is_not_paused,
+            node_facts.i_hold_the_lease,
+            node_facts.i_was_primary_in_this_epoch,
+            node_facts.i_serve_or_did_when_last_seen,
+            node_facts.my_server_is_stuck,
+            peer_facts.an_idle_standby_answers,
+            pausing.failover_is_not_paused,
         ),
         then=do(RecoverPrimary()),
         because="PostgreSQL completes no commits and accepts no sessions, while a standby is idle: killing"
@@ -93,53 +96,63 @@ LEASE_HOLDER = (
     ),
     Rule(
         "recover-in-place",
-        when=(f.i_hold_the_lease, f.i_am_stopped, f.i_was_primary_in_this_epoch, u.failover_is_paused),
+        when=(
+            node_facts.i_hold_the_lease,
+            node_facts.i_am_stopped,
+            node_facts.i_was_primary_in_this_epoch,
+            pausing.failover_is_paused,
+        ),
         then=do(RecoverPrimary(in_place=True)),
         because="PostgreSQL is down and failover is paused: restarting it here until it stays up",
         do="Run `failoverctl resume` when the work on the cluster is done.",
     ),
     Rule(
         "recover",
-        when=(f.i_hold_the_lease, f.i_am_stopped, f.i_was_primary_in_this_epoch),
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_stopped, node_facts.i_was_primary_in_this_epoch),
         then=do(RecoverPrimary()),
         because="the primary is down: handing over to a standby with every commit, or restarting in place",
         do="Find out why it stopped: `journalctl -u primacy-postgresql`.",
     ),
     Rule(
         "start-to-promote",
-        when=(f.i_hold_the_lease, f.i_am_stopped),
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_stopped),
         then=do(StartStandby("")),
         because="this node holds the lease and PostgreSQL is stopped: starting it as a standby for promotion",
     ),
     Rule(
         "fence-first",
-        when=(f.i_hold_the_lease, f.i_am_a_standby, f.an_old_holder_is_not_fenced),
-        then=lambda s: (FenceFirst(p.epoch(s)),),
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_a_standby, node_facts.an_old_holder_is_not_fenced),
+        then=lambda s: (FenceFirst(details.epoch(s)),),
         because="the previous holder did not release the lease: fencing it before promotion",
-        detail=p.who_is_not_fenced,
+        detail=details.who_is_not_fenced,
         do="If this persists: `failoverctl explain FencePending`.",
     ),
     # Promotion replays all WAL first, and the agent waits only a limited time for it. A longer replay would
     # be interrupted and restarted until this node gave up.
     Rule(
         "await-replay",
-        when=(f.i_hold_the_lease, f.i_am_a_standby, f.much_is_not_replayed, f.my_replay_advances),
-        then=p.take_nothing_more,
+        when=(
+            node_facts.i_hold_the_lease,
+            node_facts.i_am_a_standby,
+            node_facts.much_is_not_replayed,
+            node_facts.my_replay_advances,
+        ),
+        then=details.take_nothing_more,
         because="this node holds the lease and is replaying the WAL that it received before promotion",
-        detail=p.what_is_not_replayed,
+        detail=details.what_is_not_replayed,
         do="Wait: promotion needs all of it, and would start over if interrupted. `SELECT"
         " pg_last_wal_replay_lsn()` shows the progress. If replay stalls for 30 s, the node is promoted at"
         " once.",
     ),
     Rule(
         "promote",
-        when=(f.i_hold_the_lease, f.i_am_a_standby),
-        then=lambda s: (TakeOver(p.epoch(s)),),
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_a_standby),
+        then=lambda s: (TakeOver(details.epoch(s)),),
         because="this node holds the lease and PostgreSQL is still a standby: promoting it",
     ),
     Rule(
         "publish",
-        when=(f.i_hold_the_lease, f.i_am_primary, f.the_lease_lacks_my_timeline),
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_primary, node_facts.the_lease_lacks_my_timeline),
         then=do(PublishIdentity()),
         because="recording the system identifier and timeline in the lease before accepting writes",
         do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
@@ -147,12 +160,12 @@ LEASE_HOLDER = (
     Rule(
         "disk-full",
         when=(
-            f.i_hold_the_lease,
-            f.i_am_primary,
-            f.my_disk_is_full,
-            o.a_standby_has_room,
-            f.i_do_not_back_off,
-            u.failover_is_not_paused,
+            node_facts.i_hold_the_lease,
+            node_facts.i_am_primary,
+            node_facts.my_disk_is_full,
+            peer_facts.a_standby_has_room,
+            node_facts.i_do_not_back_off,
+            pausing.failover_is_not_paused,
         ),
         then=do(LeaveFullDisk()),
         because="the data volume is full and a standby has free space: switching over",
@@ -160,35 +173,40 @@ LEASE_HOLDER = (
     ),
     Rule(
         "switchover",
-        when=(f.i_hold_the_lease, f.i_am_primary, f.a_switchover_was_requested),
-        then=p.switch_over,
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_primary, node_facts.a_switchover_was_requested),
+        then=details.switch_over,
         because="an operator requested a switchover",
     ),
     Rule(
         "await-sync-set",
-        when=(f.i_hold_the_lease, f.i_am_primary, f.the_sync_set_is_awaited),
-        then=lambda s: (AwaitSyncSet(p.epoch(s)),),
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_primary, node_facts.the_sync_set_is_awaited),
+        then=lambda s: (AwaitSyncSet(details.epoch(s)),),
         because="this node is primary; the gate stays closed until enough standbys acknowledge commits",
-        detail=p.choose_sync_standbys,
+        detail=details.choose_sync_standbys,
         do="If this persists, start the listed standbys: `failoverctl explain SyncSetAwaited`.",
     ),
     # Giving up early gains nothing: other nodes cannot act before expiry, and the outage may be brief.
     Rule(
         "serve-cut-off",
-        when=(f.i_hold_the_lease, f.i_am_primary, f.my_renewal_has_no_answer, o.no_peer_answers),
-        then=lambda s: (Serve(p.epoch(s)),),
+        when=(
+            node_facts.i_hold_the_lease,
+            node_facts.i_am_primary,
+            node_facts.my_renewal_has_no_answer,
+            peer_facts.no_peer_answers,
+        ),
+        then=lambda s: (Serve(details.epoch(s)),),
         because="this node reaches neither DynamoDB nor any other node; serving until the lease expires",
         do="See `failoverctl explain NetworkUnreachable`.",
     ),
     Rule(
         "serve",
-        when=(f.i_hold_the_lease, f.i_am_primary),
-        then=lambda s: (Serve(p.epoch(s)),),
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_primary),
+        then=lambda s: (Serve(details.epoch(s)),),
         because="this node is primary and holds the lease",
     ),
     Rule(
         "hold-lease",
-        when=(f.i_hold_the_lease,),
+        when=(node_facts.i_hold_the_lease,),
         because="this node holds the lease; waiting for PostgreSQL to report its state",
     ),
 )

@@ -7,12 +7,12 @@ following releases the lease, so that the next role begins in a new epoch.
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
-from failover_agent.core.facts import regions as x
-from failover_agent.core.failover import pausing as u
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
+from failover_agent.core.facts import regions as region_facts
+from failover_agent.core.failover import pausing
 from failover_agent.core.model import LeaseSeen
-from failover_agent.core.rules import details as p
+from failover_agent.core.rules import details
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import Action, ChangePair, Claim, Release, Snapshot, StopPostgres
 
@@ -22,35 +22,35 @@ def _has_no_job(s: Snapshot) -> bool:
 
 
 def _shut_out(s: Snapshot) -> tuple[Action, ...]:
-    return p.SHUT_OUT if f.something_of_a_primary_is_left(s) else ()
+    return details.SHUT_OUT if node_facts.something_of_a_primary_is_left(s) else ()
 
 
 def _leave_term(s: Snapshot) -> tuple[Action, ...]:
-    return (*p.SHUT_OUT, StopPostgres(), ChangePair("follow", x.later_term(s)))
+    return (*details.SHUT_OUT, StopPostgres(), ChangePair("follow", region_facts.later_term(s)))
 
 
 def _claim_to_rebuild(s: Snapshot) -> tuple[Action, ...]:
     assert isinstance(s.lease, LeaseSeen), "called only of a free lease"
-    return (Claim(s.lease, follows=x.the_partner_writes_in_a_later_term(s)),)
+    return (Claim(s.lease, follows=region_facts.the_partner_writes_in_a_later_term(s)),)
 
 
 HOLDING = (
     Rule(
         "term-lost",
-        when=(x.i_hold_the_writers_lease, x.a_later_term_has_begun),
+        when=(region_facts.i_hold_the_writers_lease, region_facts.a_later_term_has_begun),
         then=_leave_term,
         because="a takeover has begun a later term: closing the gate, stopping PostgreSQL and following",
         do="Nothing. Commits that only this cluster had are kept: `failoverctl explain rewind`.",
     ),
     Rule(
         "pair-ended",
-        when=(x.i_hold_the_writers_lease, x.the_pair_has_ended),
+        when=(region_facts.i_hold_the_writers_lease, region_facts.the_pair_has_ended),
         then=do(ChangePair("end")),
         because="the pair was detached: this cluster no longer needs write permission",
     ),
     Rule(
         "no-permission",
-        when=(x.i_hold_the_writers_lease, x.i_lack_write_permission),
+        when=(region_facts.i_hold_the_writers_lease, region_facts.i_lack_write_permission),
         then=_shut_out,
         because="neither the partner nor the witness confirms that this cluster is still the writer, so the"
         " gate stays closed",
@@ -58,57 +58,83 @@ HOLDING = (
     ),
     Rule(
         "region-switchover",
-        when=(x.i_hold_the_writers_lease, x.a_region_switchover_was_requested, f.i_am_primary, _has_no_job),
+        when=(
+            region_facts.i_hold_the_writers_lease,
+            region_facts.a_region_switchover_was_requested,
+            node_facts.i_am_primary,
+            _has_no_job,
+        ),
         then=do(ChangePair("hand-over")),
         because="an operator requested a switchover to the partner",
     ),
     Rule(
         "detaching",
-        when=(x.we_are_detaching, f.i_am_primary),
+        when=(region_facts.we_are_detaching, node_facts.i_am_primary),
         then=do(ChangePair("disable-subscriptions"), ChangePair("end")),
         because="this cluster was detached from its writer: disabling the subscriptions that it inherited",
     ),
     Rule(
         "term-noted",
-        when=(f.i_am_the_standby_leader, x.a_later_term_has_begun),
-        then=lambda s: (ChangePair("follow", x.later_term(s)),),
+        when=(node_facts.i_am_the_standby_leader, region_facts.a_later_term_has_begun),
+        then=lambda s: (ChangePair("follow", region_facts.later_term(s)),),
         because="recording a later term in the lease",
         do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "leader-gives-way",
-        when=(f.i_am_the_standby_leader, u.failover_is_not_paused, x.another_standby_should_lead),
-        then=lambda s: (Release(x.better_leader(s)),),
+        when=(
+            node_facts.i_am_the_standby_leader,
+            pausing.failover_is_not_paused,
+            region_facts.another_standby_should_lead,
+        ),
+        then=lambda s: (Release(region_facts.better_leader(s)),),
         because="this node's data is unusable, or it gets no WAL and another standby is better off:"
         " making it the leader",
-        detail=x.better_leader,
+        detail=region_facts.better_leader,
     ),
     Rule(
         "term-begins",
-        when=(f.i_am_the_standby_leader, x.i_could_be_promoted, x.our_term_may_begin),
-        then=lambda s: (ChangePair("write", x.term_to_begin(s)),),
+        when=(
+            node_facts.i_am_the_standby_leader,
+            region_facts.i_could_be_promoted,
+            region_facts.our_term_may_begin,
+        ),
+        then=lambda s: (ChangePair("write", region_facts.term_to_begin(s)),),
         because="the partner no longer writes: releasing the lease, to claim it as the writer",
     ),
     Rule(
         "detach",
-        when=(f.i_am_the_standby_leader, x.i_could_be_promoted, x.a_detach_was_requested),
+        when=(
+            node_facts.i_am_the_standby_leader,
+            region_facts.i_could_be_promoted,
+            region_facts.a_detach_was_requested,
+        ),
         then=do(ChangePair("detach")),
         because="an operator detached this standby cluster: releasing the lease, to claim it as a primary",
     ),
     Rule(
         "leader-switchover",
-        when=(f.i_am_the_standby_leader, f.i_am_a_standby, f.a_switchover_was_requested, _has_no_job),
-        then=p.switch_over,
+        when=(
+            node_facts.i_am_the_standby_leader,
+            node_facts.i_am_a_standby,
+            node_facts.a_switchover_was_requested,
+            _has_no_job,
+        ),
+        then=details.switch_over,
         because="an operator asked for another standby leader",
     ),
     Rule(
         "await-term",
-        when=(x.we_are_taking_over, x.i_could_be_promoted),
+        when=(region_facts.we_are_taking_over, region_facts.i_could_be_promoted),
         because="taking over from the partner: waiting 20 s for its write permission to expire",
     ),
     Rule(
         "await-partner",
-        when=(f.i_am_the_standby_leader, x.i_could_be_promoted, lambda s: not o.another_node_serves(s)),
+        when=(
+            node_facts.i_am_the_standby_leader,
+            region_facts.i_could_be_promoted,
+            lambda s: not peer_facts.another_node_serves(s),
+        ),
         because="this node is the standby leader, and sees no primary in the partner",
         do="If the partner's region is lost, `failoverctl region takeover` shows what a takeover would lose.",
     ),
@@ -118,42 +144,55 @@ CLAIMING = (
     Rule(
         "join-partner",
         when=(
-            f.there_is_no_lease_item,
-            x.the_partner_is_attached,
-            x.the_partner_writes,
-            f.i_have_no_data,
-            o.all_members_are_empty,
-            o.i_am_first_by_name,
+            node_facts.there_is_no_lease_item,
+            region_facts.the_partner_is_attached,
+            region_facts.the_partner_writes,
+            node_facts.i_have_no_data,
+            peer_facts.all_members_are_empty,
+            peer_facts.i_am_first_by_name,
         ),
         then=do(Claim(None, follows=True)),
         because="creating a standby cluster: the partner is attached, and there is no lease and no data here",
     ),
     Rule(
         "rejoin-partner",
-        when=(f.there_is_no_lease_item, f.i_may_adopt, x.the_partner_is_attached, o.all_members_are_empty),
+        when=(
+            node_facts.there_is_no_lease_item,
+            node_facts.i_may_adopt,
+            region_facts.the_partner_is_attached,
+            peer_facts.all_members_are_empty,
+        ),
         then=do(Claim(None, follows=True)),
         because="adopting this node's data as requested, in the partner's term",
     ),
     Rule(
         "join-waits",
-        when=(f.there_is_no_lease_item, x.the_partner_is_attached, f.i_have_no_data),
+        when=(
+            node_facts.there_is_no_lease_item,
+            region_facts.the_partner_is_attached,
+            node_facts.i_have_no_data,
+        ),
         because="the partner is attached, so no new database is created here: the first node by name"
         " follows the partner once that is the writer and every node has reported that it is empty",
         do="Start all nodes. If this cluster was the writer and has lost its data, take over in the partner.",
     ),
     Rule(
         "adopt-awaits-partner",
-        when=(f.there_is_no_lease_item, f.i_may_adopt, x.the_partner_is_unreachable),
+        when=(
+            node_facts.there_is_no_lease_item,
+            node_facts.i_may_adopt,
+            region_facts.the_partner_is_unreachable,
+        ),
         because="this node's data is adopted once the partner has said whether it is the writer",
         do="If the partner is lost for good, remove it from the inventory and run `site.yml`.",
     ),
     Rule(
         "claim-to-rebuild",
         when=(
-            f.the_lease_is_free_for_me,
-            x.no_standby_can_lead,
-            u.a_pause_lets_me_claim,
-            lambda s: not f.i_am_bound_by_a_promise(s),
+            node_facts.the_lease_is_free_for_me,
+            region_facts.no_standby_can_lead,
+            pausing.a_pause_lets_me_claim,
+            lambda s: not node_facts.i_am_bound_by_a_promise(s),
         ),
         then=_claim_to_rebuild,
         because="claiming the lease of a standby cluster: no node is eligible, so this one rejoins the"

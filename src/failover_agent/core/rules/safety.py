@@ -5,12 +5,12 @@ No later rule is reached while PostgreSQL might write without a lease, and none 
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
-from failover_agent.core.failover import pausing as u
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
+from failover_agent.core.failover import pausing
 from failover_agent.core.replication import reinit
 from failover_agent.core.replication.reinit import SINGLE_COPY
-from failover_agent.core.rules import details as p
+from failover_agent.core.rules import details
 from failover_agent.core.rules.regions import HOLDING
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.rules.upgrading import UPGRADING
@@ -24,33 +24,38 @@ from failover_agent.core.snapshot import (
 SAFETY = (
     Rule(
         "woke",
-        when=(f.slept_longer_than_the_lease,),
+        when=(node_facts.slept_longer_than_the_lease,),
         then=do(ResetState()),
         because="the agent was suspended for longer than the lease lasts, so it discards its state",
         do="Find out why the host stalled.",
     ),
     Rule(
         "fence",
-        when=(f.i_do_not_hold_the_lease, f.i_might_be_writing),
-        then=do(*p.SHUT_OUT, StopPostgres()),
+        when=(node_facts.i_do_not_hold_the_lease, node_facts.i_might_be_writing),
+        then=do(*details.SHUT_OUT, StopPostgres()),
         because="PostgreSQL may be accepting writes without a valid lease: closing the gate, removing the"
         " virtual IP and stopping PostgreSQL",
         do="Nothing if another node takes over. If none does: `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "tidy",
-        when=(f.i_do_not_hold_the_lease, f.something_of_a_primary_is_left),
-        then=do(*p.SHUT_OUT),
+        when=(node_facts.i_do_not_hold_the_lease, node_facts.something_of_a_primary_is_left),
+        then=do(*details.SHUT_OUT),
         because="this node does not hold the lease: closing the gate and removing the leftover virtual IP",
     ),
     # Above `busy`: a job that hangs on the volume must not hold the lease forever.
     Rule(
         "leave-hung-storage",
-        when=(f.i_hold_the_lease, f.my_storage_hangs, o.a_successor_answers, u.failover_is_not_paused),
+        when=(
+            node_facts.i_hold_the_lease,
+            node_facts.my_storage_hangs,
+            peer_facts.a_successor_answers,
+            pausing.failover_is_not_paused,
+        ),
         then=do(LeaveHungStorage()),
         because="closing the gate, killing PostgreSQL as far as the kernel allows, and handing the lease to"
         " a standby, because storage is hung",
-        detail=p.which_volume,
+        detail=details.which_volume,
         do="See `failoverctl explain storage-hung`.",
     ),
     # Above `busy`: a new term must not wait for a clone.
@@ -58,7 +63,11 @@ SAFETY = (
     # Above `busy`: the start job would wait for minutes. The server lacks WAL, so no replay is lost.
     Rule(
         "start-anew",
-        when=(f.i_do_not_hold_the_lease, o.another_node_serves, o.i_wait_for_the_wrong_primary),
+        when=(
+            node_facts.i_do_not_hold_the_lease,
+            peer_facts.another_node_serves,
+            peer_facts.i_wait_for_the_wrong_primary,
+        ),
         then=do(StopPostgres()),
         because="PostgreSQL is waiting for WAL from the wrong node: restarting it to follow the primary",
     ),
@@ -71,7 +80,7 @@ SAFETY = (
     ),
     Rule(
         "busy",
-        when=(f.a_job_runs,),
+        when=(node_facts.a_job_runs,),
         because="a long-running job is in progress",
         detail=lambda s: s.job,
         do="Wait. `failoverctl status` shows its progress.",
@@ -80,36 +89,36 @@ SAFETY = (
     # Above `damaged` and `blind`: an unreadable control file is a reason to rebuild.
     Rule(
         "reinit",
-        when=(reinit.may_begin, f.i_do_not_back_off),
-        then=lambda s: (Clone(p.holder(s), over_existing=True, requested=True),),
+        when=(reinit.may_begin, node_facts.i_do_not_back_off),
+        then=lambda s: (Clone(details.holder(s), over_existing=True, requested=True),),
         because="an operator asked to rebuild this standby: cloning the primary and keeping the old data"
         " directory",
     ),
     Rule(
         "damaged",
-        when=(f.i_do_not_hold_the_lease, f.my_control_file_is_damaged),
+        when=(node_facts.i_do_not_hold_the_lease, node_facts.my_control_file_is_damaged),
         because="PostgreSQL cannot start, because its control file is damaged or missing",
         detail=lambda s: f"if another node is the primary, run `failoverctl reinit {s.me.name}`",
         do=f"If another node is the primary, run `failoverctl reinit NODE`. {SINGLE_COPY}",
     ),
     Rule(
         "blind",
-        when=(f.i_do_not_hold_the_lease, f.postgres_does_not_answer),
+        when=(node_facts.i_do_not_hold_the_lease, node_facts.postgres_does_not_answer),
         because="PostgreSQL's state is unknown; the gate stays closed",
         do="Check `journalctl -u primacy-postgresql` and the disk.",
     ),
     Rule(
         "foreign-data",
-        when=(f.i_do_not_hold_the_lease, f.my_data_is_foreign),
-        then=p.stop_a_standby,
+        when=(node_facts.i_do_not_hold_the_lease, node_facts.my_data_is_foreign),
+        then=details.stop_a_standby,
         because="the data directory belongs to another cluster: keeping PostgreSQL stopped",
         do="See `failoverctl explain ForeignDataDirectory`.",
     ),
     Rule(
         "storage-hung",
-        when=(f.i_do_not_hold_the_lease, f.my_storage_hangs),
+        when=(node_facts.i_do_not_hold_the_lease, node_facts.my_storage_hangs),
         because="taking no action, because storage is hung",
-        detail=p.which_volume,
+        detail=details.which_volume,
         do="Check the volume's status in EC2. See `failoverctl explain storage-hung`.",
     ),
 )

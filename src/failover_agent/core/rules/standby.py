@@ -5,10 +5,10 @@ At this point the node neither holds the lease nor may claim it.
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import peers as o
-from failover_agent.core.facts import slots as k
-from failover_agent.core.rules import details as p
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
+from failover_agent.core.facts import slots as slot_facts
+from failover_agent.core.rules import details
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (
     Clone,
@@ -22,142 +22,164 @@ from failover_agent.core.snapshot import (
 STANDBY = (
     Rule(
         "rest",
-        when=(f.i_back_off_after_a_failure,),
+        when=(node_facts.i_back_off_after_a_failure,),
         because="a job has just failed; retrying shortly",
         do="Read the preceding `event=trouble` in `journalctl -u failover-agent`.",
     ),
     Rule(
         "clone-again",
-        when=(f.a_rewind_was_interrupted, o.another_node_serves),
-        then=lambda s: (Clone(p.holder(s), over_existing=True),),
+        when=(node_facts.a_rewind_was_interrupted, peer_facts.another_node_serves),
+        then=lambda s: (Clone(details.holder(s), over_existing=True),),
         because="a rewind was interrupted: moving the data directory aside and cloning the primary",
         do="Nothing, unless the disk lacks space for both copies: `failoverctl explain DiskNearlyFull`.",
     ),
     Rule(
         "half-rewound",
-        when=(f.a_rewind_was_interrupted,),
+        when=(node_facts.a_rewind_was_interrupted,),
         because="a rewind was interrupted; waiting for a primary to clone from",
         do="If no primary appears: `failoverctl explain not-me`.",
     ),
     Rule(
         "clone-abandoned",
-        when=(f.my_promotion_was_abandoned, o.another_node_serves),
-        then=lambda s: (Clone(p.holder(s), over_existing=True),),
+        when=(node_facts.my_promotion_was_abandoned, peer_facts.another_node_serves),
+        then=lambda s: (Clone(details.holder(s), over_existing=True),),
         because="the cluster abandoned an earlier promotion of this node, so its WAL may differ"
         " undetectably: moving the data directory aside and cloning the primary",
     ),
     Rule(
         "abandoned",
-        when=(f.my_promotion_was_abandoned,),
+        when=(node_facts.my_promotion_was_abandoned,),
         because="the cluster abandoned an earlier promotion of this node; waiting for a primary to clone"
         " from",
         do="If no primary appears: `failoverctl explain not-me`.",
     ),
     Rule(
         "unjudged",
-        when=(f.my_promotion_is_unjudged, o.another_node_serves),
+        when=(node_facts.my_promotion_is_unjudged, peer_facts.another_node_serves),
         because="waiting for the primary's history to show whether it includes this node's earlier promotion",
     ),
     Rule(
         "clone",
-        when=(f.i_have_no_data, o.another_node_serves),
-        then=lambda s: (Clone(p.holder(s), over_existing=False),),
+        when=(node_facts.i_have_no_data, peer_facts.another_node_serves),
+        then=lambda s: (Clone(details.holder(s), over_existing=False),),
         because="this node has no data: cloning the primary",
     ),
     Rule(
         "no-data",
-        when=(f.i_have_no_data,),
+        when=(node_facts.i_have_no_data,),
         because="this node has no data; waiting for a primary to clone from",
         do="If no primary appears: `failoverctl explain lost-data`.",
     ),
     Rule(
         "clone-incomplete",
-        when=(f.i_am_stopped, o.another_node_serves, o.my_copy_can_never_be_consistent),
-        then=lambda s: (Clone(p.holder(s), over_existing=True),),
+        when=(
+            node_facts.i_am_stopped,
+            peer_facts.another_node_serves,
+            peer_facts.my_copy_can_never_be_consistent,
+        ),
+        then=lambda s: (Clone(details.holder(s), over_existing=True),),
         because="this copy lacks WAL that only its failed source had: moving the data directory aside and"
         " cloning the current primary",
-        detail=p.what_it_lacks,
+        detail=details.what_it_lacks,
         do="Nothing, unless the disk lacks space for both copies: `failoverctl explain DiskNearlyFull`.",
     ),
     Rule(
         "rewind",
-        when=(o.another_node_serves, o.my_wal_has_diverged),
-        then=lambda s: (Rewind(p.holder(s)),),
+        when=(peer_facts.another_node_serves, peer_facts.my_wal_has_diverged),
+        then=lambda s: (Rewind(details.holder(s)),),
         because="this node's WAL has diverged from the primary's timeline: saving it and running pg_rewind",
         do="Afterwards read `diverged/TIME/diverged.json` next to the data directory: it lists the WAL that"
         " only this node had. Inspect it with `pg_waldump --path=…/diverged/TIME --start=FORK`.",
     ),
     Rule(
         "return",
-        when=(f.i_am_stopped, o.another_node_serves),
-        then=lambda s: (StartStandby(p.holder(s)),),
+        when=(node_facts.i_am_stopped, peer_facts.another_node_serves),
+        then=lambda s: (StartStandby(details.holder(s)),),
         because="this node's WAL has not diverged from the primary's: starting as its standby",
     ),
     Rule(
         "stand-ready",
-        when=(f.i_am_stopped, f.no_agent_holds_the_lease),
+        when=(node_facts.i_am_stopped, node_facts.no_agent_holds_the_lease),
         then=do(StartStandby("")),
         because="there is no primary: starting as a standby to become a candidate",
     ),
     Rule(
         "follow",
-        when=(f.i_am_a_standby, o.another_node_serves, o.i_follow_the_wrong_node),
-        then=lambda s: (Follow(p.holder(s)),),
+        when=(node_facts.i_am_a_standby, peer_facts.another_node_serves, peer_facts.i_follow_the_wrong_node),
+        then=lambda s: (Follow(details.holder(s)),),
         because="the primary has changed: following the new one",
     ),
     Rule(
         "stranded-slots",
-        when=(f.i_am_a_standby, lambda s: bool(k.stranded_slots(s)), o.another_node_serves),
-        then=lambda s: (RemoveSlots(k.stranded_slots(s)),),
+        when=(
+            node_facts.i_am_a_standby,
+            lambda s: bool(slot_facts.stranded_slots(s)),
+            peer_facts.another_node_serves,
+        ),
+        then=lambda s: (RemoveSlots(slot_facts.stranded_slots(s)),),
         because="this is a standby cluster now: restarting PostgreSQL without its failover slots",
-        detail=lambda s: ", ".join(k.stranded_slots(s)),
+        detail=lambda s: ", ".join(slot_facts.stranded_slots(s)),
         do="Create the slots again in the writer. Their consumers need a new copy of the data.",
     ),
     Rule(
         "cascade",
-        when=(f.i_am_a_standby, o.another_node_serves, o.i_cascade_through_a_slot),
-        then=lambda s: (Follow(p.holder(s)),),
+        when=(node_facts.i_am_a_standby, peer_facts.another_node_serves, peer_facts.i_cascade_through_a_slot),
+        then=lambda s: (Follow(details.holder(s)),),
         because="this is a standby cluster now: streaming without a slot, as a standby has no logical"
         " slots to synchronize",
     ),
     # Only if no commit can wait for this node; otherwise the operator picks the time.
     Rule(
         "restart-held",
-        when=(f.i_am_a_standby, o.another_node_serves, f.no_commit_waits_for_me, f.my_replay_is_held),
+        when=(
+            node_facts.i_am_a_standby,
+            peer_facts.another_node_serves,
+            node_facts.no_commit_waits_for_me,
+            node_facts.my_replay_is_held,
+        ),
         then=do(StopPostgres()),
         because="replay is paused because a setting is lower than on the primary, and no commit waits for"
         " this node: restarting with the primary's value",
-        detail=p.what_holds_replay,
+        detail=details.what_holds_replay,
     ),
     Rule(
         "without-slot",
-        when=(f.i_am_a_standby, o.another_node_serves, k.my_slot_may_stop_me),
-        then=lambda s: (Follow(p.holder(s)),),
+        when=(node_facts.i_am_a_standby, peer_facts.another_node_serves, slot_facts.my_slot_may_stop_me),
+        then=lambda s: (Follow(details.holder(s)),),
         because="streaming through this node's replication slot has not started: retrying without the slot",
         do="If it repeats, check `pg_replication_slots` on the primary.",
     ),
     Rule(
         "clone-wal-gone",
-        when=(f.i_am_a_standby, o.another_node_serves, f.i_do_not_stream, k.the_wal_i_need_is_gone),
-        then=lambda s: (Clone(p.holder(s), over_existing=True),),
+        when=(
+            node_facts.i_am_a_standby,
+            peer_facts.another_node_serves,
+            node_facts.i_do_not_stream,
+            slot_facts.the_wal_i_need_is_gone,
+        ),
+        then=lambda s: (Clone(details.holder(s), over_existing=True),),
         because="the required WAL is neither on the primary nor available from an archive: moving the data"
         " directory aside and cloning the primary",
-        detail=p.which_wal,
+        detail=details.which_wal,
         do="Nothing, unless the disk lacks space for both copies: `failoverctl explain DiskNearlyFull`. A"
         " node with frequent long outages needs a higher `postgresql_max_slot_wal_keep_size`.",
     ),
     Rule(
         "use-slot",
-        when=(f.i_am_a_standby, o.another_node_serves, k.the_primary_has_my_slot),
-        then=p.follow_by_my_slot,
+        when=(node_facts.i_am_a_standby, peer_facts.another_node_serves, slot_facts.the_primary_has_my_slot),
+        then=details.follow_by_my_slot,
         because="switching to this node's replication slot, so that the primary retains WAL during an outage",
     ),
     Rule(
         "connecting",
-        when=(f.i_am_a_standby, o.another_node_serves, f.i_do_not_stream),
+        when=(node_facts.i_am_a_standby, peer_facts.another_node_serves, node_facts.i_do_not_stream),
         because="connecting to the primary; not streaming yet",
         do="If this persists, check `journalctl -u primacy-postgresql`, then port 5433 between the nodes.",
     ),
-    Rule("following", when=(f.i_am_a_standby, o.another_node_serves), because="streaming from the primary"),
+    Rule(
+        "following",
+        when=(node_facts.i_am_a_standby, peer_facts.another_node_serves),
+        because="streaming from the primary",
+    ),
     Rule("hold", when=(), because="nothing to change"),
 )

@@ -6,9 +6,9 @@ and looks foreign after the commit. No later rule is reached while the lease nam
 
 from __future__ import annotations
 
-from failover_agent.core.facts import node as f
-from failover_agent.core.facts import upgrading as g
-from failover_agent.core.rules import details as p
+from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import upgrading as upgrade_facts
+from failover_agent.core.rules import details
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import Release, Snapshot, StartStandby, Upgrade
 
@@ -20,45 +20,57 @@ def _failure(s: Snapshot) -> str:
 _AFTER_THE_COMMIT = (
     Rule(
         "upgrade-gives-way",
-        when=(g.no_epoch_has_begun_since, f.i_hold_the_lease, g.the_new_version_does_not_start),
+        when=(
+            upgrade_facts.no_epoch_has_begun_since,
+            node_facts.i_hold_the_lease,
+            upgrade_facts.the_new_version_does_not_start,
+        ),
         then=do(Release("")),
         because="the new version does not start on this node: releasing the lease to the upgraded standbys",
         do="Read `journalctl -u failover-upgrade -u primacy-postgresql`.",
     ),
     Rule(
         "held-back",
-        when=(g.i_run_the_old_version, f.i_do_not_hold_the_lease, g.i_am_held_back),
-        then=p.stop,
+        when=(
+            upgrade_facts.i_run_the_old_version,
+            node_facts.i_do_not_hold_the_lease,
+            upgrade_facts.i_am_held_back,
+        ),
+        then=details.stop,
         because="this node was held back in a major upgrade: keeping its old data, and PostgreSQL stopped",
         do="`upgrade_postgresql.yml` lets it join the upgraded cluster.",
     ),
     Rule(
         "upgrade-switch",
-        when=(g.i_run_the_old_version,),
+        when=(upgrade_facts.i_run_the_old_version,),
         then=do(Upgrade("switch")),
         because="the lease names a new major version: installing its files and restarting the agent",
         do="If this persists, read `journalctl -u failover-upgrade`, and run `upgrade_postgresql.yml` again.",
     ),
     Rule(
         "upgrade-start",
-        when=(g.no_epoch_has_begun_since, g.i_may_start_the_new_version),
+        when=(upgrade_facts.no_epoch_has_begun_since, upgrade_facts.i_may_start_the_new_version),
         then=do(StartStandby("")),
         because="starting the new major version as a standby",
     ),
     Rule(
         "upgrade-new-epoch",
-        when=(g.no_epoch_has_begun_since, f.i_hold_the_lease, f.i_am_a_standby),
+        when=(upgrade_facts.no_epoch_has_begun_since, node_facts.i_hold_the_lease, node_facts.i_am_a_standby),
         then=do(Upgrade("release")),
         because="the new major version runs: releasing the lease, to claim it in a new epoch",
     ),
     Rule(
         "upgrade-starting",
-        when=(g.no_epoch_has_begun_since, f.i_hold_the_lease),
+        when=(upgrade_facts.no_epoch_has_begun_since, node_facts.i_hold_the_lease),
         because="this node holds the lease; waiting for the new major version to start",
     ),
     Rule(
         "upgrade-primary-first",
-        when=(g.no_epoch_has_begun_since, f.i_am_a_standby, g.the_primary_may_yet_claim),
+        when=(
+            upgrade_facts.no_epoch_has_begun_since,
+            node_facts.i_am_a_standby,
+            upgrade_facts.the_primary_may_yet_claim,
+        ),
         because="waiting for the primary to start the new major version: only it has the logical slots",
     ),
 )
@@ -66,26 +78,42 @@ _AFTER_THE_COMMIT = (
 _BEFORE_THE_COMMIT = (
     Rule(
         "upgrade-cancel",
-        when=(g.an_upgrade_is_under_way, f.i_hold_the_lease, g.i_cannot_continue),
+        when=(
+            upgrade_facts.an_upgrade_is_under_way,
+            node_facts.i_hold_the_lease,
+            upgrade_facts.i_cannot_continue,
+        ),
         then=do(Upgrade("cancel")),
         because="the major upgrade failed: removing it from the lease",
         detail=_failure,
     ),
     Rule(
         "upgrade-abandoned",
-        when=(g.an_upgrade_is_under_way, f.i_do_not_hold_the_lease, g.no_node_can_continue),
+        when=(
+            upgrade_facts.an_upgrade_is_under_way,
+            node_facts.i_do_not_hold_the_lease,
+            upgrade_facts.no_node_can_continue,
+        ),
         then=do(Upgrade("cancel")),
         because="the primary lost its lease during a major upgrade: removing the upgrade from the lease",
     ),
     Rule(
         "upgrade-begin",
-        when=(g.an_upgrade_was_requested_here, f.i_hold_the_lease, g.the_lease_lacks_my_attempt),
+        when=(
+            upgrade_facts.an_upgrade_was_requested_here,
+            node_facts.i_hold_the_lease,
+            upgrade_facts.the_lease_lacks_my_attempt,
+        ),
         then=do(Upgrade("begin")),
         because="an operator requested a major upgrade: recording it in the lease",
     ),
     Rule(
         "upgrade-undo",
-        when=(g.my_part_is_open, g.the_lease_lacks_my_attempt, f.i_do_not_back_off),
+        when=(
+            upgrade_facts.my_part_is_open,
+            upgrade_facts.the_lease_lacks_my_attempt,
+            node_facts.i_do_not_back_off,
+        ),
         then=do(Upgrade("undo")),
         because="the major upgrade was canceled: making the old version ready to start",
         detail=_failure,
@@ -93,34 +121,50 @@ _BEFORE_THE_COMMIT = (
     ),
     Rule(
         "upgrade",
-        when=(g.an_upgrade_is_under_way, f.i_hold_the_lease, g.an_upgrade_was_requested_here),
+        when=(
+            upgrade_facts.an_upgrade_is_under_way,
+            node_facts.i_hold_the_lease,
+            upgrade_facts.an_upgrade_was_requested_here,
+        ),
         then=do(Upgrade("run")),
         because="closing the gate, stopping PostgreSQL and running pg_upgrade",
     ),
     Rule(
         "upgrade-commit",
-        when=(g.an_upgrade_is_under_way, f.i_hold_the_lease, g.every_node_is_built),
+        when=(
+            upgrade_facts.an_upgrade_is_under_way,
+            node_facts.i_hold_the_lease,
+            upgrade_facts.every_node_is_built,
+        ),
         then=do(Upgrade("commit")),
         because="the new data directories are built: naming the new system identifier in the lease",
         do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "upgrade-stop",
-        when=(g.an_upgrade_is_under_way, f.i_do_not_hold_the_lease, g.i_have_to_stop),
+        when=(
+            upgrade_facts.an_upgrade_is_under_way,
+            node_facts.i_do_not_hold_the_lease,
+            upgrade_facts.i_have_to_stop,
+        ),
         then=do(Upgrade("stop")),
         because="the primary has stopped for a major upgrade: stopping at the same checkpoint",
     ),
     Rule(
         "upgrade-link",
-        when=(g.an_upgrade_is_under_way, f.i_do_not_hold_the_lease, g.i_have_to_link),
+        when=(
+            upgrade_facts.an_upgrade_is_under_way,
+            node_facts.i_do_not_hold_the_lease,
+            upgrade_facts.i_have_to_link,
+        ),
         then=do(Upgrade("link")),
         because="the primary has run pg_upgrade: building the new data directory from this node's own files",
     ),
     Rule(
         "upgrade-waits",
-        when=(lambda s: g.an_upgrade_is_under_way(s) or g.my_part_is_open(s),),
+        when=(lambda s: upgrade_facts.an_upgrade_is_under_way(s) or upgrade_facts.my_part_is_open(s),),
         because="a major upgrade is in progress; waiting for the other nodes, or for DynamoDB",
-        detail=lambda s: ", ".join(g.awaited(s)),
+        detail=lambda s: ", ".join(upgrade_facts.awaited(s)),
         do="Wait. `failoverctl upgrade` shows the progress.",
     ),
 )

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from failover_agent.core import snapshot as s
+from failover_agent.core import snapshot
 from failover_agent.core.backup.archive import Unarchived, unarchived
 from failover_agent.core.facts.node import a_claim_would_be_early
 from failover_agent.core.model import Server, ServerState, Unknown
@@ -56,58 +56,58 @@ class Executor:
         self._cloned_in = 0  # the epoch of the last attempt
         parity = context.regions.view().parity if context.regions else None
         self._numbers = TimelineNumbers(context.me, context.keeper, parity)
-        self._seen: s.Snapshot | None = None  # input of the current decision
+        self._seen: snapshot.Snapshot | None = None  # input of the current decision
         self._upgrade = UpgradeSteps(context, observer.expect_primary)
         self._handlers: dict[type, Callable[[Any], object]] = {
-            s.ResetState: self._reset_state,
-            s.ShutGate: lambda _: context.keeper.shut_and_disconnect(),
-            s.UnbindVips: lambda _: context.unbind_vips(),
-            s.StopPostgres: lambda _: context.ports.postgres.stop(FENCE_STOP_S),
-            s.Claim: self._claim,
-            s.ChangePair: self._change_pair,
-            s.GatherSeals: lambda a: context.seal_collector.gather(a.seen, a.members),
-            s.Release: self._release,
-            s.Init: self._init,
-            s.RecoverPrimary: lambda a: recover_primary(context, observer.expect_primary, a.in_place),
-            s.FenceFirst: lambda a: context.fencer.begin(a.epoch),
-            s.TakeOver: self._take_over,
-            s.Serve: self._serve,
-            s.AwaitSyncSet: self._serve,
-            s.PublishIdentity: lambda _: self._publish(),
-            s.SwitchOver: lambda a: switch_over(context, a.request),
-            s.StepDown: lambda _: step_down(context),
-            s.Restore: lambda _: restore(context),
-            s.Upgrade: self._upgrade_step,
-            s.AllowClaim: lambda action: let_claim(context, action.names),
-            s.FollowAgain: lambda _: context.restores.leave(),
-            s.LeaveHungStorage: lambda _: leave_hung_storage(context),
-            s.LeaveFullDisk: lambda _: leave_full_disk(context),
-            s.StartStandby: self._start_standby,
-            s.Follow: self._follow,
-            s.RemoveSlots: self._remove_slots,
-            s.Rewind: self._rewind,
-            s.Clone: self._clone,
+            snapshot.ResetState: self._reset_state,
+            snapshot.ShutGate: lambda _: context.keeper.shut_and_disconnect(),
+            snapshot.UnbindVips: lambda _: context.unbind_vips(),
+            snapshot.StopPostgres: lambda _: context.ports.postgres.stop(FENCE_STOP_S),
+            snapshot.Claim: self._claim,
+            snapshot.ChangePair: self._change_pair,
+            snapshot.GatherSeals: lambda a: context.seal_collector.gather(a.seen, a.members),
+            snapshot.Release: self._release,
+            snapshot.Init: self._init,
+            snapshot.RecoverPrimary: lambda a: recover_primary(context, observer.expect_primary, a.in_place),
+            snapshot.FenceFirst: lambda a: context.fencer.begin(a.epoch),
+            snapshot.TakeOver: self._take_over,
+            snapshot.Serve: self._serve,
+            snapshot.AwaitSyncSet: self._serve,
+            snapshot.PublishIdentity: lambda _: self._publish(),
+            snapshot.SwitchOver: lambda a: switch_over(context, a.request),
+            snapshot.StepDown: lambda _: step_down(context),
+            snapshot.Restore: lambda _: restore(context),
+            snapshot.Upgrade: self._upgrade_step,
+            snapshot.AllowClaim: lambda action: let_claim(context, action.names),
+            snapshot.FollowAgain: lambda _: context.restores.leave(),
+            snapshot.LeaveHungStorage: lambda _: leave_hung_storage(context),
+            snapshot.LeaveFullDisk: lambda _: leave_full_disk(context),
+            snapshot.StartStandby: self._start_standby,
+            snapshot.Follow: self._follow,
+            snapshot.RemoveSlots: self._remove_slots,
+            snapshot.Rewind: self._rewind,
+            snapshot.Clone: self._clone,
         }
 
-    def do(self, action: s.Action, seen: s.Snapshot) -> None:
+    def do(self, action: snapshot.Action, seen: snapshot.Snapshot) -> None:
         """Execute one action. Raises AgentError, which leaves the remaining actions to the next round."""
         self._seen = seen
         self._handlers[type(action)](action)
 
-    def _change_pair(self, action: s.ChangePair) -> None:
+    def _change_pair(self, action: snapshot.ChangePair) -> None:
         if self._seen:
             change_pair(self._context, action, self._seen)
 
-    def _upgrade_step(self, action: s.Upgrade) -> None:
+    def _upgrade_step(self, action: snapshot.Upgrade) -> None:
         if self._seen:
             self._upgrade.do(action, self._seen)
 
-    def _reset_state(self, _: s.ResetState) -> None:
+    def _reset_state(self, _: snapshot.ResetState) -> None:
         self._context.keeper.drop("slept longer than the lease")
         self._observer.forget()
         self._context.wake()
 
-    def _claim(self, action: s.Claim) -> None:
+    def _claim(self, action: snapshot.Claim) -> None:
         is_early = self._seen is not None and a_claim_would_be_early(self._seen)
         if action.seen is not None:
             if is_early and not self._context.sealer.renounce(action.seen):
@@ -122,11 +122,11 @@ class Executor:
         self._context.keeper.claim(action.seen, change)
         self._context.wake()
 
-    def _release(self, action: s.Release) -> None:
+    def _release(self, action: snapshot.Release) -> None:
         self._context.jobs.give_up()
         self._context.keeper.release(action.offered_to, data_lost=action.data_lost)
 
-    def _take_over(self, action: s.TakeOver) -> None:
+    def _take_over(self, action: snapshot.TakeOver) -> None:
         """Bind, end sessions, wake the router, promote, publish, open, in that order and as holder (G6)."""
         context = self._context
         crash_point("claimed-before-bind")
@@ -225,7 +225,7 @@ class Executor:
         except AgentError as error:
             self._context.journal.problem("the checkpoint after the promotion", error)
 
-    def _serve(self, action: s.Serve | s.AwaitSyncSet) -> None:
+    def _serve(self, action: snapshot.Serve | snapshot.AwaitSyncSet) -> None:
         self._context.restores.mark_done()  # before clients connect, or a restart would redo the restore
         self._context.bind_vips()
 
@@ -251,7 +251,7 @@ class Executor:
         context.endpoints_waker.set()
         context.wake()
 
-    def _follow(self, action: s.Follow) -> None:
+    def _follow(self, action: snapshot.Follow) -> None:
         """Follow the upstream, unless sealed against it. Only a read of the lease ends a seal (F4)."""
         is_sealed_against = bool(action.upstream) and action.upstream == self._context.sealer.against()
         if not is_sealed_against:
@@ -259,7 +259,7 @@ class Executor:
 
     # Background jobs
 
-    def _init(self, _: s.Init) -> None:
+    def _init(self, _: snapshot.Init) -> None:
         context = self._context
 
         def init(progress: Progress) -> None:
@@ -271,7 +271,7 @@ class Executor:
 
         context.jobs.start("initdb", init)
 
-    def _start_standby(self, action: s.StartStandby) -> None:
+    def _start_standby(self, action: snapshot.StartStandby) -> None:
         context = self._context
 
         def start(_: Progress) -> None:
@@ -288,14 +288,14 @@ class Executor:
 
         context.jobs.start("start", start)
 
-    def _remove_slots(self, action: s.RemoveSlots) -> None:
+    def _remove_slots(self, action: snapshot.RemoveSlots) -> None:
         def remove(_: Progress) -> None:
             self._context.ports.postgres.stop(FENCE_STOP_S)
             self._context.ports.postgres.remove_slots(action.names)
 
         self._context.jobs.start("remove-slots", remove)
 
-    def _rewind(self, action: s.Rewind) -> None:
+    def _rewind(self, action: snapshot.Rewind) -> None:
         context = self._context
         postgres = self._context.ports.postgres
 
@@ -339,7 +339,7 @@ class Executor:
                 self._refused_rewinds = 0
             raise
 
-    def _clone(self, action: s.Clone) -> None:
+    def _clone(self, action: snapshot.Clone) -> None:
         context = self._context
         postgres = self._context.ports.postgres
 

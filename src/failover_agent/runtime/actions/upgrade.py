@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from failover_agent.core.facts import upgrading as g
+from failover_agent.core.facts import upgrading as upgrade_facts
 from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.replication.lsn import show
@@ -134,7 +134,7 @@ class UpgradeSteps:
     # A standby
 
     def _stop(self, seen: Snapshot) -> None:
-        primary = g.primarys_part(seen)
+        primary = upgrade_facts.primarys_part(seen)
         assert primary is not None, "called only under i_have_to_stop"
 
         def stop(progress: Progress) -> None:
@@ -152,7 +152,7 @@ class UpgradeSteps:
         self._job(stop)
 
     def _link(self, seen: Snapshot) -> None:
-        primary = g.primarys_part(seen)
+        primary = upgrade_facts.primarys_part(seen)
         bundles = self._context.ports.bundles
         assert primary is not None, "called only under i_have_to_link"
         assert bundles is not None, "an agent without it refuses the request"
@@ -184,7 +184,7 @@ class UpgradeSteps:
 
     def _undo(self, seen: Snapshot) -> None:
         context = self._context
-        self._upgrades.fail(g.why_give_up(seen, 0.0) or "it was canceled")
+        self._upgrades.fail(upgrade_facts.why_give_up(seen, 0.0) or "it was canceled")
 
         def undo(_: Progress) -> None:
             self._port.undo()
@@ -202,8 +202,8 @@ class UpgradeSteps:
 
     def _switch(self, seen: Snapshot) -> None:
         context = self._context
-        plan = g.plan(seen)
-        item = g.lease_item(seen)
+        plan = upgrade_facts.plan(seen)
+        item = upgrade_facts.lease_item(seen)
         assert plan is not None, "called only under i_run_the_old_version"
         assert item is not None, "likewise"
 
