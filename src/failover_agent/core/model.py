@@ -150,7 +150,7 @@ class LeaseItem:
     early_claimants: tuple[str, ...] = ()  # async: nodes that may claim once they suspect the holder (F7)
     # False: the cluster's other generation has the clients or may take them, so the gate admits none (T1)
     clients: bool = True
-    turn: int = 0  # the turn in which this generation last gave or took the clients
+    turn: int = 0  # the number of the last handover of the clients in which this generation took part
     given_to: int = 0  # the generation that may take this turn; 0: none
     pairing: Pairing | None = None  # None: it never had a partner
 
@@ -230,9 +230,9 @@ class Refused:
 # The result of one attempt to write the lease item.
 #
 # After Unknown, DynamoDB may hold the old item or the new one. The holder resends the same write, with the
-# same token, and keeps serving until the deadline that it already has. If no attempt is confirmed by then,
-# the gate closes and the holder drops the lease. Only the promises of all nodes that may claim can extend the
-# lease without DynamoDB (P1, `lease.promises`).
+# same token, and keeps serving, at most until the lease's end, which does not move. If no attempt is
+# confirmed by then, the gate closes and the holder drops the lease. Only the promises of all nodes that may
+# claim can extend the lease without DynamoDB (P1, `lease.promises`).
 WriteOutcome = WriteAccepted | Refused | Unknown
 
 
@@ -323,7 +323,7 @@ class EndpointRoutes:
 
 
 class ReportedPromotion(NamedTuple):
-    """A node's own last promotion. Peers and the status get it as a list, so the order is released."""
+    """A node's own last promotion. Peers and the status get it as a list, so never reorder the fields."""
 
     epoch: int
     timeline: int  # the one that it began

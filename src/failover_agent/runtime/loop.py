@@ -2,7 +2,8 @@
 
 The gate is the firewall in front of PostgreSQL's client port. The loop decides *whether* this node serves
 writers; the lease keeper, on its own thread, decides *until when*, and the kernel enforces that deadline.
-So a slow or hung round delays no renewal, and cannot keep the gate open beyond the lease.
+So a slow or hung round cannot keep the gate open beyond the lease. Nor does it delay a renewal, except while
+it writes the lease item itself, because only one write is under way at a time.
 
 - Only a round's actions begin to serve: they call `LeaseKeeper.serve` once this node holds the lease and
   PostgreSQL is a primary (see `Loop._execute`).
@@ -10,7 +11,11 @@ So a slow or hung round delays no renewal, and cannot keep the gate open beyond 
 - The keeper and the kernel close it, without waiting for a round, when the lease is lost or runs out. The
   next round sees no lease, and its rule `fence` resets the clients, unbinds the virtual IP and stops
   PostgreSQL.
-- A renewal whose result is unknown is the keeper's business. The loop keeps serving while the lease is valid.
+- A renewal whose result is unknown is the keeper's business. The loop keeps the node in its role while
+  the lease is valid, even if the gate's deadline has passed.
+
+A *seal* is a standby's durable refusal to replicate from the old primary, given before a failover. A *rejoin
+permit* is the holder's leave for one node at a time to rewind or clone.
 
 `lease/keeper.py` has the details. Codes such as G6 are the rules of docs/development/safety-rules.md.
 """
@@ -178,7 +183,7 @@ class Loop:
         context.slots.round(seen, context.replica_reports())
         context.role_maintenance.round(seen)
 
-        # These two wait for the gate to open, and so notice it in the round that opened it.
+        # These two wait for `LeaseKeeper.serve`, and so notice it in the round that called it.
         context.restores.round(context.me, context.pacemaker)
         context.upgrades.round(seen, serves=context.keeper.serving_epoch() != 0)
 

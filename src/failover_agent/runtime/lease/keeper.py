@@ -7,20 +7,20 @@ When the gate opens
     `serve` opens it for writers. The loop calls that once PostgreSQL is a primary that is ready for clients;
     winning the lease opens nothing. `serve` checks that the lease is valid and that no other node can have
     claimed it, and all earlier sessions are ended first (G7). Each accepted renewal then moves the deadline.
-    The gate stays closed while another generation of the cluster has the clients (T1). A standby opens its
-    gate too, for read-only clients and without the lease: see `reads.py` (G6).
+    The gate stays closed while the other generation of a blue/green upgrade has the clients (T1). A standby
+    opens its gate too, for read-only clients and without the lease: see `reads.py` (G6).
 
 The deadline is the earliest of
     - the lease's end: ttl less margin after the last accepted write was *first sent* (L3);
     - if standbys may claim before that: just under `suspect_after` after sending that write, or the last
-      message that enough of them acknowledged, whichever is later (F6, F7);
+      message that was acknowledged by so many that the others cannot claim, whichever is later (F6, F7);
     - for the writer of a pair of regions: the end of its write permission (X1).
 
 When the gate closes
     - At the deadline, by the kernel. If the lease itself is still valid then, a later renewal,
       acknowledgement or permission reopens the gate. Once the lease has ended, none does.
-    - At once, when the lease is dropped: DynamoDB refused a write, the lease ran out, the agent stalled for
-      longer than the lease (N7), or the gate could not be renewed (G5).
+    - At once, when the lease is dropped: DynamoDB refused a write and shows another item or none, the lease
+      ran out, the agent stalled for longer than the lease (N7), or the gate could not be renewed (G5).
     - At once, on request: before a promotion, before a release, and while the clients are stopped (T1).
     - When another program has changed the gate's rules. They are restored, and a serving node reopens (G5).
     Stopping the agent closes nothing, but the deadline no longer moves.
@@ -304,7 +304,7 @@ class LeaseKeeper:
     # Queries for decisions that must not rest on a stale lease
 
     def uncontested_lease(self) -> HeldLease | None:
-        """Return the lease if no other node can have claimed it, even by the fast path (F6); else None.
+        """Return the lease if no other node can have claimed it, even before its end (F6); else None.
 
         Check this before any external write that cannot be made conditional on the lease.
         """
@@ -335,8 +335,8 @@ class LeaseKeeper:
 
     # Changes to the item, described in `changes.py`. After False, a change may still be pending.
 
-    def write_sync(self, epoch: int, promise: SyncSetChange) -> bool:
-        return changes.write_sync(self._lease, epoch, promise)
+    def write_sync(self, epoch: int, change: SyncSetChange) -> bool:
+        return changes.write_sync(self._lease, epoch, change)
 
     def write_pause(self, epoch: int, since: str) -> bool:
         return changes.write_pause(self._lease, epoch, since)
