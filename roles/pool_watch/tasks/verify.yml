@@ -19,5 +19,7 @@
       - "'problem:' not in pool_watch__live.stdout"
     quiet: true
     fail_msg: >-
-      PoolerNotAsAsked: on {{ inventory_hostname }}: {{ pool_watch__live.stdout_lines | default([]) | join('; ') }}
-      {{ pool_watch__live.stderr | default('') }}. HINT: check `journalctl -u primacy-{{ pool_watch_pooler }}` on that host.
+      PoolerNotAsAsked: on {{ inventory_hostname }}:
+      {{ (pool_watch__live.stdout_lines | default([]) + pool_watch__live.stderr_lines | default([])) | join('; ') }}.
+      HINT: check `journalctl -u primacy-{{ pool_watch_pooler }}` on that host. If another program holds the port, stop it, and run
+      `systemctl restart primacy-{{ pool_watch_pooler }}`. Then repeat the command.
