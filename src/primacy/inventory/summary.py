@@ -78,7 +78,9 @@ def _of_alerts(facts: Facts) -> Iterator[tuple[str, str, str]]:
     topic = facts["subscribers"]
     has_topic = facts["has_topic"] and (not topic or topic["confirmed"] + topic["unconfirmed"])
     if not has_topic and not facts["has_webhook"]:
-        remedy = "set primacy_sns_topic: create, and list addresses in primacy_sns_subscriptions."
+        remedy = "list addresses in primacy_sns_subscriptions."
+        if not facts["has_topic"]:
+            remedy = f"set primacy_sns_topic: create, and {remedy}"
         yield "alerts", "Alerts reach nobody.", remedy
     elif not facts["has_prometheus"] and not (facts["has_cloudwatch"] and has_topic):
         remedy = "add cloudwatch to primacy_monitoring, and give primacy_sns_topic a subscriber."

@@ -67,3 +67,10 @@ def test_libpq_reads_each_connection_string():
 )
 def test_each_missing_protection_is_named(other, gaps):
     assert [gap["name"] for gap in summary(PROTECTED | other)["unprotected"]] == gaps
+
+
+@pytest.mark.parametrize("has_topic", [False, True])
+def test_the_hint_asks_for_a_topic_only_if_there_is_none(has_topic):
+    (gap,) = summary(PROTECTED | NOBODY | {"has_topic": has_topic})["unprotected"]
+
+    assert ("primacy_sns_topic" in str(gap)) is not has_topic
