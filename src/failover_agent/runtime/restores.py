@@ -170,13 +170,16 @@ class Restores:
         if not has_left_a_pause:
             return
 
-        if request.step == "handed" and held_lease.epoch > request.epoch + 1:
-            self.save(request.but(pauses=False))  # the node that received the lease ended that pause
-            return
-        if self._keeper.serving_epoch() != held_lease.epoch:
-            return
-
+        # The node that received the lease has ended that pause.
+        was_resumed_elsewhere = request.step == "handed" and held_lease.epoch > request.epoch + 1
         try:
+            if was_resumed_elsewhere:
+                self.save(request.but(pauses=False))
+                self._journal.resolved(RESUMING)
+                return
+            if self._keeper.serving_epoch() != held_lease.epoch:
+                return
+
             is_resumed = not held_lease.item.paused
             if not is_resumed:
                 is_resumed = self.resume_failover(held_lease.epoch, pacemaker)
