@@ -106,3 +106,11 @@ def test_only_what_a_plain_file_has_under_the_same_name_may_be_shown() -> None:
     rendered = {"a": {"x": 1, "y": 2}, "b": [2], "c": "3", "d": True, "primacy_cluster": "shop"}
 
     assert indirect.values(rendered, [plain]) == {"2", "3"}
+
+
+def test_the_maintenance_window_is_shown_with_its_values() -> None:
+    path = "/etc/failover-monitor/maintenance-window"
+
+    (found,) = between_texts(path, "Sun 03:00-05:00\n", "Sat 02:00-04:00\n")
+
+    assert (found.old, found.new) == ("Sun 03:00-05:00", "Sat 02:00-04:00")

@@ -258,3 +258,16 @@ def write_inventory(place: Path, in_vault: str) -> Path:
         "  max_connections: '{{ vault_count }}'\n"
     )
     return place / "inventory"
+
+
+@pytest.mark.parametrize(
+    ("attribute", "count", "lines"), [("tags.Env", 3, 3), ("tags.Env", 50, 1), ("size", 50, 50)]
+)
+def test_a_tag_of_many_resources_is_one_line(attribute: str, count: int, lines: int) -> None:
+    alike = {"attribute": attribute, "old": None, "new": "prod", "needs_restart": False}
+    differences = [alike | {"object": f"volume {number}"} for number in range(count)]
+    cost: dict[str, Any] = defaultdict(list, usd_per_month=1.0)
+    plan: dict[str, Any] = defaultdict(list, state="running", cost=cost)
+    plan["changes"] = [{"task": "", "hosts": [], "differences": differences}]
+
+    assert sum(attribute in line for line in report.lines(plan)) == lines

@@ -18,6 +18,7 @@ ABSENT, PRESENT = "absent", "present"
 SETTING = re.compile(r"^[ \t]*-?([\w.*-]+)[ \t]*=[ \t]*(.*?)[ \t]*$", re.MULTILINE)
 OF_SETTINGS = (".conf", ".ini", ".service", ".timer", ".path", ".mount")
 OF_RULES = ("pg_hba.conf", "pg_ident.conf", "pool_hba.conf", "hba.conf")
+OF_ONE_VALUE = ("maintenance-window",)
 RULE_OPTIONS = re.compile(r"\s+\S+=.*")  # they may hold an LDAP or RADIUS secret
 
 
@@ -58,6 +59,8 @@ def between_texts(path: str, old: str, new: str) -> list[Difference]:
     """Name the settings or rules that differ. Of any other file, only count the lines."""
     if PurePosixPath(path).name in OF_RULES:
         found = _between_rules(path, old, new)
+    elif PurePosixPath(path).name in OF_ONE_VALUE:
+        found = [Difference(path, "", old.strip() or None, new.strip() or None, is_from_file=True)]
     else:
         values = between_values(path, _parsed(path, old), _parsed(path, new))
         found = [Difference(path, one.attribute, one.old, one.new, is_from_file=True) for one in values]

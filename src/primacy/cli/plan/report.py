@@ -18,6 +18,7 @@ FIRST_RUN = {
 }
 NOT_YET_SENT = ("new", "subscriptions")
 UNSET = "(none)"
+TAGGED_LISTED_MAX = 3
 
 
 def build(records: Sequence[Record]) -> Json:
@@ -65,7 +66,7 @@ def lines(plan: Json) -> Iterator[str]:
         yield f"site.yml would change nothing in the cluster {where}."
     for one in plan["changes"]:
         yield f"  {one['task']}{_on(one['hosts'])}"
-        yield from (f"      {_difference(each)}" for each in one["differences"])
+        yield from (f"      {_difference(each)}" for each in _folded(one["differences"]))
     effects = [one["text"] for one in plan["effects"]]
     if plan["state"] == "running" and plan["changes"] and not ends_sessions(plan):
         effects.append("No session would end.")
@@ -76,6 +77,21 @@ def lines(plan: Json) -> Iterator[str]:
 
 def _on(hosts: Sequence[str]) -> str:
     return f" ({', '.join(hosts)})" if hosts else ""
+
+
+def _folded(differences: Sequence[Json]) -> Iterator[Json]:
+    """Yield a tag's change once if many resources get it. `--json` lists them all."""
+    alike: dict[tuple[object, ...], list[Json]] = {}
+    for position, one in enumerate(differences):
+        is_tag = one["attribute"].startswith("tags.")
+        key = (one["attribute"], one["old"], one["new"]) if is_tag else (position,)
+        alike.setdefault(key, []).append(one)
+
+    for first, *others in alike.values():
+        if len(others) < TAGGED_LISTED_MAX:
+            yield from (first, *others)
+        else:
+            yield first | {"object": f"{first['object']} and {len(others)} more"}
 
 
 def _difference(one: Json) -> str:
