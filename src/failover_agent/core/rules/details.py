@@ -94,7 +94,7 @@ def who_is_missing(s: Snapshot) -> str:
     missing = peer_facts.missing_for_bootstrap(s)
     if missing:
         return "waiting for " + ", ".join(missing)
-    first_by_name = min(pacemaker.name for m in s.others)
+    first_by_name = min(member.name for member in s.others)
     return f"waiting for {first_by_name}"
 
 
