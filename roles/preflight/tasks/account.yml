@@ -74,7 +74,9 @@
 
 - name: Report the checks that AWS did not answer
   ansible.builtin.debug:
-    msg: "{{ preflight_unknown | map('dict2items') | map('map', attribute='value') | map('join', ': ') | list }}"
+    msg: >-
+      {{ preflight_unknown | map('dict2items') | map('map', attribute='value') | map('join', ': ')
+      | map('regex_replace', '^', 'Preflight could not check ') | list }}
   when: preflight_unknown | length > 0
   vars:
     preflight_unknown: "{{ preflight_findings.result.unknown }}"
