@@ -44,6 +44,7 @@ RELEASE_POLL_S = 0.1
 QUIET = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_DISPLAY_OK_HOSTS": "1", "ANSIBLE_DEPRECATION_WARNINGS": "0"}
 NO_VAULT_PASSWORD = re.compile("no vault secrets|Decryption failed|vault password file|undecryptable", re.I)
 NO_COLLECTION = re.compile(r"(unknown plugin|Could not load) 'primacy\.|playbook: primacy\.\S+ could not be")
+NO_HOSTS = "leaves us with no hosts to target"
 NAME_IT = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and check your AWS credentials."
 
 
@@ -186,6 +187,8 @@ def _failure(name: str, report: Report, log: Path) -> Failure:
     if "No inventory was parsed" in output and not names_inventory(report.sources, output):
         return no_inventory()
     reason, hint = report.error(output)
+    if NO_HOSTS in reason:
+        hint = "Check the names in --limit, and that the inventory is this cluster's."
     hint = hint or "Correct this, then repeat the command."
     return Failure("PlaybookFailed", f"{name}.yml failed: {reason}", f"{hint}\nThe whole output is in {log}")
 

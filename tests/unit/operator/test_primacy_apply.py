@@ -132,6 +132,15 @@ def test_starting_at_a_task_that_does_not_exist_is_an_error(tmp_path: Path, task
 
 
 @pytest.mark.playbook
+def test_a_limit_that_matches_no_host_is_named_in_the_hint(tmp_path: Path) -> None:
+    site(tmp_path, {FIRST: [{"name": "Write", "debug": {"msg": "written"}}]})
+
+    status, _, err = apply(tmp_path, "--limit", "db9")
+
+    assert (status, "--limit" in err.partition("HINT: ")[2]) == (1, True)
+
+
+@pytest.mark.playbook
 @pytest.mark.parametrize(("words", "works"), [(["--ask-vault-pass"], True), ([], False)])
 def test_a_vault_password_is_asked_for_and_written_nowhere(
     tmp_path: Path, words: list[str], works: bool
