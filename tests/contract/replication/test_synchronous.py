@@ -335,7 +335,7 @@ def test_a_standby_with_an_unknown_timeline_is_blocked_and_gives_no_seal(
     set_sync(db1, DB2)
     until(lambda: "db2" in seen(db1).flushed)
     monkeypatch.setattr(
-        ServerObserver, "look", lambda _self, **_: Unknown("PostgreSQL runs and does not answer")
+        ServerObserver, "observe", lambda _self, **_: Unknown("PostgreSQL runs and does not answer")
     )
     with entered(db2.namespace):
         until(lambda: "timeline of this server" in refusal(lambda: db2.postgres.block_peer("db1")))

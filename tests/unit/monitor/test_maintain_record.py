@@ -28,7 +28,7 @@ def test_only_a_monitor_with_a_window_reads_the_record(
         (tmp_path / maintenance.WINDOW_FILE).write_text("Sun 03:00-05:00\n")
         os.utime(tmp_path / maintenance.WINDOW_FILE, (0, 0))
     notes: dict[str, Any] = {}
-    store: Any = SimpleNamespace(note=notes.__setitem__, notes=lambda _: notes)
+    store: Any = SimpleNamespace(put_record=notes.__setitem__, records=lambda _: notes)
     tasks: dict[str, Callable[[], object]] = {}
     monitor = Monitor(config(tmp_path, events_file=file))
     monkeypatch.setattr(monitor, "store", lambda: store)
