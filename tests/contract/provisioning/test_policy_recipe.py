@@ -18,35 +18,13 @@ from click.testing import CliRunner
 from primacy.cli.main import main
 from primacy.controller import plan_restore
 from tests.contract.provisioning.newcomer import Newcomer
+from tests.contract.provisioning.policy_recipe import AWS_CLI, RECIPE, ROLE, block
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.ec2_lab.test_api_endpoints import DOCUMENT
 from tests.unit.roles.region import ROOT
 
 pytestmark = pytest.mark.playbook
 
-ROLE = "primacy-operator"
-AWS_CLI = """
-import sys
-if sys.argv[1] == "--version":
-    sys.exit(print("aws-cli/2.31.2"))
-import boto3, jmespath
-service, command, *words = sys.argv[1:]
-assert service == "iam", service
-names = [word[2:].title().replace("-", "") for word in words[::2]]
-values = [open(word[7:]).read() if word.startswith("file://") else word for word in words[1::2]]
-given = dict(zip(names, values, strict=True))
-query, _ = given.pop("Query", "`null`"), given.pop("Output", "")
-print(jmespath.search(query, getattr(boto3.client(service), command.replace("-", "_"))(**given)) or "")
-"""
-
-
-def block(page: str, containing: str) -> str:
-    blocks = re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs" / page).read_text(), re.MULTILINE | re.DOTALL)
-    (found,) = (one for one in blocks if containing in one)
-    return found
-
-
-RECIPE = block("reference/iam-ports-costs.md", "create-policy ")
 WRITE_THE_COPY, PRINT_ITS_POLICY = block("how-to/staging.md", "iam-policy").splitlines()
 
 

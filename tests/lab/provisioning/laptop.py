@@ -13,7 +13,7 @@ from pathlib import Path
 
 from rehearsal.aws import client
 from rehearsal.lab import Lab
-from tests.contract.provisioning.test_policy_recipe import AWS_CLI, RECIPE, ROLE
+from tests.contract.provisioning.policy_recipe import AWS_CLI, RECIPE, ROLE
 from tests.lab.labs import LOGS
 from tests.support import installed
 from tests.support.installed import ROOT
