@@ -1,4 +1,4 @@
-"""The manual's commands that create the controller's policies, and a stand-in for the `aws` that they call."""
+"""The manual's commands that create the controller's policies, and a stand-in for the AWS CLI."""
 
 import re
 
