@@ -21,8 +21,8 @@ NAME = r"[A-Z][a-z0-9]+(?:[A-Z][a-z0-9]*)+"
 NAMED_MESSAGE = re.compile(rf"""(?:^|['"]|%}}|\]:)\s*({NAME}): """, re.MULTILINE)
 HINT = re.compile(r"_?hint|'.* .*\.'", re.IGNORECASE)  # a variable or a sentence
 PRODUCTS = {"PostgreSQL", "DynamoDB", "PgBouncer", "CloudWatch"}
-# These functions take one of AWS's names first.
-NOT_ERRORS = {"get", "pop", "setdefault", "Statement", "_allow", "_ask"}
+# These functions take one of AWS's names first, or a type's.
+NOT_ERRORS = {"get", "pop", "setdefault", "Statement", "_allow", "_ask", "_calling", "cast"}
 
 
 def files(*suffixes: str) -> list[Path]:
