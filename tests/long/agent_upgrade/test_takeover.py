@@ -75,11 +75,12 @@ def test_the_takeover_warns_of_what_the_policy_lacks(takeover: str) -> None:
 
 
 def test_pgpool_still_sends_reads_to_the_standby(released: Cluster, takeover: str) -> None:
-    asked = ("psql", "service=writer port=9999", "-XAtc", "select pg_is_in_recovery()")
+    # pgpool sends volatile functions, such as pg_is_in_recovery(), to the primary.
+    asked = ("psql", "service=writer port=9999", "-XAtc", "select current_setting('in_hot_standby')")
 
     answers = {released.lab.execute(released.app, *asked).strip() for _ in range(20)}
 
-    assert "t" in answers
+    assert "on" in answers
     assert "ReadSplittingKept: " in takeover
 
 
