@@ -23,6 +23,8 @@ _SUPERUSERS = {"session_preload_libraries": "", "synchronous_commit": "local"}
 # A walsender detects a dead standby after this long. Only standbys set it: other WAL readers (subscribers,
 # backups) may need PostgreSQL's default of one minute for a large transaction.
 _RECEIVERS = {"wal_sender_timeout": "5s", "statement_timeout": "0", "lock_timeout": "0"}
+# The planner expects millions of rows from a listing of files, such as pg_rewind's, and compiles the query.
+_ON_ANOTHER_MEMBER = {"jit": "off"}
 _LARGE_BYTES = 1 << 30
 
 
@@ -82,7 +84,7 @@ def conninfo(
 def elsewhere(plan: PostgresPlan, upstream: str, user: str, name: str, database: str = "") -> str:
     """Return the connection string for a session of `user` on another member. Raises PostgresFailed."""
     where = plan.conninfo(upstream, user=user, application_name=name, database=database)
-    return f"{where} options='{_quoted(unprivileged(plan.version))}'"
+    return f"{where} options='{_quoted(unprivileged(plan.version, _ON_ANOTHER_MEMBER))}'"
 
 
 def for_transfer(
@@ -96,7 +98,7 @@ def for_transfer(
         return elsewhere(plan, upstream, user, name, database)
 
     where = plan.conninfo(upstream, user=user, application_name=name, database=database)
-    options = unprivileged(plan.version, {"tcp_keepalives_count": 15})
+    options = unprivileged(plan.version, {**_ON_ANOTHER_MEMBER, "tcp_keepalives_count": 15})
     return f"{where} keepalives_count=30 options='{_quoted(options)}'"
 
 

@@ -107,7 +107,7 @@ def _sizes(
     deadline = wait.now() + within_s
     by_location: dict[str, int] = defaultdict(int)
     with source.connected(plan, upstream, "size") as server:
-        server.rows(f"BEGIN; SET LOCAL jit = off; DECLARE listing NO SCROLL CURSOR FOR {query}")
+        server.rows(f"BEGIN; DECLARE listing NO SCROLL CURSOR FOR {query}")
         while wait.now() < deadline and (rows := server.rows(f"FETCH {BATCH_FILES} FROM listing")):
             for location, size in rows:
                 by_location[location] += size or 0
