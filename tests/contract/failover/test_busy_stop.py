@@ -1,4 +1,4 @@
-"""A busy primary stops for a successor without a checkpoint, and only if the successor has all its WAL."""
+"""A primary stops for a successor without a slow checkpoint, and only if the successor has all its WAL."""
 
 from __future__ import annotations
 
@@ -43,9 +43,10 @@ def stop_for_db2(node: Node, archives: bool = False) -> None:
 
 
 @pytest.mark.parametrize(
-    ("rows", "archives", "is_clean"), [(1, False, True), (50_000, False, False), (50_000, True, True)]
+    ("rows", "archives", "is_clean"),
+    [(1, False, False), (1, True, True), (50_000, False, False), (50_000, True, True)],
 )
-def test_the_checkpoint_is_skipped_if_it_is_large_and_the_archive_can_wait(
+def test_the_checkpoint_is_skipped_if_the_archive_can_wait(
     pair,  # noqa: F811
     rows,
     archives,
@@ -55,6 +56,23 @@ def test_the_checkpoint_is_skipped_if_it_is_large_and_the_archive_can_wait(
     write(db1, rows)
 
     stop_for_db2(db1, archives)
+
+    assert look(db1).clean is is_clean
+    assert has_everything_of(db2, db1)
+
+
+@pytest.mark.parametrize(("rows", "is_clean"), [(1, True), (50_000, False)])
+def test_without_an_archive_the_checkpoint_is_skipped_only_if_it_is_large(pair, rows, is_clean) -> None:  # noqa: F811
+    db1, db2 = pair
+    config = db1.plan.config_file.read_text()
+    db1.postgres.stop(STOP_S)
+    db1.plan.config_file.write_text(f"{config}archive_mode=off\n")
+    db1.postgres.start_primary()
+    db1.plan.config_file.write_text(config)
+    write(db1, rows)
+    until(lambda: look(db1).replicas == ("db2",))
+
+    stop_for_db2(db1)
 
     assert look(db1).clean is is_clean
     assert has_everything_of(db2, db1)

@@ -1,4 +1,4 @@
-"""Keeps checkpoints out of a busy database's change of primary. They take as long as its dirty buffers."""
+"""Keeps slow checkpoints out of a change of primary. They take as long as writing the dirty buffers."""
 
 from __future__ import annotations
 
@@ -41,25 +41,29 @@ class _Load:
     standbys: int = 0
     is_just_promoted: bool = False  # no checkpoint has finished on this timeline
 
-    def suggests_immediate_shutdown(self, archives: bool) -> bool:
+    @property
+    def is_busy(self) -> bool:
+        return self.wal_bytes > BUSY_BYTES
+
+    def allows_immediate_shutdown(self, archives: bool) -> bool:
         """Not if the last segment must be archived here, because only a clean shutdown does that.
 
         Nor just after a promotion: as a standby, the server would consider itself consistent too early.
         """
-        return (
-            self.wal_bytes > BUSY_BYTES and not (archives and self.has_archive) and not self.is_just_promoted
-        )
+        return not (archives and self.has_archive) and not self.is_just_promoted
 
 
 def may_skip_checkpoint_before_stop(plan: PostgresPlan, sql: LocalSql, archives: bool) -> bool:
     """True if it would only saturate the volume: another standby protects the successor during recovery."""
     load = _load(plan, sql)
     is_spare = load.standbys > 1 and load.wal_bytes <= MOST_RECOVERY_BYTES
-    return is_spare and load.suggests_immediate_shutdown(archives)
+    return is_spare and load.is_busy and load.allows_immediate_shutdown(archives)
 
 
 def may_skip_shutdown_checkpoint(plan: PostgresPlan, sql: LocalSql, archives: bool) -> bool:
-    return _load(plan, sql).suggests_immediate_shutdown(archives)
+    """True if it would be slow. With an archive it always is, because it first pads the WAL segment."""
+    load = _load(plan, sql)
+    return (load.is_busy or load.has_archive) and load.allows_immediate_shutdown(archives)
 
 
 def may_skip_checkpoint_for_rewind(plan: PostgresPlan, sql: LocalSql) -> bool:

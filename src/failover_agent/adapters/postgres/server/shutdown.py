@@ -111,8 +111,8 @@ class Shutdown:
         return not running
 
     def _shuts_down(self, pid: int, limit: Iterable[float], archives: bool, successor: str) -> bool:
-        is_busy = successor and busy.may_skip_shutdown_checkpoint(self._plan, self._sql, archives)
-        if not (is_busy and quiesce.shut_down(self._plan, self._unit, self._sql, pid, successor)):
+        skips = successor and busy.may_skip_shutdown_checkpoint(self._plan, self._sql, archives)
+        if not (skips and quiesce.shut_down(self._plan, self._unit, self._sql, pid, successor)):
             senders = self._senders_to((*self._plan.replicas, *(self._plan.partners if successor else ())))
             if not process.signals(pid, signal.SIGINT):
                 return False
