@@ -409,6 +409,9 @@ class SimPostgres(Cutting):
             else:
                 self.crash()
 
+    def prefer_streaming(self, *, is_streaming: bool) -> None:
+        """It only spares the start of a program, so it is not simulated."""
+
     def await_exit(self) -> None:
         """A postmaster without children can do nothing, so it is not simulated."""
 

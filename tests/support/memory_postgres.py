@@ -54,6 +54,7 @@ class MemoryPostgres(MemorySlots):
     state: ServerState = ServerState.STOPPED
     upstream: str = ""
     streaming: bool = False
+    prefers_streaming: bool = False  # as the last round said
     replays: bool = True
     load: SwitchoverLoad = field(default_factory=SwitchoverLoad)
     roles_lack: tuple[str, ...] = ()
@@ -260,6 +261,9 @@ class MemoryPostgres(MemorySlots):
         if self.state is not ServerState.STOPPED:
             self.starts.append("kill")
             self.state, self.streaming = ServerState.STOPPED, False
+
+    def prefer_streaming(self, *, is_streaming: bool) -> None:
+        self.prefers_streaming = is_streaming
 
     def await_exit(self) -> None:
         pass

@@ -113,6 +113,12 @@ class Postgres(Protocol):
     def await_start(self) -> None:
         """Wait for a start that the agent's previous run began, as it did. Raises PostgresFailed."""
 
+    def prefer_streaming(self, *, is_streaming: bool) -> None:
+        """Keep a standby from asking the archive, until a few seconds after it has started or last streamed.
+
+        Call it in every round. It never blocks.
+        """
+
     def follow(self, upstream: str, slot: str = "") -> None:
         """Point a running standby at another node, or at its slot there, without a restart.
 
@@ -173,8 +179,8 @@ class Postgres(Protocol):
         Connected standbys receive all WAL up to the shutdown checkpoint. After that, processes that delay the
         exit get only a short wait. No PostgreSQL process is left on return.
 
-        With a `successor`, a busy primary shuts down immediately once that standby has all its WAL. The
-        postmaster, but none of its children, may then remain until `await_exit`.
+        With a `successor`, a primary that is busy or archives shuts down immediately once that standby has
+        all its WAL. The postmaster, but none of its children, may then remain until `await_exit`.
         """
 
     def await_exit(self) -> None: ...

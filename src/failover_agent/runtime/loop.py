@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from failover_agent.core.facts.node import i_am_primary, i_can_help_fill_the_sync_set
+from failover_agent.core.facts.node import i_am_primary, i_can_help_fill_the_sync_set, i_stream
 from failover_agent.core.lease.heartbeats import could_claim_early
 from failover_agent.core.model import LeaseSeen, ServerState
 from failover_agent.core.rules import decide
@@ -183,6 +183,7 @@ class Loop:
         self._renew_permit()
         context.retirements.round(seen)
         context.archived.round(seen)
+        context.ports.postgres.prefer_streaming(is_streaming=i_stream(seen) and not seen.job)
         context.slots.round(seen, context.replica_reports())
         context.role_maintenance.round(seen)
 

@@ -18,6 +18,7 @@ from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import ServerState
 from failover_agent.core.replication.slots import SlotsSeen
 from tests.contract.failover.test_killed_starts import killed_at
+from tests.contract.failover.test_stopping import has_everything_of
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, all_received, look, two_nodes, until
 
@@ -129,23 +130,25 @@ def test_a_segment_at_whose_end_the_stream_broke_is_archived_too(
     until(lambda: archived(archive) >= set(written))
 
 
-def test_nothing_is_asked_of_the_archive_while_a_node_is_promoted(
+def test_an_idle_primary_hands_over_without_padding_its_segment(
     pair: tuple[Node, Node], archive: Path
 ) -> None:
-    """Each question costs the start of a program, and clients wait."""
     db1, db2 = pair
-    asked, closed = archive / "asked", db2.plan.nothing_to_restore
-    with db2.plan.config_file.open("a") as config:
-        config.write(f"restore_command='test ! -e {closed} && echo %f >>{asked} && false'\n")
-    db2.sql("SELECT pg_reload_conf()")
-    write(db1, 1)
-    all_received(db2, db1)  # it streams, and needs no archive
-    before = asked.read_text() if asked.exists() else ""
+    written = write(db1, 1)
+    db1.sql("CHECKPOINT")
+    ((segment,),) = db1.sql("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
+    all_received(db2, db1)
 
+    db1.postgres.stop(60, archives=False, successor="db2")
+    db1.postgres.await_exit()
+
+    assert segment_name(1, db1.postgres.wal_end(), SEGMENT) == segment
+    assert has_everything_of(db2, db1)
     assert promote(db2, "", above=1) == 2
-
-    assert (asked.read_text() if asked.exists() else "") == before
-    assert not closed.exists(), "a standby may ask again"
+    written += write(db2, 1)
+    until(lambda: archived(archive) >= set(written))
+    db1.postgres.start_standby("db2")
+    all_received(db1, db2)
 
 
 def test_a_switchover_does_not_wait_for_the_archive_where_the_next_primary_gives_it_the_rest(

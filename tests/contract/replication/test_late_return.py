@@ -55,9 +55,11 @@ def test_a_rewind_succeeds_only_with_the_wal_of_the_last_common_checkpoints_redo
         db1.sql("INSERT INTO t VALUES (1)")
         db1.unit.kill(5)
         (db2.plan.wal_dir / redo).rename(db1.plan.data_dir.parent / (redo if is_archived else "lost"))
-        fails_once = "test -e ../tried || { touch ../tried; exit 2; }; cp ../%f %p"
+        paused = db1.plan.nothing_to_restore
+        paused.touch()  # as after a start that showed the divergence
+        fails_once = f"test ! -e {paused} || exit 1; test -e ../tried || {{ touch ../tried; exit 2; }}"
         with db1.plan.config_file.open("a") as config:
-            config.write(f"restore_command = '{fails_once}'\n")
+            config.write(f"restore_command = '{fails_once}; cp ../%f %p'\n")
 
         def delete_while_copying(progress: str) -> None:
             """As pg_rewind does if the checkpoint's record is in a later segment."""

@@ -34,3 +34,13 @@ def test_wal_that_the_primary_no_longer_has_is_taken_from_the_archive_at_once(wo
     world.run(5.0)
 
     assert answers(world, LOST, 1.0) == [True]
+
+
+def test_the_archive_is_skipped_only_by_a_node_that_streams(world: World) -> None:
+    world.run(5.0)
+    assert [world.postgres(name).prefers_streaming for name in ("db1", "db2")] == [False, True]
+
+    world.postgres("db2").kill()
+    world.postgres("db2").refuse_start = True
+    world.run(5.0)
+    assert not world.postgres("db2").prefers_streaming

@@ -108,6 +108,9 @@ class LocalPostgres:
     def await_start(self) -> None:
         self._control.await_start()
 
+    def prefer_streaming(self, *, is_streaming: bool) -> None:
+        self._control.prefer_streaming(is_streaming)
+
     def follow(self, upstream: str, slot: str = "") -> None:
         self._sealing.refuse_if_cut(upstream)
         self._control.follow(upstream, slot)

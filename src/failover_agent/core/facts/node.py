@@ -252,6 +252,10 @@ def not_fenced(s: Snapshot) -> list[str]:
     return [h.instance_id for h in waited_for(s.fencing, s.held_lease.item, s.fences, s.now)]
 
 
+def i_stream(s: Snapshot) -> bool:
+    return isinstance(s.server, Server) and s.server.streaming
+
+
 def i_do_not_stream(s: Snapshot) -> bool:
     return isinstance(s.server, Server) and not s.server.streaming
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from failover_agent.adapters.archive import FOR_REWIND
 from failover_agent.adapters.postgres.data_dir import on_disk, own_size
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.server import restore_pause
 from failover_agent.core.model import Fork
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.copying import MissingWal
@@ -69,6 +70,7 @@ class NeededWal:
 
     def _why_not_fetched(self, name: str, retry_s: float) -> str:
         plan = self.plan
+        restore_pause.end(plan)
         copy = self.plan.wal_dir / "RECOVERYXLOG.probe"  # a running server restores to RECOVERYXLOG
         show = (plan.program("postgres"), "-C", "restore_command", "-D", str(plan.data_dir))
         shown = self._run(*show, "-c", f"config_file={plan.config_file}")

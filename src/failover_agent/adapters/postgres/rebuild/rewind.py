@@ -33,7 +33,7 @@ from failover_agent.adapters.postgres.rebuild.initdb_and_clone import utc_name
 from failover_agent.adapters.postgres.rebuild.needed_wal import NeededWal
 from failover_agent.adapters.postgres.rebuild.transfer import Transfer
 from failover_agent.adapters.postgres.replication import failed_start
-from failover_agent.adapters.postgres.server import settings
+from failover_agent.adapters.postgres.server import restore_pause, settings
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.rejoin import last_shared
@@ -177,6 +177,7 @@ def _write_wal_record(plan: PostgresPlan, upstream: str) -> None:
 def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
     """Bring both servers into the state that pg_rewind needs, without losing data. Raises AgentError."""
     settings.write_passfile(plan)
+    restore_pause.end(plan)
     tablespaces.settle(plan)
     # A single-user server refuses to start as a standby; no other can start without the agent's permission.
     settings.take_standby_signal(plan)

@@ -19,6 +19,7 @@ from failover_agent.adapters.postgres.server import (
     long_work,
     process,
     promote,
+    restore_pause,
     settings,
 )
 from failover_agent.adapters.postgres.server.shutdown import Shutdown
@@ -74,6 +75,7 @@ class ServerControl:
         self._not_cut_from = unless_blocked
         self._promotion = promote.PromotionRequest(plan)
         self._offer: _Offer | None = None
+        self._restore_pause = restore_pause.RestorePause(plan)
         self.work = long_work.ServerWork()
         self.shutdown = Shutdown(plan, unit, sql, postmaster, self.work)
 
@@ -81,7 +83,7 @@ class ServerControl:
         """Clean up after an interrupted start. The caller ensures that no other agent process is starting."""
         try:
             files.remove_durably(self._plan.may_start)
-            self._plan.nothing_to_restore.unlink(missing_ok=True)
+            restore_pause.end(self._plan)
             if (self._plan.data_dir / "PG_VERSION").exists():
                 settings.put_standby_signal(self._plan)
         except OSError as error:
@@ -104,6 +106,8 @@ class ServerControl:
         if raised:
             self._write_upstream(upstream, raised)
         settings.put_standby_signal(self._plan)
+        if upstream:
+            self._restore_pause.renew()
         self._start()
         if raised:
             # Only for this start: the next one as primary uses the configured values. Until then, PostgreSQL
@@ -120,11 +124,17 @@ class ServerControl:
             return
         settings.write_passfile(self._plan)
         settings.write_slots_config(self._plan, settings.slots_config(self._plan))
+        restore_pause.end(self._plan)
         self._write_upstream("")
         quoted = {name: f"'{settings.quoted(value)}'" for name, value in target.items()}
         self._write_upstream("", {**self._raised(), **quoted})
         settings.put_standby_signal(self._plan)
         self._start()
+
+    def prefer_streaming(self, is_streaming: bool) -> None:
+        if self.is_promoting():
+            self._restore_pause.renew()
+        self._restore_pause.update(is_streaming)
 
     def is_running(self) -> bool:
         return self._postmaster() is not None
@@ -289,16 +299,12 @@ class ServerControl:
 
     @contextlib.contextmanager
     def _restoring_nothing(self) -> Iterator[None]:
-        """During a promotion PostgreSQL requests half a dozen archived files, all of which are refused (N6).
-
-        It also removes standby.signal, which is put back whatever the outcome (N1).
-        """
-        with contextlib.suppress(OSError):
-            self._plan.nothing_to_restore.touch()
+        """Pause restore_command for a promotion, and put standby.signal back whatever the outcome (N1)."""
+        self._restore_pause.renew()
         try:
             yield
         finally:
-            self._plan.nothing_to_restore.unlink(missing_ok=True)
+            restore_pause.end(self._plan)
             settings.put_standby_signal(self._plan)
 
     def _await_end_of_recovery(self, what: str, stalled_s: float) -> None:
