@@ -254,6 +254,7 @@ def clean() -> None:
 @click.option("--migrate", is_flag=True, help="Measure a move from PostgreSQL 15: first copy and pauses.")
 @click.option("--busy", is_flag=True, help="Measure faults with 2 GB of dirty buffers on limited volumes.")
 @click.option("--size", is_flag=True, help="Compare 1x and 10x of files, databases and roles.")
+@click.option("--production", is_flag=True, help="Turn on backups and CloudWatch, as for production.")
 @click.option("--last-release", is_flag=True, help="Then measure the same with the last release's agents.")
 @click.option(
     "--peer",

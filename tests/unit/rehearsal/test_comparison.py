@@ -7,7 +7,7 @@ import os
 
 import pytest
 
-from rehearsal.benchmarks import busy, comparison_page, machine
+from rehearsal.benchmarks import busy, comparison, comparison_page, machine
 from rehearsal.cluster import ROOT
 from rehearsal.scenarios.floor import spans_s
 
@@ -30,6 +30,24 @@ def test_a_row_is_named_if_the_peer_is_quicker(outage_s: float, is_ahead: bool) 
         step["outage_s"] = outage_s
 
     assert ("switchover: outage" in comparison_page.where_a_peer_is_ahead(changed)) == is_ahead
+
+
+@pytest.mark.parametrize(
+    ("peer_rewound", "ahead"), [(False, []), (True, ["power loss: rejoin with pg_rewind"])]
+)
+def test_a_rewind_is_compared_only_with_a_rewind(peer_rewound: bool, ahead: list[str]) -> None:
+    def column(stack: str, *rejoins: tuple[float, bool]) -> dict:
+        steps = [{"name": "power_loss", "outage_s": 1, "rejoined_s": s, "rewound": r} for s, r in rejoins]
+        return {"stack": stack, "profile": "", "nodes": 3, "steps": steps}
+
+    measured = [column("pgpool", (4, False), (8, True), (8, True)), column("patroni", (7, peer_rewound))]
+
+    assert list(comparison_page.where_a_peer_is_ahead({"measured": measured})) == ahead
+
+
+@pytest.mark.parametrize(("total", "turns"), [(1, [1]), (3, [1, 1, 1]), (7, [3, 2, 2])])
+def test_the_runs_are_spread_over_the_turns(total: int, turns: list[int]) -> None:
+    assert comparison.runs_by_turn(total) == turns
 
 
 @pytest.mark.parametrize(("values", "is_shown"), [((2, 7), True), ((-2, 7), False), ((-7, -2), True)])

@@ -4,24 +4,28 @@ from __future__ import annotations
 
 import json
 import sys
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import asdict, replace
 from pathlib import Path
 
 from rich.console import Console
 
-from rehearsal import release
+from rehearsal import frozen, release
 from rehearsal.benchmarks import comparison_page
 from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.machine import OtherWork
-from rehearsal.benchmarks.measure import Request, measure_profile, show
+from rehearsal.benchmarks.measure import Request, go_back, measure_profile, prepare, show, spec_of
 from rehearsal.cluster import Cluster
 from rehearsal.demos.demo import KEPT, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
+from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.peers import faults, patroni
 
 PROFILE = "balanced"
+COLUMNS = ((PROFILE, ""), (PROFILE, release.LAST), ("fast", ""))  # the profile, and whose agents run
+TURNS = 3
 DEFAULT_LOOP_WAIT_S = 10
 
 
@@ -30,16 +34,19 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
     lab, measured = Lab(lab_name), list[Measured]()
     refuse_if_running(lab)
     release.Release(release.LAST).install()
+    asked = Request(runs, 3, (PROFILE,), lab.name, "quorum", faults.STEPS, production=True)
     try:
-        measured += _of_primacy(Cluster(lab), runs, short)
-        ok = all(one.good for one in measured)
+        measured += _of_primacy(Cluster(lab), asked)
         measured += _of_patroni(Cluster(lab), runs)
+        if not short:
+            measured += _without_a_peer(Cluster(lab), runs)
     finally:
         lab.down()
         for one in measured:  # hours of work, even if the rest failed
             show(Console(), one)
         KEPT.mkdir(parents=True, exist_ok=True)
         (KEPT / f"{lab_name}-runs.json").write_text(json.dumps([asdict(one) for one in measured]))
+    ok = all(one.good for one in measured if one.stack != "patroni")
     command = (
         f"./run measure --peer patroni --runs {runs}{' --short' * short} --page docs/reference/benchmarks.md"
     )
@@ -51,23 +58,72 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
     return ok
 
 
-def _of_primacy(cluster: Cluster, runs: int, short: bool) -> Iterator[Measured]:
-    """Like Patroni, start each column on a new cluster: every promotion leaves a segment for pg_rewind."""
-    three = Request(runs, 3, (PROFILE,), cluster.lab.name, "quorum", faults.STEPS, stack="agents")
-    if not short:
-        two = replace(three, nodes=2)
-        yield measure_profile(_emptied(cluster), replace(three, only=(), busy=True), PROFILE)
-        yield measure_profile(_emptied(cluster), replace(two, mode="async", only=("power_loss",)), PROFILE)
-        yield measure_profile(cluster, replace(two, only=("power_loss", "standby_lost")), PROFILE)
-        yield measure_profile(_emptied(cluster), replace(three, only=(), cost=True, resets=True), PROFILE)
-    for profile, commit in ((PROFILE, ""), (PROFILE, release.LAST), ("fast", "")):
-        yield measure_profile(_emptied(cluster), three, profile, commit)
+def _of_primacy(cluster: Cluster, asked: Request) -> Iterator[Measured]:
+    """Measure the columns in turns, because a shared machine's speed drifts by more than they differ.
+
+    Each turn begins on a new copy, so that `pg_wal`, which pg_rewind copies, is about as small as Patroni's.
+    """
+    regions = {column: _frozen(cluster, asked, *column) for column in COLUMNS}
+    turns = defaultdict[tuple[str, str], list[Measured]](list)
+    for runs in runs_by_turn(asked.runs):
+        for (profile, commit), region in regions.items():
+            _thaw(cluster, asked, region)
+            turns[profile, commit].append(
+                measure_profile(cluster, replace(asked, runs=runs), profile, commit)
+            )
+
+    for some in turns.values():
+        steps = tuple(step for one in some for step in one.steps)
+        yield replace(some[0], steps=steps, other_cores=max(one.other_cores for one in some))
 
 
-def _emptied(cluster: Cluster) -> Cluster:
+def runs_by_turn(runs: int) -> list[int]:
+    return [len(range(turn, runs, TURNS)) for turn in range(min(runs, TURNS))]
+
+
+def _frozen(cluster: Cluster, asked: Request, profile: str, commit: str) -> str:
+    """Return the frozen region of a column. The first is built, and the others are changed copies of it."""
+    spec = spec_of(asked, profile)
+    with frozen.reserved(spec, variant=f"benchmark {commit}") as region:
+        if frozen.is_usable(region):
+            return region
+
+        if (profile, commit) == COLUMNS[0]:
+            _empty(cluster)
+        else:
+            _thaw(cluster, asked, _frozen(cluster, asked, *COLUMNS[0]))
+        if commit:
+            go_back(cluster, asked, profile, commit)
+        else:
+            prepare(cluster, asked, profile)
+
+        if not frozen.freeze(cluster, spec, region):
+            raise BuildFailed("the checkout changed during the build", hint="Measure in a separate clone.")
+    return region
+
+
+def _thaw(cluster: Cluster, asked: Request, region: str) -> None:
+    cluster.lab.down()
+    frozen.thaw(cluster, spec_of(asked, PROFILE), region)
+
+
+def _empty(cluster: Cluster) -> None:
     cluster.lab.down()
     cluster.lab.up(sys.stderr)
-    return cluster
+
+
+def _without_a_peer(cluster: Cluster, runs: int) -> Iterator[Measured]:
+    three = Request(runs, 3, (PROFILE,), cluster.lab.name, "quorum", stack="agents")
+    two = replace(three, nodes=2)
+    for requests in (
+        [replace(two, mode="async", only=("power_loss",)), replace(two, only=("power_loss", "standby_lost"))],
+        [replace(three, cost=True, resets=True)],
+        [replace(three, busy=True)],
+    ):
+        _empty(cluster)
+        for asked in requests:
+            prepare(cluster, asked, PROFILE)
+            yield measure_profile(cluster, asked, PROFILE)
 
 
 def _of_patroni(cluster: Cluster, runs: int) -> Iterator[Measured]:

@@ -8,6 +8,7 @@ import statistics
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -27,7 +28,8 @@ on {date}: {machine}. The [raw runs]({raw}) are JSON.
 ![Median write outage of Primacy and Patroni after each fault]({plot})
 
 Figures are medians (minimum-maximum) from lab hosts on one machine, not from AWS, so compare them only with
-each other. There are three nodes in `quorum` mode. {load}
+each other. Primacy's cluster has three nodes in `quorum` mode, with pgpool-II, backups and CloudWatch.
+Patroni's has no pooler, backups or monitoring. {load}
 
 {table}
 
@@ -40,7 +42,11 @@ each other. There are three nodes in `quorum` mode. {load}
 - Patroni {patroni} runs in synchronous mode, with etcd {etcd}. Its shortest settings are `ttl` 20,
   `loop_wait` 1, `retry_timeout` 3 and `primary_start_timeout` 0. Its client lists all nodes, times out after
   2 s, and logs in without TLS or a password.
-- A rejoin takes longer if the old primary has to be rewound, because pg_rewind copies all of `pg_wal`.
+- A crashed primary needs pg_rewind if its last WAL reached no standby, which is a matter of chance;
+  *n* counts those runs. pg_rewind copies all of `pg_wal`. That is small in these new clusters, but Primacy
+  lets it grow to [1 GB or more](../concepts/failover.md#rejoining), and a rewind then takes longer.
+- `fast` detects a silent failure sooner. In the other faults it takes the same steps as `balanced`, but its
+  more frequent polls compete for the cores that all hosts share here.
 - Each fault follows one lease TTL of health; a second failure within that time takes longer.
 {others}
 [Fault tests](../development/fault-tests.md) describes the faults, and the options that measure other stacks,
@@ -49,8 +55,8 @@ profiles, backups and upgrades.
 OTHERS = """
 ## Without a peer
 
-Unless a row says otherwise, there are three nodes with the profile `balanced`. A figure whose range includes
-zero is noise, and is left out.
+Unless a row says otherwise, there are three nodes with the profile `balanced`, without pgpool-II and backups.
+A figure whose range includes zero is noise, and is left out.
 
 {table}
 
@@ -59,6 +65,24 @@ zero is noise, and is left out.
 - The agent's CPU time is mostly constant, so its share falls on a primary with more than these shared cores.
 """
 BAR, LEFT, WIDTH = 20, 310, 780
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    title: str
+    step: str
+    field: str
+    rewound: bool | None = None  # only the runs with or without a rewind; None: all
+
+    def values(self, one: dict[str, Any]) -> list[float]:
+        steps = (step for step in one["steps"] if self.rewound in (None, step["rewound"]))
+        return [step[self.field] for step in steps if step["name"] == self.step]
+
+    def cell(self, one: dict[str, Any]) -> str:
+        if not (values := self.values(one)):
+            return "no run"
+        figures = spread(values, 2 if self.field == "outage_s" else 1)
+        return f"{figures}, n={len(values)}" if self.rewound else figures
 
 
 def report(command: str, measured: list[dict[str, Any]], ok: bool) -> Report:
@@ -74,7 +98,8 @@ def write(runs: Report, page: Path) -> None:
 
 
 def text(runs: Report, stem: str) -> str:
-    ours, theirs = runs["measured"][0]["versions"], runs["measured"][-1]["versions"]
+    ours = runs["measured"][0]["versions"]
+    theirs = next(one["versions"] for one in runs["measured"] if one["stack"] == "patroni")
     parts = (ours[name] for name in ("host", "postgresql", "agent"))
     machine = f"{runs['cores']} cores, kernel {ours['kernel']}, {', '.join(parts)}"
     lost = defaultdict[str, int](int)
@@ -123,19 +148,22 @@ def _system(one: dict[str, Any]) -> str:
     return f"Primacy {VERSIONS[commit]}" if commit else "Primacy"
 
 
-def _compared(runs: Report) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, step and field of each row that has figures of the peers."""
-    steps = dict.fromkeys(step["name"] for one in _systems(runs).values() for step in one["steps"])
-    for what, field in (("outage", "outage_s"), ("rejoin", "rejoined_s")):
-        yield from ((f"{label(step)}: {what}", step, field) for step in steps)
+def _compared(runs: Report) -> Iterator[Row]:
+    """Yield the rows that have figures of the peers."""
+    done = [step for one in _systems(runs).values() for step in one["steps"]]
+    names = dict.fromkeys(step["name"] for step in done)
+    yield from (Row(f"{label(name)}: outage", name, "outage_s") for name in names)
+    for name in names:
+        yield Row(f"{label(name)}: rejoin", name, "rejoined_s", rewound=False)
+        if any(step["name"] == name and step["rewound"] for step in done):
+            yield Row(f"{label(name)}: rejoin with pg_rewind", name, "rejoined_s", rewound=True)
 
 
 def rows(runs: Report) -> Iterator[Sequence[str]]:
     systems = list(_systems(runs).values())
-    for name, step, field in _compared(runs):
-        digits = 2 if field == "outage_s" else 1
-        floor = spread(_values(systems[0], step, "floor_s"), 2) if field == "outage_s" else ""
-        yield (f"{name}, s", floor, *(spread(_values(one, step, field), digits) for one in systems))
+    for row in _compared(runs):
+        floor = spread(_values(systems[0], row.step, "floor_s"), 2) if row.field == "outage_s" else ""
+        yield (f"{row.title}, s", floor, *(row.cell(one) for one in systems))
 
 
 def other_rows(runs: Report) -> Iterator[Sequence[str]]:
@@ -143,9 +171,7 @@ def other_rows(runs: Report) -> Iterator[Sequence[str]]:
         for step in dict.fromkeys(step["name"] for step in one["steps"]):
             name = f"{label(step)}, two nodes in `{one['mode']}`: outage, s"
             yield (name, spread(_values(one, step, "outage_s"), 2))
-    readings = [
-        reading for one in runs["measured"][::-1] for some in one["readings"].values() for reading in some
-    ]
+    readings = [reading for one in runs["measured"] for some in one["readings"].values() for reading in some]
     for what in dict.fromkeys(r["what"] for r in readings):
         values = [r["value"] for r in readings if r["what"] == what]
         # A busy server's floor includes freeing its shared memory, for which no client waits.
@@ -155,20 +181,20 @@ def other_rows(runs: Report) -> Iterator[Sequence[str]]:
 
 def where_a_peer_is_ahead(runs: Report) -> Iterator[str]:
     """Yield the rows in which any of Patroni's settings beats any of our profiles."""
-    for name, step, field in _compared(runs):
+    for row in _compared(runs):
         medians = defaultdict[str, list[float]](list)
-        for one in _systems(runs).values():
-            medians[_system(one)].append(statistics.median(_values(one, step, field)))
-        if min(medians["Patroni"]) < max(medians["Primacy"]):
-            yield name
+        for one in filter(row.values, _systems(runs).values()):
+            medians[_system(one)].append(statistics.median(row.values(one)))
+        if any(theirs < ours for theirs in medians["Patroni"] for ours in medians["Primacy"]):
+            yield row.title
 
 
 def plot(runs: Report) -> str:
     """Return a bar chart of the median outages, on a linear scale."""
     bars = [
-        (f"{label(step)}: {system}", statistics.median(_values(one, step, field)), _system(one) == "Primacy")
-        for _, step, field in _compared(runs)
-        if field == "outage_s"
+        (f"{label(row.step)}: {system}", statistics.median(row.values(one)), _system(one) == "Primacy")
+        for row in _compared(runs)
+        if row.field == "outage_s"
         for system, one in _systems(runs).items()
         if not one.get("release")
     ]

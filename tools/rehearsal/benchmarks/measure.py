@@ -37,7 +37,7 @@ from rehearsal.benchmarks.machine import OtherWork
 from rehearsal.benchmarks.series import Reading, released
 from rehearsal.clients import load
 from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder
-from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec
+from rehearsal.cluster import CHANGE_S, ORDER_S, Cluster, ClusterSpec
 from rehearsal.demos.demo import KEPT, build, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
 from rehearsal.demos.scenario import read_versions
@@ -137,6 +137,7 @@ class Request:
     blue_green: bool = False
     region: bool = False
     size: bool = False
+    production: bool = False  # with backups and CloudWatch, as `primacy init --production` writes
     last_release: bool = False  # then repeat everything with the last release's agents
 
     @property
@@ -157,6 +158,7 @@ class Request:
         words += ["--calm"] if self.only == tuple(DISTURBANCES) else [f"--only {name}" for name in self.only]
         words += [f"--pooler {self.pooler}"] if self.pooler else []
         words += [f"--{name.replace('_', '-')}" for name in self.series]
+        words += ["--production"] if self.production else []
         words += ["--last-release"] if self.last_release else []
         return " ".join([*words, "--page FILE"])
 
@@ -171,11 +173,15 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
         refuse_if_running(lab)
     if asked.last_release:
         Release(LAST).install()
+    cluster, measured = Cluster(lab), list[Measured]()
     try:
         lab.up(sys.stderr, pgdg=asked.two_versions)
-        measured = [measure_profile(Cluster(lab), asked, profile) for profile in asked.profiles]
+        for profile in asked.profiles:
+            prepare(cluster, asked, profile)
+            measured.append(measure_profile(cluster, asked, profile))
         if asked.last_release:
-            measured.append(measure_profile(Cluster(lab), asked, asked.profiles[0], LAST, is_built=True))
+            go_back(cluster, asked, asked.profiles[0], LAST)
+            measured.append(measure_profile(cluster, asked, asked.profiles[0], LAST))
     finally:
         if not asked.keep:
             lab.down()
@@ -194,17 +200,12 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
     return ok
 
 
-def measure_profile(
-    cluster: Cluster, asked: Request, profile: str, release: str = "", is_built: bool = False
-) -> Measured:
-    """Build or change the cluster in a running lab, and run everything requested on it.
-
-    With `release`, the cluster then goes back to the agents of that commit.
-    """
-    story = ProgressReport(Console(stderr=True))
+def spec_of(asked: Request, profile: str) -> ClusterSpec:
+    """Return the cluster that the request needs."""
     is_loaded = set(asked.only) & set(DISTURBANCES)
     connections = load.CONNECTIONS if is_loaded or asked.monitor else 0
-    spec = ClusterSpec(
+    monitoring = ("cloudwatch",) if asked.production else ()
+    return ClusterSpec(
         asked.nodes,
         asked.stack,
         asked.mode,
@@ -219,15 +220,29 @@ def measure_profile(
         else {},
         settings=busy.SETTINGS if asked.busy else {},
         timings=dict(asked.timings),
-        backup=asked.monitor or asked.replicas or asked.region or asked.size,
-        monitoring=("prometheus", "cloudwatch") if asked.monitor else (),
+        backup=asked.production or asked.monitor or asked.replicas or asked.region or asked.size,
+        monitoring=("prometheus", "cloudwatch") if asked.monitor else monitoring,
         upgradable_to=major_upgrade.TO_VERSION if asked.two_versions else 0,
         s3_bucket=aws_s3.BUCKET if asked.s3 else "",
     )
-    if not is_built:
-        build(cluster, spec, story)  # on a running cluster, this changes only what differs
-    if release:
-        Release(release).play(cluster.lab, "upgrade_agent.yml", spec)
+
+
+def prepare(cluster: Cluster, asked: Request, profile: str) -> None:
+    """Build the cluster in a running lab. On a running cluster, this changes only what differs."""
+    build(cluster, spec_of(asked, profile), ProgressReport(Console(stderr=True)))
+    if asked.production:  # or the timer would take the first backup during a measurement
+        cluster.lab.execute(cluster.primary(), "systemctl", "start", "failover-backup", timeout_s=CHANGE_S)
+
+
+def go_back(cluster: Cluster, asked: Request, profile: str, release: str) -> None:
+    """Install the agents of the commit `release`."""
+    Release(release).play(cluster.lab, "upgrade_agent.yml", spec_of(asked, profile))
+
+
+def measure_profile(cluster: Cluster, asked: Request, profile: str, release: str = "") -> Measured:
+    """Run everything requested on a prepared cluster, which has the agents of `release`, if any."""
+    story = ProgressReport(Console(stderr=True))
+    spec = spec_of(asked, profile)
     other_work = OtherWork.now(asked.lab)
     spent = cost.measure(cluster, spec.nodes) if asked.cost else None
     done = list(repeat(cluster, spec, asked, story)) if asked.only or not asked.series else []

@@ -31,7 +31,8 @@ def repeat(
                 leader = peer.healthy_leader()
                 wait_until(time.time() + 1 + dice.uniform(0, loop_wait_s))
                 done = _strike(peer, recorder, name, leader, judged)
-                say(f"{number + 1}. {name}: outage {done.outage_s:.2f} s, lost {done.lost}")
+                rejoin = f"rejoin {done.rejoined_s:.1f} s{' with a rewind' if done.rewound else ''}"
+                say(f"{number + 1}. {name}: outage {done.outage_s:.2f} s, {rejoin}, lost {done.lost}")
                 yield done
 
 
@@ -70,4 +71,5 @@ def _strike(peer: Patroni, recorder: Recorder, name: str, leader: str, judged: s
         began_at=began,
         healed_at=healed_at,
         victim=leader,
+        rewound=peer.has_rewound(leader, began),
     )

@@ -46,9 +46,11 @@ Restart=on-failure
 [Install]
 WantedBy=multi-user.target
 """
-OURS = (
-    "failover-agent failover-monitor failover-drain primacy-postgresql primacy-pgbouncer primacy-pool-watch"
-)
+STOP_OURS = """
+for unit in $(systemctl list-unit-files --no-legend 'failover-*.timer' 'primacy-*.timer' | cut -d ' ' -f 1) \\
+    failover-agent failover-monitor failover-drain primacy-postgresql primacy-pgpool primacy-pool-watch
+do systemctl disable -q --now $unit; done; true
+"""
 CALL = """
 import sys, urllib.request
 print(urllib.request.urlopen(sys.argv[1], sys.argv[2].encode() or None, timeout=60).read().decode())
@@ -85,6 +87,9 @@ class Patroni:
         said = (self._call(node, "/cluster") for node in self.cluster.lab.running("db"))
         return next((json.loads(text)["members"] for text in said if text.startswith('{"members"')), [])
 
+    def has_rewound(self, node: str, since: float) -> bool:
+        return "running pg_rewind" in self.cluster.journal(node, since, "peer-patroni")
+
     def switch_over(self, leader: str) -> None:
         to = next(member["name"] for member in self.members() if member["role"] == "sync_standby")
         said = self._call(leader, "/switchover", json.dumps({"leader": leader, "candidate": to}))
@@ -102,13 +107,7 @@ def installed(cluster: Cluster) -> Iterator[dict[str, str]]:
     lab, archive, nodes = cluster.lab, _download(), cluster.lab.running("db")
     cluster.order(cluster.primary(), "pause")
     for node in nodes:
-        lab.execute(
-            node,
-            "sh",
-            "-c",
-            f"for unit in {OURS}; do systemctl disable -q --now $unit; done; true",
-            timeout_s=180,
-        )
+        lab.execute(node, "sh", "-c", STOP_OURS, timeout_s=180)
         with archive.open("rb") as packed:
             unpack = f"mkdir -p {HOME} && tar -xC {HOME} && python3 -m compileall -q {HOME}/python"
             subprocess.run(lab.command("exec", node, "--", "sh", "-c", unpack), stdin=packed, check=True)
