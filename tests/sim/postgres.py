@@ -409,8 +409,11 @@ class SimPostgres(Cutting):
             else:
                 self.crash()
 
-    def prefer_streaming(self, *, is_streaming: bool) -> None:
+    def pause_restores(self) -> None:
         """It only spares the start of a program, so it is not simulated."""
+
+    def update_restore_pause(self, *, is_streaming: bool) -> None:
+        pass
 
     def await_exit(self) -> None:
         """A postmaster without children can do nothing, so it is not simulated."""

@@ -54,6 +54,7 @@ class MemoryPostgres(MemorySlots):
     state: ServerState = ServerState.STOPPED
     upstream: str = ""
     streaming: bool = False
+    restore_pauses: int = 0  # that were requested for a start
     prefers_streaming: bool = False  # as the last round said
     replays: bool = True
     load: SwitchoverLoad = field(default_factory=SwitchoverLoad)
@@ -262,7 +263,10 @@ class MemoryPostgres(MemorySlots):
             self.starts.append("kill")
             self.state, self.streaming = ServerState.STOPPED, False
 
-    def prefer_streaming(self, *, is_streaming: bool) -> None:
+    def pause_restores(self) -> None:
+        self.restore_pauses += 1
+
+    def update_restore_pause(self, *, is_streaming: bool) -> None:
         self.prefers_streaming = is_streaming
 
     def await_exit(self) -> None:

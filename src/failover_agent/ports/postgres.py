@@ -113,8 +113,11 @@ class Postgres(Protocol):
     def await_start(self) -> None:
         """Wait for a start that the agent's previous run began, as it did. Raises PostgresFailed."""
 
-    def prefer_streaming(self, *, is_streaming: bool) -> None:
-        """Keep a standby from asking the archive, until a few seconds after it has started or last streamed.
+    def pause_restores(self) -> None:
+        """Keep a standby that is about to start from asking the archive. Only the next method ends that."""
+
+    def update_restore_pause(self, *, is_streaming: bool) -> None:
+        """Keep a streaming standby from asking the archive, and end a pause after a few seconds without.
 
         Call it in every round. It never blocks.
         """

@@ -183,7 +183,7 @@ class Loop:
         self._renew_permit()
         context.retirements.round(seen)
         context.archived.round(seen)
-        context.ports.postgres.prefer_streaming(is_streaming=i_stream(seen) and not seen.job)
+        context.ports.postgres.update_restore_pause(is_streaming=i_stream(seen) and not seen.job)
         context.slots.round(seen, context.replica_reports())
         context.role_maintenance.round(seen)
 

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.postgres.server import restore_pause
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.copying import MissingWal
 from failover_agent.errors import ArchiveUnavailable
@@ -17,7 +16,7 @@ from tests.contract.backup.test_archive_gaps import (  # noqa: F401  # fixtures
     promote,
     write,
 )
-from tests.contract.postgres_nodes import Node, all_received, look, until
+from tests.contract.postgres_nodes import Node, look, until
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -25,21 +24,21 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 @pytest.fixture
 def asked(pair, archive: Path) -> Path:  # noqa: F811
     """The file in which db2, which streams and is not paused, lists its questions."""
-    db1, db2 = pair
-    all_received(db2, db1)
+    _db1, db2 = pair
+    until(lambda: look(db2).streaming)
     guard, file = f"test ! -e {db2.plan.nothing_to_restore}", archive / "asked"
     with db2.plan.config_file.open("a") as config:
         config.write(f"restore_command='{guard} && echo %f >>{file} && cp {archive}/%f %p'\n")
     db2.sql("SELECT pg_reload_conf()")
     until(lambda: db2.sql("SHOW restore_command") != [("",)])
-    restore_pause.end(db2.plan)
     return file
 
 
 def pause(standby: Node) -> None:
     until(
         lambda: (
-            standby.postgres.prefer_streaming(is_streaming=True) or standby.plan.nothing_to_restore.exists()
+            standby.postgres.update_restore_pause(is_streaming=True)
+            or standby.plan.nothing_to_restore.exists()
         )
     )
 
@@ -53,14 +52,16 @@ def test_nothing_is_asked_during_a_promotion(pair, asked: Path) -> None:  # noqa
     assert not db2.plan.nothing_to_restore.exists()
 
 
-@pytest.mark.parametrize(("upstream", "asks"), [("db1", False), ("", True)])
-def test_a_start_asks_only_if_there_is_no_upstream(pair, asked: Path, upstream, asks) -> None:  # noqa: F811
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_a_start_asks_unless_it_is_paused(pair, asked: Path, is_paused) -> None:  # noqa: F811
     _db1, db2 = pair
     db2.postgres.stop(10)
+    if is_paused:
+        db2.postgres.pause_restores()
 
-    db2.postgres.start_standby(upstream)
+    db2.postgres.start_standby("db1")
 
-    assert asked.exists() is asks
+    assert asked.exists() is not is_paused
 
 
 def test_a_standby_that_has_lost_its_upstream_asks_only_after_the_pause(pair, asked: Path) -> None:  # noqa: F811
@@ -71,7 +72,7 @@ def test_a_standby_that_has_lost_its_upstream_asks_only_after_the_pause(pair, as
     until(lambda: not look(db2).streaming)
     assert not asked.exists()
 
-    until(lambda: db2.postgres.prefer_streaming(is_streaming=False) or asked.exists())
+    until(lambda: db2.postgres.update_restore_pause(is_streaming=False) or asked.exists())
 
 
 def test_a_pause_does_not_make_archived_wal_look_lost(pair, archive: Path, asked: Path) -> None:  # noqa: F811

@@ -44,3 +44,13 @@ def test_the_archive_is_skipped_only_by_a_node_that_streams(world: World) -> Non
     world.postgres("db2").refuse_start = True
     world.run(5.0)
     assert not world.postgres("db2").prefers_streaming
+
+
+def test_a_standby_that_returns_to_its_primary_starts_without_the_archive(world: World) -> None:
+    world.run(5.0)
+    before = world.postgres("db2").restore_pauses
+
+    world.postgres("db2").kill()
+    world.run(5.0)
+
+    assert world.postgres("db2").restore_pauses == before + 1

@@ -108,8 +108,11 @@ class LocalPostgres:
     def await_start(self) -> None:
         self._control.await_start()
 
-    def prefer_streaming(self, *, is_streaming: bool) -> None:
-        self._control.prefer_streaming(is_streaming)
+    def pause_restores(self) -> None:
+        self._control.pause_restores()
+
+    def update_restore_pause(self, *, is_streaming: bool) -> None:
+        self._control.update_restore_pause(is_streaming)
 
     def follow(self, upstream: str, slot: str = "") -> None:
         self._sealing.refuse_if_cut(upstream)

@@ -327,6 +327,8 @@ class Executor:
                 context.promotions.forget_what_never_came(context.ports.postgres.observe())
                 is_sealed_against = action.upstream == context.sealer.against()
                 upstream = "" if is_sealed_against else action.upstream  # F3
+                if upstream:
+                    context.ports.postgres.pause_restores()
                 context.ports.postgres.start_standby(upstream)
                 if action.upstream:  # without one a promotion follows, and only that resets the count
                     context.jobs.failed_starts = 0

@@ -69,6 +69,7 @@ class RejoinJobs:
             crash_point("rewound-before-start")
 
             context.jobs.awaits_holders_wal = not is_qualified(action.upstream)
+            postgres.pause_restores()
             postgres.start_standby(action.upstream)
 
         context.jobs.start("rewind", rewind)

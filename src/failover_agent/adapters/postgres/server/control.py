@@ -106,8 +106,6 @@ class ServerControl:
         if raised:
             self._write_upstream(upstream, raised)
         settings.put_standby_signal(self._plan)
-        if upstream:
-            self._restore_pause.renew()
         self._start()
         if raised:
             # Only for this start: the next one as primary uses the configured values. Until then, PostgreSQL
@@ -131,7 +129,10 @@ class ServerControl:
         settings.put_standby_signal(self._plan)
         self._start()
 
-    def prefer_streaming(self, is_streaming: bool) -> None:
+    def pause_restores(self) -> None:
+        self._restore_pause.renew()
+
+    def update_restore_pause(self, is_streaming: bool) -> None:
         if self.is_promoting():
             self._restore_pause.renew()
         self._restore_pause.update(is_streaming)
