@@ -52,7 +52,7 @@ def _check(playbook: str, sources: Sequence[str], hide: Callable[[str], str] = s
         except Failure as failure:
             if not (failed := [one for one in _read(file.name) if one["kind"] == "failure" and one["text"]]):
                 raise
-            message = "site.yml would stop at '{task}' on {host}:\n{text}".format_map(failed[-1])
+            message = "`primacy apply` would stop at '{task}' on {host}:\n{text}".format_map(failed[-1])
             raise Failure("PlaybookFailed", hide(message.strip()), failure.hint) from None
         records = _read(file.name)
     if {"kind": "end"} not in records or "plan_cluster" not in changes.facts(records):

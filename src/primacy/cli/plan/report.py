@@ -66,11 +66,11 @@ def _resource(one: resources.Resource) -> Json:
 def lines(plan: Json) -> Iterator[str]:
     where = f"'{plan['cluster']}' in {plan['region']}"
     if plan["state"] == "new":
-        yield from (f"site.yml would create the cluster {where}:", "", *_table(plan["resources"]))
+        yield from (f"`primacy apply` would create the cluster {where}:", "", *_table(plan["resources"]))
     elif plan["changes"]:
-        yield from (f"site.yml would change the cluster {where}:", "")
+        yield from (f"`primacy apply` would change the cluster {where}:", "")
     else:
-        yield f"site.yml would change nothing in the cluster {where}."
+        yield f"`primacy apply` would change nothing in the cluster {where}."
     for one in plan["changes"]:
         yield f"  {one['task']}{_on(one['hosts'])}"
         yield from (f"      {_difference(each)}" for each in _folded(one["differences"]))
@@ -110,7 +110,7 @@ def _difference(one: Json) -> str:
 
 def _drift(found: Sequence[Json]) -> Iterator[str]:
     if found:
-        yield "Not in the inventory, and site.yml would leave it:"
+        yield "Not in the inventory, and `primacy apply` would leave it:"
     for one in found:
         yield f"  {one['object']}: {one['attribute']}: {one['value']}{_on(one['hosts'])}"
         yield f"      HINT: {one['remedy']}"
