@@ -18,10 +18,9 @@ from primacy.cli.errors import Failure
 from primacy.cli.text import progress
 from primacy.common import session_options
 from primacy.common.progress import poll
+from primacy.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
 
 CLOSED_S = 600
-STALLED_S = 90.0  # PostgreSQL's archiver pauses for a minute after failures
-POLL_S = 0.5
 SHOWN_EVERY_SEGMENTS = 100
 NFT = ("nft", "-f", "-")
 REOPEN = "add table inet primacy_stop\ndelete table inet primacy_stop\n"
@@ -40,8 +39,6 @@ END_SESSIONS = """
 SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
  WHERE backend_type = 'client backend' AND client_port > 0 AND usename NOT IN ('replicator', 'rewinder')
 """
-SWITCH = "SELECT pg_walfile_name(pg_switch_wal())"
-WAITING = "SELECT ARRAY(SELECT left(name, 24) FROM pg_ls_archive_statusdir() WHERE name ~ '^.{24}[.]ready$')"
 DATABASES = (
     "SELECT ARRAY(SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1)"
 )
@@ -65,20 +62,20 @@ def archive(cluster: Cluster, primary: str) -> None:
     progress(f"Ending the sessions, and archiving the last commits of {cluster.name}")
     close = REOPEN + CLOSE.format(port=cluster.host(primary).postgres_port, closed_s=CLOSED_S)
     last_segment = ""
-    waiting: list[str] = []
-    for _ in poll(lambda: len(waiting), stalled_s=STALLED_S, every_s=POLL_S):
+    waiting = 0
+    for _ in poll(lambda: waiting, stalled_s=STALLED_S, every_s=POLL_S):  # noqa: B023  # the latest count
         _run(cluster, primary, NFT, close)
         if _value(cluster, primary, END_SESSIONS):  # also one that was logging in
             last_segment = ""
         elif not last_segment:
-            last_segment = _value(cluster, primary, SWITCH)
+            _, last_segment = _value(cluster, primary, SWITCH).split()
         else:
-            before = len(waiting)
-            waiting[:] = [name for name in _value(cluster, primary, WAITING) if name <= last_segment]
+            before = waiting
+            waiting = _value(cluster, primary, WAITING.format(last_segment))
             if not waiting:
                 return
-            if len(waiting) // SHOWN_EVERY_SEGMENTS != before // SHOWN_EVERY_SEGMENTS:
-                progress(f"  {len(waiting)} WAL segments are left")
+            if waiting // SHOWN_EVERY_SEGMENTS != before // SHOWN_EVERY_SEGMENTS:
+                progress(f"  {waiting} WAL segments are left")
     what = f"the archiver has not reached {last_segment}" if last_segment else "some sessions do not end"
     raise Failure("RemoteCommandFailed", f"{primary}: {what}, after {STALLED_S:g} s without progress")
 

@@ -59,7 +59,7 @@ class Shop:
         self.unreachable: set[str] = set()
         self.output = ""
         self.admits_clients = True
-        self.unarchived: list[str] = []
+        self.unarchived = 0
 
     def host(self, name: str) -> Host:
         return next(one for one in self.hosts if one.name == name)
@@ -104,8 +104,8 @@ class Shop:
         answers = {
             last_commits.ARCHIVES: True,
             last_commits.END_SESSIONS: 0,
-            last_commits.SWITCH: "25",
-            last_commits.WAITING: self.unarchived,
+            last_commits.SWITCH: "0/25000100 25",
+            last_commits.WAITING.format("25"): self.unarchived,
             last_commits.DATABASES: ["app"],
             last_commits.UNLOGGED: ["public.cart"],
         }
@@ -368,7 +368,7 @@ def test_a_replica_that_starts_after_the_checks_is_stopped_too(shop: Shop, monke
 
 def test_unlogged_tables_are_named_before_the_yes_and_unarchived_commits_at_the_end(shop: Shop) -> None:
     assert (shop.primacy("stop"), "app.public.cart" in shop.output) == ("NotConfirmed", True)
-    shop.unarchived = ["25"]
+    shop.unarchived = 1
 
     assert (shop.primacy("stop", "--yes"), shop.running()) == ("", set())
 

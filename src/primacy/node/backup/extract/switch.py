@@ -11,15 +11,12 @@ from dataclasses import dataclass
 
 from failover_agent.core.replication import lsn
 from primacy.common import progress
+from primacy.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
 from primacy.node.backup.restore import times
 from primacy.node.backup.runner import NotAllowed, Permission
 from primacy.node.backup.settings import Settings
 
-STALLED_S = 90.0  # PostgreSQL's archiver pauses for a minute after failures
-POLL_S = 0.5
 SEGMENT = "SELECT pg_walfile_name(pg_current_wal_lsn())"
-SWITCH = "SELECT lsn || ' ' || pg_walfile_name(lsn) FROM pg_switch_wal() AS lsn"
-WAITING = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name ~ '[.]ready$' AND left(name, 24) <= '{}'"
 
 
 @dataclass(frozen=True, slots=True)
