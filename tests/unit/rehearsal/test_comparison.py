@@ -33,14 +33,14 @@ def test_a_row_is_named_if_the_peer_is_quicker(outage_s: float, is_ahead: bool) 
 
 
 @pytest.mark.parametrize(
-    ("peer_rewound", "ahead"), [(False, []), (True, ["power loss: rejoin with pg_rewind"])]
+    ("peer_rewound", "ahead"), [(False, []), (True, ["power loss: rejoins that needed pg_rewind"])]
 )
 def test_a_rewind_is_compared_only_with_a_rewind(peer_rewound: bool, ahead: list[str]) -> None:
     def column(stack: str, *rejoins: tuple[float, bool]) -> dict:
         steps = [{"name": "power_loss", "outage_s": 1, "rejoined_s": s, "rewound": r} for s, r in rejoins]
         return {"stack": stack, "profile": "", "nodes": 3, "steps": steps}
 
-    measured = [column("pgpool", (4, False), (8, True), (8, True)), column("patroni", (7, peer_rewound))]
+    measured = [column("pgpool", (4, False), (4, False), (8, True)), column("patroni", (7, peer_rewound))]
 
     assert list(comparison_page.where_a_peer_is_ahead({"measured": measured})) == ahead
 

@@ -42,9 +42,10 @@ Patroni's has no pooler, backups or monitoring. {load}
 - Patroni {patroni} runs in synchronous mode, with etcd {etcd}. Its shortest settings are `ttl` 20,
   `loop_wait` 1, `retry_timeout` 3 and `primary_start_timeout` 0. Its client lists all nodes, times out after
   2 s, and logs in without TLS or a password.
-- A crashed primary needs pg_rewind if its last WAL reached no standby, which is a matter of chance;
-  *n* counts those runs. pg_rewind copies all of `pg_wal`. That is small in these new clusters, but Primacy
-  lets it grow to [1 GB or more](../concepts/failover.md#rejoining), and a rewind then takes longer.
+- Primacy rewinds a crashed primary only if its last WAL reached no standby, which is a matter of chance;
+  *n* counts those runs. A rewind also saves the diverged WAL. pg_rewind copies all of `pg_wal`, which is
+  small in these new clusters. [With Primacy's defaults](../concepts/failover.md#rejoining) it grows to 1 GB
+  or more, and a rewind then takes longer.
 - `fast` detects a silent failure sooner. In the other faults it takes the same steps as `balanced`, but its
   more frequent polls compete for the cores that all hosts share here.
 - Each fault follows one lease TTL of health; a second failure within that time takes longer.
@@ -72,17 +73,17 @@ class Row:
     title: str
     step: str
     field: str
-    rewound: bool | None = None  # only the runs with or without a rewind; None: all
+    only_rewinds: bool = False
 
     def values(self, one: dict[str, Any]) -> list[float]:
-        steps = (step for step in one["steps"] if self.rewound in (None, step["rewound"]))
+        steps = (step for step in one["steps"] if step["rewound"] or not self.only_rewinds)
         return [step[self.field] for step in steps if step["name"] == self.step]
 
     def cell(self, one: dict[str, Any]) -> str:
         if not (values := self.values(one)):
-            return "no run"
+            return "none"
         figures = spread(values, 2 if self.field == "outage_s" else 1)
-        return f"{figures}, n={len(values)}" if self.rewound else figures
+        return f"{figures}, n={len(values)}" if self.only_rewinds else figures
 
 
 def report(command: str, measured: list[dict[str, Any]], ok: bool) -> Report:
@@ -154,9 +155,9 @@ def _compared(runs: Report) -> Iterator[Row]:
     names = dict.fromkeys(step["name"] for step in done)
     yield from (Row(f"{label(name)}: outage", name, "outage_s") for name in names)
     for name in names:
-        yield Row(f"{label(name)}: rejoin", name, "rejoined_s", rewound=False)
+        yield Row(f"{label(name)}: rejoin", name, "rejoined_s")
         if any(step["name"] == name and step["rewound"] for step in done):
-            yield Row(f"{label(name)}: rejoin with pg_rewind", name, "rejoined_s", rewound=True)
+            yield Row(f"{label(name)}: rejoins that needed pg_rewind", name, "rejoined_s", only_rewinds=True)
 
 
 def rows(runs: Report) -> Iterator[Sequence[str]]:
