@@ -229,15 +229,20 @@ def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
 def test_a_plan_that_fails_in_a_loop_gives_the_first_failed_items_reason(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    refusal = {"assert": {"that": "item < 2", "fail_msg": "TooLarge: {{ item }}"}, "loop": [1, 2, 3]}
+    refusal = {
+        "assert": {"that": "item < 2", "fail_msg": "TooLarge: {{ item }}. HINT: lower it."},
+        "loop": [1, 2],
+    }
     play = {"hosts": "localhost", "gather_facts": False, "tasks": [refusal]}
     (tmp_path / "site.yml").write_text(yaml.safe_dump([play]))
     monkeypatch.setattr(run_ansible, "PLAYBOOKS", tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.chdir(tmp_path)
 
-    with pytest.raises(Failure, match="TooLarge: 2"):
+    with pytest.raises(Failure, match="TooLarge: 2") as raised:
         command._check("site", ["localhost,"])
+
+    assert f"{raised.value.message} {raised.value.hint}".lower().count("lower it") == 1
 
 
 def write_inventory(place: Path, in_vault: str) -> Path:

@@ -15,6 +15,7 @@ from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.plan import changes
 from primacy.cli.plan.secrecy import Censor
+from primacy.cli.playbook.report import HINT
 from primacy.cli.run_ansible import play
 from primacy.cli.text import printable
 from primacy.inventory import events
@@ -53,6 +54,9 @@ def _check(playbook: str, sources: Sequence[str], hide: Callable[[str], str] = s
             if not (failed := [one for one in _read(file.name) if one["kind"] == "failure" and one["text"]]):
                 raise
             message = "`primacy apply` would stop at '{task}' on {host}:\n{text}".format_map(failed[-1])
+            reason, _, hint = message.partition(HINT)
+            if hint.strip().lower() in failure.hint.lower():
+                message = reason
             raise Failure("PlaybookFailed", hide(message.strip()), failure.hint) from None
         records = _read(file.name)
     if {"kind": "end"} not in records or "plan_cluster" not in changes.facts(records):
