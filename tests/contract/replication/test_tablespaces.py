@@ -181,10 +181,10 @@ def test_a_folder_that_is_missing_is_named_and_nothing_is_changed(pair: Pair) ->
 
 def test_a_copy_that_fails_says_why(pair: Pair) -> None:
     """pg_basebackup's last line is about tidying up."""
-    pair.db1.postgres.stop(10)
+    (pair.db1.plan.data_dir / "unreadable").touch(mode=0o600)  # it belongs to root
 
     with pytest.raises(AgentError) as failed:
         pair.copy()
 
-    assert "error: " in str(failed.value)
+    assert "unreadable" in str(failed.value)
     assert list(pair.db2.plan.data_dir.parent.glob("main.clone-*")) == [], "the unfinished copy is removed"
