@@ -6,9 +6,9 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from failover_agent.core.facts.node import i_am_the_standby_leader
+from failover_agent.core.facts.node import i_am_the_standby_leader, i_stream
 from failover_agent.core.facts.peers import serving_holder
-from failover_agent.core.model import Server, ServerState
+from failover_agent.core.model import ServerState
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
@@ -69,7 +69,7 @@ class RoleMaintenance:
 
     def _follows(self, seen: Snapshot, now: float) -> bool:
         """True if the standby streams, or did until just now. A crash loop also streams briefly."""
-        streams = isinstance(seen.server, Server) and seen.server.streaming
+        streams = i_stream(seen)
         if not streams:
             self._apart_at = now
         if now - self._apart_at >= EVERY_S:

@@ -7,9 +7,8 @@ import threading
 from typing import Any
 
 from failover_agent.core.facts import upgrading as upgrade_facts
-from failover_agent.core.facts.node import i_am_a_standby
+from failover_agent.core.facts.node import i_am_a_standby, i_stream
 from failover_agent.core.facts.peers import serving_holder
-from failover_agent.core.model import Server
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.upgrade.upgrading import Upgrading
 from failover_agent.errors import AgentError
@@ -142,7 +141,7 @@ class Upgrades:
         )
         if serves:
             self.save("serving", step="done", failure="")
-        elif is_served and isinstance(seen.server, Server) and seen.server.streaming:
+        elif is_served and i_stream(seen):
             self.save(step="done", failure="")
         elif seen.held_lease is not None:
             has_started = i_am_a_standby(seen) or not upgrade_facts.no_epoch_has_begun_since(seen)

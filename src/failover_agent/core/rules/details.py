@@ -40,7 +40,7 @@ def follow_by_my_slot(s: Snapshot) -> tuple[Action, ...]:
 
 def take_nothing_more(s: Snapshot) -> tuple[Action, ...]:
     """Stop streaming from the old primary: replay cannot finish while WAL keeps arriving."""
-    streams = isinstance(s.server, Server) and s.server.streaming
+    streams = node_facts.i_stream(s)
     return (Follow(""),) if streams else ()
 
 
