@@ -76,8 +76,7 @@ class Row:
     only_rewinds: bool = False
 
     def values(self, one: dict[str, Any]) -> list[float]:
-        steps = (step for step in one["steps"] if step["rewound"] or not self.only_rewinds)
-        return [step[self.field] for step in steps if step["name"] == self.step]
+        return _values(one, self.step, self.field, self.only_rewinds)
 
     def cell(self, one: dict[str, Any]) -> str:
         if not (values := self.values(one)):
@@ -123,8 +122,9 @@ def text(runs: Report, stem: str) -> str:
     )
 
 
-def _values(one: dict[str, Any], step: str, field: str) -> list[float]:
-    return [each[field] for each in one["steps"] if each["name"] == step]
+def _values(one: dict[str, Any], step: str, field: str, only_rewinds: bool = False) -> list[float]:
+    runs = (each for each in one["steps"] if each["name"] == step)
+    return [each[field] for each in runs if each["rewound"] or not only_rewinds]
 
 
 def _load(runs: Report) -> str:
