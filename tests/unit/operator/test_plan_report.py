@@ -231,7 +231,7 @@ def test_a_plan_that_fails_in_a_loop_gives_the_first_failed_items_reason(
 ) -> None:
     refusal = {
         "assert": {"that": "item < 2", "fail_msg": "TooLarge: {{ item }}. HINT: lower it."},
-        "loop": [1, 2],
+        "loop": [1, 2, 3],
     }
     play = {"hosts": "localhost", "gather_facts": False, "tasks": [refusal]}
     (tmp_path / "site.yml").write_text(yaml.safe_dump([play]))
