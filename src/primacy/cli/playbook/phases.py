@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 # By the play that begins it. A phase lasts until the next one, and is left out if that play does nothing.
-_BUILD = {
+_PROVISION = {
     "Validate the inventory": "Check the inventory",
     "Create the network, the instances and the lease table": "Set up the network and the instances",
+}
+_BUILD = {
+    **_PROVISION,
     "Set up the NAT instances": "Set up the NAT instances",
     "Configure the operating system on all other hosts": "Configure the operating system",
     "Set up PostgreSQL on the database nodes": "Set up PostgreSQL",
@@ -30,7 +33,7 @@ _BUILD = {
 }
 PHASES: Mapping[str, Mapping[str, str]] = {
     "site": _BUILD,
-    "provision": _BUILD,
+    "provision": _PROVISION,
     "internal/plan": _BUILD,
     "internal/extract": {
         "Validate the inventory": "Check the inventory",
