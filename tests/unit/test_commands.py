@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import multiprocessing
 from collections.abc import Iterator
+from concurrent.futures import Executor, ProcessPoolExecutor
 
 import click
 import pytest
@@ -49,12 +51,24 @@ def test_a_command_says_what_it_does_and_each_option_what_it_is_for(way: tuple[s
     assert [option.name for option in options if not option.help] == []
 
 
+@pytest.fixture(scope="module")
+def new_process() -> Iterator[Executor]:
+    """Click caches a command's help option, which lacks -h once a test has invoked it outside its group."""
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as executor:
+        yield executor
+
+
+def answer(way: tuple[str, ...], option: str) -> tuple[int, str]:
+    shown = CliRunner().invoke(PROGRAMS[way[0]], [*way[1:], option])
+    return shown.exit_code, shown.stdout
+
+
 @pytest.mark.parametrize("way", [way for way in ALL if way not in PASSED_ON], ids=" ".join)
 @pytest.mark.parametrize("option", ["-h", "--help"])
-def test_a_command_is_explained_by_either_option(way: tuple[str, ...], option: str) -> None:
-    shown = CliRunner().invoke(PROGRAMS[way[0]], [*way[1:], option])
+def test_a_command_is_explained_by_either_option(new_process, way: tuple[str, ...], option: str) -> None:
+    status, output = new_process.submit(answer, way, option).result()
 
-    assert (shown.exit_code, shown.stdout.startswith("Usage: ")) == (0, True), shown.output
+    assert (status, output[:7]) == (0, "Usage: ")
 
 
 @pytest.mark.parametrize("way", [way for way in ALL if way[0] == "failoverctl"], ids=" ".join)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from contextlib import nullcontext
-from copy import copy
 from types import SimpleNamespace
 
 import pytest
@@ -44,7 +43,7 @@ def steps_of(monkeypatch):
         monkeypatch.setattr("primacy.cli.teardown.require_primary", lambda *_: SimpleNamespace(name="db1"))
         status = {"members": [{"name": "db1", "state": primary}]}
         monkeypatch.setattr("primacy.cli.teardown.status_on", lambda *_: status)
-        return steps, CliRunner().invoke(copy(teardown), ["--partner", ".", *options], obj=a).exit_code == 0
+        return steps, CliRunner().invoke(teardown, ["--partner", ".", *options], obj=a).exit_code == 0
 
     return run
 
@@ -82,6 +81,6 @@ def test_the_cluster_stays_while_its_partner_does_not_serve(steps_of, theirs, ex
 
 def test_a_repeat_after_the_nodes_are_gone_does_not_advise_building_them(monkeypatch):
     monkeypatch.setattr(inventory, "read", lambda _: inventory.parse({}))
-    result = CliRunner().invoke(copy(teardown), ["--partner", "."], obj=Cluster(["a"]))
+    result = CliRunner().invoke(teardown, ["--partner", "."], obj=Cluster(["a"]))
     assert result.exit_code == 1
     assert "omit --partner" in result.output

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from copy import copy
 from types import SimpleNamespace
 
 import pytest
@@ -61,7 +60,7 @@ def test_the_standby_cluster_copies_the_primarys_data(monkeypatch, state, fastes
         lambda *words, **_: steps.append(json.loads(words[-1]).get("upgrade_pair_copies", "")),
     )
 
-    done = CliRunner().invoke(copy(upgrade), ["--yes"], obj=writer)
+    done = CliRunner().invoke(upgrade, ["--yes"], obj=writer)
 
     assert (done.exit_code, [step for step in steps if step]) == (0, expected)
 

@@ -6,7 +6,6 @@ import json
 import re
 import signal
 from contextlib import nullcontext
-from copy import copy
 from functools import partial
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -92,7 +91,7 @@ def test_a_failed_rotation_names_what_the_status_shows(monkeypatch, tmp_path, ch
     monkeypatch.setattr("primacy.cli.rotate.play", fail)
     cluster = cluster_with(changes, secrets_dir=tmp_path)
 
-    done = CliRunner().invoke(copy(rotate), ["certificates", "--yes"], obj=cluster)
+    done = CliRunner().invoke(rotate, ["certificates", "--yes"], obj=cluster)
 
     assert (done.exit_code, still_off(done.output)) == (1, expected)
 
@@ -100,7 +99,7 @@ def test_a_failed_rotation_names_what_the_status_shows(monkeypatch, tmp_path, ch
 def test_a_failed_upgrade_names_the_pause(monkeypatch, tmp_path) -> None:
     monkeypatch.setattr("primacy.cli.upgrade.play", fail)
 
-    done = CliRunner().invoke(copy(upgrade), ["--yes"], obj=cluster_with(PAUSED, secrets_dir=tmp_path))
+    done = CliRunner().invoke(upgrade, ["--yes"], obj=cluster_with(PAUSED, secrets_dir=tmp_path))
 
     assert (done.exit_code, still_off(done.output)) == (1, ["failover of shop"])
 
@@ -113,7 +112,7 @@ def test_a_terminated_upgrade_of_a_pair_names_the_missing_region(monkeypatch) ->
     monkeypatch.setattr("primacy.cli.upgrade._announcement", lambda *_: "")
     monkeypatch.setattr("primacy.cli.upgrade.play", partial(send, signal.SIGTERM))
 
-    done = CliRunner().invoke(copy(upgrade), ["--yes"], obj=writer)
+    done = CliRunner().invoke(upgrade, ["--yes"], obj=writer)
 
     assert (done.exit_code, still_off(done.output)) == (128 + signal.SIGTERM, ["the second region of shop"])
 

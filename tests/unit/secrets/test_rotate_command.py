@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from copy import copy
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -29,8 +28,7 @@ def test_the_playbook_decides_the_exit_status(tmp_path: Path, monkeypatch, words
     monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
     cluster = SimpleNamespace(name="c", inventory=("mine",), secrets_dir=tmp_path)
 
-    # A copy, because Click caches the help option, which lacks -h outside the group.
-    done = CliRunner().invoke(copy(rotate), words, obj=cluster)
+    done = CliRunner().invoke(rotate, words, obj=cluster)
 
     assert (done.exit_code, called.read_text().split() if called.exists() else None) == expected
 
@@ -60,7 +58,7 @@ def test_a_pairs_rotation_continues_without_a_third_authority(tmp_path, monkeypa
         "primacy.cli.rotate.play", lambda _, at, *words, **__: runs.append((at, words[-1].partition("=")[2]))
     )
 
-    CliRunner().invoke(copy(rotate), ["authority", "--yes"], obj=clusters[0], catch_exceptions=False)
+    CliRunner().invoke(rotate, ["authority", "--yes"], obj=clusters[0], catch_exceptions=False)
 
     assert runs == expected
 
@@ -77,6 +75,6 @@ def test_a_pairs_rotation_begins_only_if_the_partners_needed_hosts_run(
     monkeypatch.setattr("primacy.cli.rotate.play", lambda *words, **_: played.append(words))
     cluster = SimpleNamespace(name="a", inventory="a", secrets_dir=tmp_path)
 
-    CliRunner().invoke(copy(rotate), ["authority", "--yes"], obj=cluster, catch_exceptions=False)
+    CliRunner().invoke(rotate, ["authority", "--yes"], obj=cluster, catch_exceptions=False)
 
     assert len(played) == runs
