@@ -6,6 +6,7 @@ import gc
 import os
 import signal
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -36,6 +37,16 @@ if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
 UNSAFE_STATUS = 70
 _unsafe: list[str] = []
 _uncollected: list[str] = []
+
+
+@pytest.fixture(autouse=True)
+def _restored_signal_handlers() -> Iterator[None]:
+    """A program that runs in a test's process leaves its handlers there, and some of them exit at once."""
+    numbers = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
+    handlers = {number: signal.getsignal(number) for number in numbers}
+    yield
+    for number, handler in handlers.items():
+        signal.signal(number, handler)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import signal
 import socketserver
 import threading
 import time
@@ -144,12 +143,10 @@ def shop(site: Site, region: Region, monkeypatch: pytest.MonkeyPatch) -> Iterato
     monkeypatch.setattr(due, "POOLER_METRICS", str(site.folder / "pool.prom"))
     monkeypatch.setattr(steps, "play", play)
     monkeypatch.setattr(run, "SETTLE_S", 0)
-    handler = signal.getsignal(signal.SIGTERM)
     with socketserver.ThreadingUnixStreamServer(connection.MONITOR_SOCKET, Monitor) as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         yield made
         server.shutdown()
-    signal.signal(signal.SIGTERM, handler)
 
 
 def primacy(*words: str, error: str = "") -> Result:

@@ -58,11 +58,9 @@ def test_a_safeguard_that_stays_off_holds_up_no_other() -> None:
 def test_only_ctrl_c_cuts_the_restoring_short(capsys, second: int, expected: list[str]) -> None:
     steps = {"a": list, "b": partial(send, second), "c": list}
     found = [Safeguard(name, "off", restore) for name, restore in steps.items()]
-    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
 
     with pytest.raises(SystemExit) as raised, safeguards.guarded(lambda: found):
         send(signal.SIGTERM)
-    signal.signal(signal.SIGINT, before)
 
     assert (raised.value.code, still_off(capsys.readouterr().err)) == (128 + signal.SIGTERM, expected)
 

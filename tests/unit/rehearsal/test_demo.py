@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import signal
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from io import StringIO
 from pathlib import Path
@@ -53,13 +52,12 @@ def test_a_log_gets_one_line_per_stage_even_where_colour_is_forced() -> None:
 
 
 @pytest.fixture
-def how(request: pytest.FixtureRequest) -> Iterator[signal.Signals]:
-    """Yield a signal with its default handler. Tests started in the background inherit it as ignored."""
+def how(request: pytest.FixtureRequest) -> signal.Signals:
+    """Return a signal with its default handler. Tests started in the background inherit it as ignored."""
     number = signal.Signals(request.param)
     heeded = signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL
-    before = signal.signal(number, heeded)
-    yield number
-    signal.signal(number, before)
+    signal.signal(number, heeded)
+    return number
 
 
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP], indirect=True)

@@ -1,7 +1,6 @@
 """`./run test full` continues where it stopped, and never takes a file for passed that has not."""
 
 import os
-import signal
 import subprocess
 from dataclasses import replace
 
@@ -65,10 +64,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("EC2_LAB_OF_TESTS", "unused")  # a second run in one process sets it
     monkeypatch.setattr("tests.runner.run.LABS", tmp_path / "labs")  # not those of the run that this is in
-    handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
-    yield Project(tmp_path / "checkout", Results(tmp_path / "results"))
-    for number, handler in handlers.items():
-        signal.signal(number, handler)
+    return Project(tmp_path / "checkout", Results(tmp_path / "results"))
 
 
 def test_an_interrupted_run_continues_with_the_file_that_it_had_not_finished(project):
