@@ -98,6 +98,7 @@ class Owned:
             "ANSIBLE_COLLECTIONS_PATH": str(ROLES.parent / "playbooks/collections"),
             "ANSIBLE_LIBRARY": str(ROLES.parent / "plugins/modules"),
             "ANSIBLE_PIPELINING": "true",
+            "ANSIBLE_ROLES_PATH": str(ROLES),
         }
         words = ("unshare", "--mount", "sh", "-c", script, "sh", *map(str, argv))
         return subprocess.run(
