@@ -119,9 +119,14 @@ def main() -> int:
     parser.add_argument("command", nargs="+")
     given = parser.parse_args()
 
-    for number in ENDING_SIGNALS:
-        signal.signal(number, lambda *_: sys.exit(1))
     ways = Ways()
+
+    def on_signal(*_: object) -> None:
+        ways.end_all()  # ssh closes the pipe and signals at once, so this may interrupt the `finally` below
+        sys.exit(1)
+
+    for number in ENDING_SIGNALS:
+        signal.signal(number, on_signal)
     try:
         ways.start(own_command(given))
         way = ways.first_greeted(0 if given.jump_at_once else HEAD_START_S)
@@ -136,8 +141,6 @@ def main() -> int:
         relay(way)
         return 0
     finally:
-        for number in ENDING_SIGNALS:
-            signal.signal(number, signal.SIG_IGN)
         ways.end_all()
 
 
