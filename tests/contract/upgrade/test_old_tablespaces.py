@@ -209,7 +209,8 @@ def test_data_kept_by_a_rollback_survives_another_upgrade_and_a_clone(
         # An earlier commit kept such a directory under this name, with links to the live location.
         earlier = shutil.copytree(primary.prepared.data_dir, f"{kept.parent}/main.abandoned-1", symlinks=True)
         before = contents(location(primary)), contents(earlier)
-        monkeypatch.setattr(session, "elsewhere", lambda *_: f"host={held.place}")
+        monkeypatch.setattr(session, "elsewhere", lambda *_: f"host={held.place} user=postgres")
+        held.start_primary()
 
         abandoned_data.discard(primary.upgraded.plan, "db1", half_restored=False)
 
