@@ -16,7 +16,7 @@ from typing import Any
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.text import progress
-from primacy.common import session_options
+from primacy.common import database_names, session_options
 from primacy.common.progress import poll
 from primacy.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
 
@@ -39,9 +39,7 @@ END_SESSIONS = """
 SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
  WHERE backend_type = 'client backend' AND client_port > 0 AND usename NOT IN ('replicator', 'rewinder')
 """
-DATABASES = (
-    "SELECT ARRAY(SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1)"
-)
+DATABASES = f"SELECT ARRAY({database_names.CONNECTABLE})"
 # An unlogged sequence starts over, which matters unless its own table is emptied too.
 UNLOGGED = """
 SELECT ARRAY(SELECT oid::regclass || CASE relkind WHEN 'S' THEN ' (a sequence)' ELSE '' END FROM pg_class c

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, TypedDict
 
 from ..common import programs, session_options
+from ..common.database_names import IS_READABLE, PRINTABLE
 from ..common.errors import Failure
 from ..common.psql import psql
 from .system import TIMEOUT_S, checked
@@ -21,17 +22,18 @@ LIBC = "c"
 ICU = "i"
 MANUAL = "docs/how-to/update.md#a-collation-version-changed"
 
+_DATABASE = f"{PRINTABLE} AS datname, datallowconn AND {IS_READABLE} AS datallowconn"
 # The column with the ICU locale depends on PostgreSQL's version.
-_DEFAULTS = """
-SELECT datname, datallowconn, datlocprovider AS provider, datcollversion AS recorded,
+_DEFAULTS = f"""
+SELECT {_DATABASE}, datlocprovider AS provider, datcollversion AS recorded,
        coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate) AS locale,
        pg_database_collation_actual_version(oid) AS version
-  FROM pg_database d WHERE datconnlimit <> -2"""
+  FROM pg_database d WHERE datconnlimit <> -2"""  # noqa: S608
 # Before 15, a database's default collation is always the C library's, and PostgreSQL reports no version.
-_DEFAULTS_14 = """
-SELECT datname, datallowconn, 'c' AS provider, NULL AS recorded, datcollate AS locale,
-       CASE WHEN datcollate !~ '^(C|POSIX)([.]|$)' THEN '{libc}' END AS version
-  FROM pg_database WHERE datconnlimit <> -2"""
+_DEFAULTS_14 = f"""
+SELECT {_DATABASE}, 'c' AS provider, NULL AS recorded, datcollate AS locale,
+       CASE WHEN datcollate !~ '^(C|POSIX)([.]|$)' THEN '{{libc}}' END AS version
+  FROM pg_database WHERE datconnlimit <> -2"""  # noqa: S608
 _USED = """
 SELECT collname, collprovider AS provider, collversion AS recorded,
        coalesce(to_jsonb(c) ->> 'colllocale', to_jsonb(c) ->> 'colliculocale', collcollate) AS locale,

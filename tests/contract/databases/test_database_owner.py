@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import Iterator
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -16,12 +17,13 @@ from failover_agent.errors import LedgerFailed, RestoreFailed
 from primacy.cli import last_commits
 from primacy.cli.bundle import collect
 from primacy.cli.migrate import generations
-from primacy.hosts import plain_server
+from primacy.hosts import collations, plain_server
 from primacy.node.backup.markers import READ, RestoreMarkers
 from primacy.node.backup.restore import in_place
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
 from primacy.node.backup.runner import BackupRunner
 from primacy.node.backup.settings import Settings
+from primacy.node.ctl.doctor import unprotected_commits
 from primacy.node.migrate.server import Server as Migrated
 from primacy.node.rotation import logins
 from primacy.node.rotation.settings import Settings as RotationSettings
@@ -63,7 +65,17 @@ def results(owned: Owned, roles: dict[str, list[Json]], **given: Any) -> Json:
     return dict(json.loads((owned.place / "results.json").read_text()))
 
 
-def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned) -> None:
+@pytest.fixture
+def latin_name(owned: Owned) -> Iterator[None]:
+    """A database whose name is stored in LATIN1."""
+    owned.sql("CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
+    owned.sql("CREATE DATABASE bücher", "latin")
+    yield
+    owned.sql("DROP DATABASE bücher", "latin")
+    owned.sql("DROP DATABASE latin")
+
+
+def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned, latin_name: None) -> None:
     plays = yaml.safe_load((ROLES.parent / "playbooks/prove.yml").read_text())
     (play,) = (one for one in plays if "module_defaults" in one)
     objects = owned.role(
@@ -72,8 +84,6 @@ def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned) -
     play["tasks"] = [play["tasks"][0], objects]
     owned.sql("CREATE SCHEMA extra", "shop", "app")
     owned.sql(AUDIT, "shop")
-    owned.sql("CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
-    owned.sql("CREATE DATABASE bücher", "latin")
     declared = {
         "postgresql_version": version(owned),
         "postgresql_roles": [{"name": "report", "attributes": "VALID UNTIL '2099-01-01'"}],
@@ -98,8 +108,6 @@ def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned) -
     owned.sql("SET search_path = pg_catalog, public; COMMENT ON SERVER aws_s3 IS NULL", "shop")  # revision 1
     assert "changed=2" in owned.play(play, **declared)  # its update, and the grants on its new functions
     assert "changed=0" in owned.play(play, **declared)
-    owned.sql("DROP DATABASE bücher", "latin")
-    owned.sql("DROP DATABASE latin")
     owned.sql(NO_AUDIT, "shop")
 
     assert dict(owned.sql(EXTENSIONS, "shop")) == {
@@ -173,7 +181,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
     # A whole step would change this machine's packages.
     step = "from primacy.hosts.update.services import Server\n"
     step += f"Server('{owned.server.bin_dir}', 5432).collations()"
-    collations = owned.isolated(sys.executable, "-c", step)
+    listed = owned.isolated(sys.executable, "-c", step)
     roles = {
         "remove": [
             task("remove/tasks/look.yml", "remove__inspection"),
@@ -191,7 +199,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
         hba.write_text("local all all trust\n")
         owned.sql("SELECT pg_reload_conf()")
 
-    assert (collations.returncode, found["teardown_shut_out"]["rc"]) == (0, 0), (collations.stderr, found)
+    assert (listed.returncode, found["teardown_shut_out"]["rc"]) == (0, 0), (listed.stderr, found)
     for name in ("remove__inspection", "remove__after"):
         assert json.loads(found[name]["stdout"])["server"] == "primary"
     script = plain_server.backup_program(**found["backup"]["msg"])
@@ -240,6 +248,23 @@ def restore_test(owned: Owned, name: str) -> Json:
     BackupRunner(backups(owned), PERMITTED).check()
     where = (str(owned.server.bin_dir), str(owned.place / name), str(owned.server.config), CLUSTER)
     return NewCluster(Request(*where, {"name": name}, proof={"ledger": READ, "limit_s": 60})).run()
+
+
+def test_a_database_whose_name_is_not_utf8_stops_only_a_copy(owned: Owned, latin_name: None) -> None:
+    plan = replace(PLAN, socket_dir=owned.place, port=5432, version=version(owned))
+    where = (str(owned.server.bin_dir), str(owned.place / "refused"), str(owned.server.config), CLUSTER)
+    RestoreMarkers(backups(owned)).insert()
+
+    in_use = collations.read(5432, str(owned.server.bin_dir), str(owned.place))
+    in_place.warnings(backups(owned))
+    restored = restore_test(owned, "latin")
+    RestoreMarkers(backups(owned)).drop()
+
+    assert in_use["is_standby"] is False
+    assert len(restored["ledger"].splitlines()) == 1
+    assert unprotected_commits.outside(plan).not_seen == (r"b\374cher",)
+    with pytest.raises(RestoreFailed, match=r"b\\374cher"):
+        NewCluster(Request(*where, {"time": "latest"}, is_copy=True)).run()
 
 
 def test_markers_stay_out_of_a_schema_that_the_owner_created_first(owned: Owned) -> None:

@@ -15,13 +15,16 @@ from psycopg import errors as pg_errors
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from primacy.common.database_names import PRINTABLE
 from primacy.node.verify.comparison import Progress
 from primacy.node.verify.nodes import throttled
 from primacy.node.verify.server import CONNECT_TIMEOUT_S, NAME, first_line
 from primacy.node.verify.stall import ended_if_stalled
 
 STALLED_S = 600.0  # in which a statement's backend neither computes nor reads
-_DATABASES = "SELECT oid::int8, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 2"
+_DATABASES = f"""
+SELECT oid::int8, {PRINTABLE} FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname
+"""  # noqa: S608
 _EXISTS = "SELECT FROM pg_database WHERE oid = %s::oid AND datconnlimit <> -2"
 # The sizes are estimates, because the functions that measure them wait for locks.
 _INDEXES = """

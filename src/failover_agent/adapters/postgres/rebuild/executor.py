@@ -22,7 +22,7 @@ from failover_agent.adapters.postgres.rebuild.transfer import SHOWN_FROM_BYTES
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed, RestoreFailed
-from primacy.common import files, programs, units
+from primacy.common import database_names, files, programs, units
 from primacy.common.progress import Activity, Watch
 
 Query = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises PostgresFailed
@@ -42,12 +42,13 @@ SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_
        pg_last_wal_replay_lsn()::text,
        to_char(pg_last_xact_replay_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')
 """
-_CATALOG = """
-SELECT (SELECT json_agg(json_build_array(datname, oid::bigint, dattablespace::bigint, datconnlimit = -2))
+_CATALOG = f"""
+SELECT (SELECT json_agg(json_build_array(
+                 {database_names.PRINTABLE}, oid::bigint, dattablespace::bigint, datconnlimit = -2))
           FROM pg_database),
        (SELECT json_object_agg(oid, spcname) FROM pg_tablespace
          WHERE spcname NOT IN ('pg_default', 'pg_global'))
-"""
+"""  # noqa: S608
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ from functools import cache, lru_cache, partial
 from typing import Any
 
 from failover_agent.core.replication import lsn
+from primacy.common.database_names import IS_READABLE
 from primacy.common.errors import Failure
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.extract import drops
@@ -29,7 +30,7 @@ PROGRESS_EVERY_S = 10.0
 READ_AHEAD_SEGMENTS = 2
 DEFAULT_CHECKPOINT_S = 900
 CHECKPOINT = "SELECT setting::int FROM pg_settings WHERE name = 'checkpoint_timeout'"
-DATABASES = "SELECT oid::bigint, datname FROM pg_database"
+DATABASES = f"SELECT oid::bigint, datname FROM pg_database WHERE {IS_READABLE}"  # noqa: S608
 FILES = f"""
 SELECT relisshared, pg_relation_filenode(oid)::bigint, oid::bigint FROM pg_class WHERE oid IN {CATALOGS}
 """  # noqa: S608

@@ -16,6 +16,7 @@ from psycopg import sql
 
 from failover_agent.errors import PostgresFailed, RestoreFailed
 from primacy.common import programs, progress
+from primacy.common.database_names import IS_READABLE
 from primacy.common.errors import Failure
 from primacy.node.backup.extract import names
 from primacy.node.backup.restore import new_cluster
@@ -24,7 +25,7 @@ from primacy.node.backup.restore.private_server import Connection, PrivateServer
 ARCHIVE = "archive.dump"
 DEPENDENTS = "dependents.sql"
 STALLED_S = 600.0
-DATABASES = "SELECT datname, datconnlimit = -2, datallowconn FROM pg_database"
+DATABASES = f"SELECT datname, datconnlimit = -2, datallowconn FROM pg_database WHERE {IS_READABLE}"  # noqa: S608
 PREPARED = "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()"
 SCHEMAS = "SELECT nspname, oid FROM pg_namespace WHERE nspname !~ '^(pg_|information_schema$)'"
 RELATIONS = """

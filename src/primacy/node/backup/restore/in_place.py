@@ -13,7 +13,7 @@ from typing import Any
 from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.core.backup.restoring import from_plain
 from failover_agent.errors import RestoreRefused
-from primacy.common import programs
+from primacy.common import database_names, programs
 from primacy.common.errors import Failure
 from primacy.hosts import collations
 from primacy.node.backup.repository import Repository
@@ -25,7 +25,6 @@ from primacy.node.backup.settings import Settings
 PROGRESS_EVERY_S = 5.0
 FIND = programs.Stall(300)
 SHOWN = 10
-DATABASES = "SELECT datname FROM pg_database WHERE datallowconn"
 LOGICAL_SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"
 UNLOGGED = "SELECT oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'"
 
@@ -110,7 +109,7 @@ def refuse_foreign_files(data_dir: Path, user: str) -> None:
 
 def warnings(settings: Settings) -> list[str]:
     """List what a restore of this server loses besides the commits after the target."""
-    databases = _names(settings, "postgres", DATABASES)
+    databases = _names(settings, "postgres", database_names.CONNECTABLE)
     unlogged = [f"{db}.{name}" for db in databases for name in _names(settings, db, UNLOGGED)]
     return [
         *_listed("unlogged tables are emptied, and no restore brings their rows back", unlogged),

@@ -27,7 +27,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.adapters.postgres.rebuild.executor import Executor, Position
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
-from primacy.common import files, programs, progress
+from primacy.common import database_names, files, programs, progress
 from primacy.node.backup import markers
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
@@ -45,10 +45,13 @@ IDLE_S = script.STALLED_S + STALLED_S  # for any other statement, which a server
 POLL_S = 0.05
 PROGRESS_EVERY_S = 30.0
 DAMAGED = re.compile(r"\[0(26|29|55)\]")  # pgBackRest's errors: checksum, format, missing file
-SUBSCRIPTIONS = """
-SELECT subname FROM pg_subscription
- WHERE subenabled AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
-"""
+# They would consume what the publisher keeps for the old cluster. ALTER SUBSCRIPTION works only in the
+# subscription's database, which may refuse connections; the catalog is shared.
+DISABLE_SUBSCRIPTIONS = f"""
+WITH disabled AS (UPDATE pg_subscription SET subenabled = false WHERE subenabled RETURNING subname, subdbid)
+SELECT ARRAY(SELECT subname || ' in ' || {database_names.PRINTABLE}
+               FROM disabled JOIN pg_database d ON d.oid = subdbid ORDER BY 1)
+"""  # noqa: S608
 # The playbook and the rotation set these passwords only once clients can connect.
 REPLACED = """
 SELECT rolname FROM pg_authid WHERE rolpassword IS NOT NULL AND (rolname = ANY (%s)
@@ -248,22 +251,13 @@ class NewCluster:
         if self._read:
             read = self._read(self._private, activity)
             return read | {"system_identifier": self._control().system_identifier}
-        with self._private.connect("postgres") as connection:
-            query = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2"
-            databases = [row[0] for row in connection.execute(query)]
+        (databases,) = self._private.row(f"SELECT ARRAY({database_names.CONNECTABLE})")
         (name,) = self._private.row("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
         (prepared,) = self._private.row("SELECT coalesce(array_agg(gid), '{}') FROM pg_prepared_xacts")
         # Archiving is off here. Without this file the archive would not know where the timeline began.
         ready = self._data / f"pg_wal/archive_status/{name[:8]}.history.ready"
         files.write_durably(ready, "", owner=self._request.user)
-        disabled = []
-        for database in databases:  # they would consume what the publisher keeps for the old cluster
-            with self._private.connect(database) as connection:
-                for (subscription,) in connection.execute(SUBSCRIPTIONS).fetchall():
-                    connection.execute(
-                        sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(subscription))
-                    )
-                    disabled.append(f"{subscription} in {database}")
+        (disabled,) = self._private.row(DISABLE_SUBSCRIPTIONS)
         found = {
             "system_identifier": self._control().system_identifier,
             "last_commit": position.last_commit,

@@ -15,6 +15,7 @@ import psycopg
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
+from primacy.common.database_names import PRINTABLE
 
 TIMEOUT_S = 2
 
@@ -33,7 +34,7 @@ SELECT format('%s for %s', split_part(c, '=', 2),
    AND lower(split_part(c, '=', 2)) IN ('local', 'off', 'false', 'no', '0')
  ORDER BY 1
 """
-_DATABASES = "SELECT datname FROM pg_database WHERE datallowconn ORDER BY datname"
+_DATABASES = f"SELECT {PRINTABLE} FROM pg_database WHERE datallowconn ORDER BY 1"  # noqa: S608
 _TABLES = """
 SELECT count(*) FILTER (WHERE relpersistence = 'u'), count(*) FILTER (WHERE relpersistence = 't')
   FROM pg_class WHERE relkind IN ('r', 'm', 'S', 'p')

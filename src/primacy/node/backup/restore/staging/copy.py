@@ -16,7 +16,7 @@ from typing import Any
 import psycopg
 
 from failover_agent.errors import PostgresFailed, RestoreFailed
-from primacy.common import files, progress
+from primacy.common import database_names, files, progress
 from primacy.node.backup.restore.private_server import PrivateServer
 from primacy.node.backup.restore.staging import detaching, masking, residue, script, triggers
 from primacy.node.backup.restore.staging.errors import described
@@ -38,9 +38,10 @@ WITH opened AS (UPDATE pg_database SET datallowconn = true
 SELECT ARRAY(TABLE opened)
 """
 _CLOSE = "UPDATE pg_database SET datallowconn = false WHERE oid = ANY (%s::oid[])"
-_DATABASES = (
-    "SELECT ARRAY(SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1)"
-)
+_DATABASES = f"SELECT ARRAY({database_names.CONNECTABLE})"
+_UNREADABLE = f"""
+SELECT string_agg({database_names.PRINTABLE}, ', ') FROM pg_database WHERE NOT {database_names.IS_READABLE}
+"""  # noqa: S608
 
 
 class Copy:
@@ -85,6 +86,11 @@ class Copy:
 
     def _prepare(self, activity: progress.Sign) -> dict[str, Any]:
         server = self._server
+        (unreadable,) = server.row(_UNREADABLE)
+        if unreadable:
+            why = f"the copy cannot be prepared, because a database's name is not UTF-8: {unreadable}"
+            raise RestoreFailed(why, hint="Rename it in the source cluster, and repeat the command.")
+
         (closed,) = server.row(_OPEN)
         (databases,) = server.row(_DATABASES)
         detaching.roll_back_prepared(server, databases)
