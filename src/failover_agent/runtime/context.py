@@ -6,7 +6,6 @@ import threading
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from failover_agent.core.facts.slots import without_refused_stream
 from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.lease.turns import partition_key
 from failover_agent.core.model import Endpoint, Member, Mode, PeerReport, Server, Timings, Unknown
@@ -212,7 +211,7 @@ class AgentContext:
 
     def observe(self) -> Server | Unknown:
         """Return the state of the local PostgreSQL."""
-        server = without_refused_stream(self.ports.postgres.observe(), self.peer_reports())
+        server = self.ports.postgres.observe()
         if self.regions:
             return self.regions.verified(server)
         return server

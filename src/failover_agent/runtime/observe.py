@@ -6,6 +6,7 @@ import threading
 from dataclasses import replace
 
 from failover_agent.core.facts.peers import WRONG_PRIMARY_S, i_start_with_the_wrong_upstream
+from failover_agent.core.facts.slots import without_refused_stream
 from failover_agent.core.failover.promotion import PromotionStatus
 from failover_agent.core.lease.heartbeats import Heartbeat
 from failover_agent.core.lease.suspicion import expires_at, is_suspected, suspects_after_s
@@ -196,6 +197,7 @@ class Observer:
 
     def _server(self) -> Server | Unknown:
         server = self._with_wal_end(self._context.observe())
+        server = without_refused_stream(server, self._peer_reports())
         if isinstance(server, Server):
             self._server_before = server
             self._blind_since = None
