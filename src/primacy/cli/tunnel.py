@@ -123,7 +123,7 @@ def main() -> int:
 
     def on_signal(*_: object) -> None:
         ways.end_all()  # ssh closes the pipe and signals at once, so this may interrupt the `finally` below
-        sys.exit(1)
+        os._exit(1)  # in a finalizer, Python would print SystemExit and go on
 
     for number in ENDING_SIGNALS:
         signal.signal(number, on_signal)
