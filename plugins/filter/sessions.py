@@ -1,9 +1,10 @@
-"""Filter that gives a privileged PostgreSQL session its options. Its input is the settings that differ."""
+"""Filters for privileged PostgreSQL sessions: their options, and the names that they can decode."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from ansible_collections.primacy.primacy.src.primacy.common.database_names import is_readable
 from ansible_collections.primacy.primacy.src.primacy.common.session_options import options
 
 
@@ -11,4 +12,4 @@ class FilterModule:
     """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {"session_options": options}
+        return {"is_readable_name": is_readable, "session_options": options}

@@ -7,7 +7,7 @@
     query: >-
       SELECT current_setting('server_version_num')::int / 10000 AS version,
       array(SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2
-      AND encode(replace(datname, chr(92), '')::bytea, 'hex') ~ '^([0-7].|([cd]|e.[89ab]|f.[89ab].[89ab]).[89ab].)*$') AS databases,
+      AND {{ 'datname' | primacy.primacy.is_readable_name }}) AS databases,
       array(SELECT name::text FROM pg_available_extension_versions WHERE schema IS NOT NULL) AS with_schema,
       array(SELECT name::text FROM pg_available_extensions) AS available, current_setting('shared_preload_libraries') AS preloaded,
       NOT pg_is_in_recovery() AND to_regnamespace('primacy_migration_state') IS NULL AS is_writable

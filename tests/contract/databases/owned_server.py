@@ -189,5 +189,5 @@ def owned(planted: Owned) -> Iterator[Owned]:
     start = log.stat().st_size
     yield planted
     logged = log.read_bytes()[start:] + b"".join(map(Path.read_bytes, planted.place.glob("*/server.log")))
-    ran = set(re.findall(r"LOG:  planted code ran (.{,90})", logged.decode()))
+    ran = set(re.findall(r"LOG:  planted code ran (.{,90})", logged.decode(errors="replace")))
     assert (planted.sql(f"{owner} WHERE rolname = 'app'"), ran) == (before, set())

@@ -67,12 +67,16 @@ def results(owned: Owned, roles: dict[str, list[Json]], **given: Any) -> Json:
 
 @pytest.fixture
 def latin_name(owned: Owned) -> Iterator[None]:
-    """A database whose name is stored in LATIN1."""
+    """A database whose name is stored in LATIN1, and one whose name in WIN1250 resembles UTF-8."""
+    owned.sql("CREATE DATABASE czech TEMPLATE template0 ENCODING WIN1250 LOCALE 'C'")
+    owned.sql('CREATE DATABASE "TOMÁŠ"', "czech")
     owned.sql("CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
     owned.sql("CREATE DATABASE bücher", "latin")
     yield
     owned.sql("DROP DATABASE bücher", "latin")
     owned.sql("DROP DATABASE latin")
+    owned.sql('DROP DATABASE "TOMÁŠ"', "czech")
+    owned.sql("DROP DATABASE czech")
 
 
 def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned, latin_name: None) -> None:
@@ -254,15 +258,23 @@ def test_a_database_whose_name_is_not_utf8_stops_only_a_copy(owned: Owned, latin
     plan = replace(PLAN, socket_dir=owned.place, port=5432, version=version(owned))
     where = (str(owned.server.bin_dir), str(owned.place / "refused"), str(owned.server.config), CLUSTER)
     RestoreMarkers(backups(owned)).insert()
+    owned.sql(
+        "CREATE SUBSCRIPTION äpfel CONNECTION 'host=/nowhere' PUBLICATION p WITH (connect = false)", "latin"
+    )
+    owned.sql("ALTER SUBSCRIPTION äpfel ENABLE", "latin")
 
     in_use = collations.read(5432, str(owned.server.bin_dir), str(owned.place))
     in_place.warnings(backups(owned))
     restored = restore_test(owned, "latin")
     RestoreMarkers(backups(owned)).drop()
+    for change in ("DISABLE", "SET (slot_name = NONE)"):
+        owned.sql(f"ALTER SUBSCRIPTION äpfel {change}", "latin")
+    owned.sql("DROP SUBSCRIPTION äpfel", "latin")
 
     assert in_use["is_standby"] is False
+    assert restored["subscriptions"] == [r"\344pfel in latin"]
     assert len(restored["ledger"].splitlines()) == 1
-    assert unprotected_commits.outside(plan).not_seen == (r"b\374cher",)
+    assert unprotected_commits.outside(plan).not_seen == (r"TOM\301\212", r"b\374cher")
     with pytest.raises(RestoreFailed, match=r"b\\374cher"):
         NewCluster(Request(*where, {"time": "latest"}, is_copy=True)).run()
 

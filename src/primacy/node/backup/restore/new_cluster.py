@@ -49,7 +49,7 @@ DAMAGED = re.compile(r"\[0(26|29|55)\]")  # pgBackRest's errors: checksum, forma
 # subscription's database, which may refuse connections; the catalog is shared.
 DISABLE_SUBSCRIPTIONS = f"""
 WITH disabled AS (UPDATE pg_subscription SET subenabled = false WHERE subenabled RETURNING subname, subdbid)
-SELECT ARRAY(SELECT subname || ' in ' || {database_names.PRINTABLE}
+SELECT ARRAY(SELECT {database_names.printable("subname")} || ' in ' || {database_names.PRINTABLE}
                FROM disabled JOIN pg_database d ON d.oid = subdbid ORDER BY 1)
 """  # noqa: S608
 # The playbook and the rotation set these passwords only once clients can connect.

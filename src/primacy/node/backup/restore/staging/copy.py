@@ -89,7 +89,7 @@ class Copy:
         (unreadable,) = server.row(_UNREADABLE)
         if unreadable:
             why = f"the copy cannot be prepared, because a database's name is not UTF-8: {unreadable}"
-            raise RestoreFailed(why, hint="Rename it in the source cluster, and repeat the command.")
+            raise RestoreFailed(why, hint="Give it an ASCII name in the source cluster, and try again.")
 
         (closed,) = server.row(_OPEN)
         (databases,) = server.row(_DATABASES)
