@@ -80,12 +80,13 @@ def test_writes_continue_and_both_clusters_fail_over_with_one_other_region(pair,
 
 def test_a_writer_that_reaches_neither_stops_until_one_answers(pair, writers):
     writing, standby = pair.wait_until_healthy(NODES)
+    primary = writing.primary()  # only the lease's holder has a permission to lose
     pair.fault("peering", "down")
     pair.fault("witness", "down")
     expired_at = time.time() + PERMISSION_S
 
     def is_reported():
-        problems = (writing.status() or {}).get("problems", ())
+        problems = (writing.status_of(primary) or {}).get("problems", ())
         return "NoWritePermission" in str(problems) and time.time() > expired_at + 5
 
     wait_for("the writer to report that it may not write", is_reported, SETTLE_S)
