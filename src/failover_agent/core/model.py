@@ -304,6 +304,7 @@ class Server:
     damage: str = ""  # stopped: the fault in its data directory at which its starts have long been failing
     stale: bool = False  # an earlier answer, repeated because PostgreSQL gave none; it may have more WAL now
     promoting: bool = False  # its promotion was requested and is not finished; it may write at any moment
+    replay_blocked: bool = False  # standby: replay waits for a query, whose session a promotion ends
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.core.facts.node import REPLAY_FIRST_BYTES
+from failover_agent.core.failover.foresight import has_replayed
 from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import entered
@@ -93,3 +96,20 @@ def test_paused_or_delayed_replay_is_distinguished_from_running_replay(
     db2.sql("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
     db2.sql("SELECT pg_reload_conf()")
     until(lambda: look(db2).replay_waits)
+
+
+def test_replay_that_waits_for_a_query_counts_as_done_while_its_backlog_is_small(pair) -> None:
+    db1, db2 = pair
+    db1.sql("CREATE TABLE report ()")
+    until(lambda: has_replayed_all(db2, db1))
+    assert not look(db2).replay_blocked
+
+    with entered(db2.namespace), session.connect(db2.plan, "reader") as reader:
+        reader.execute("TABLE public.report")
+        db1.sql("DROP TABLE report")
+        until(lambda: look(db2).replay_blocked)
+        blocked = look(db2)
+
+    assert has_replayed(blocked, blocked.replayed_lsn + REPLAY_FIRST_BYTES)
+    assert not has_replayed(blocked, blocked.replayed_lsn + REPLAY_FIRST_BYTES + 1)
+    until(lambda: not look(db2).replay_blocked)

@@ -9,6 +9,7 @@ import pytest
 from rehearsal.pair import SETTLE_S, holder, region
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
+from tests.lab.backups import back_up_what_is_due
 
 from .promises import NODES, assert_replicates, copied_at, rewound_since
 
@@ -42,6 +43,7 @@ def test_no_logical_slot_stays_behind_in_the_former_writer(pair):
 def test_a_reader_whose_lock_blocks_replay_does_not_delay_a_switchover(pair):
     """CloudNativePG's issue 11110. Replay would wait 30 s, and then cancel the query as a conflict."""
     old, new = pair.wait_until_healthy(NODES)
+    back_up_what_is_due(old)  # it switches WAL segments, and a switchover waits for a backlog of that size
     old.lab.execute(old.app, "psql", "service=writer", "-Xqc", "create table report ()")
     leader, exists = holder(new), "select count(*) from report"
     wait_for("the table", lambda: new.try_query(leader, exists, "app"), SETTLE_S)

@@ -45,7 +45,7 @@ class Backlog:
 
 def has_replayed(standby: Server, lsn: int) -> bool:
     """True if the standby has replayed up to `lsn`, or nearly so but for a pause, which a promotion ends."""
-    is_paused = standby.replay_waits or bool(standby.held)
+    is_paused = standby.replay_waits or standby.replay_blocked or bool(standby.held)
     return lsn - standby.replayed_lsn <= (REPLAY_FIRST_BYTES if is_paused else IDLE_BYTES)
 
 

@@ -44,7 +44,9 @@ SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
              WHERE state = 'streaming' ORDER BY application_name) AS replicas,
        {held} AS held,
        CASE WHEN r.yes THEN pg_is_wal_replay_paused() OR current_setting('recovery_min_apply_delay') <> '0'
-            ELSE false END AS replay_waits
+            ELSE false END AS replay_waits,
+       r.yes AND EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup' AND (
+           wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict')) AS replay_blocked
   FROM pg_control_system() s, pg_control_checkpoint() c, pg_control_recovery() m,
        (SELECT pg_is_in_recovery() AS yes) r
   LEFT JOIN pg_stat_wal_receiver w ON true

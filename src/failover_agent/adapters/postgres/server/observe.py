@@ -162,6 +162,7 @@ class ServerObserver:
             replicas=() if row.in_recovery else tuple(row.replicas),
             held=hot_standby_settings.held(self._plan, row.held),
             replay_waits=row.replay_waits,
+            replay_blocked=row.replay_blocked,
         )
 
     def _local_end(self, row: Any) -> on_disk.Flushed:
