@@ -29,6 +29,7 @@ FEATURES = {
     "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
 }
 SPECS = {
+    "c2989b77": ClusterSpec(nodes=2, backup=True, variables=FEATURES),
     "345bc99b": ClusterSpec(nodes=2, stack="agents", backup=True, variables=FEATURES),
     "24e36fc": ClusterSpec(nodes=2, stack="agents", backup=True),
 }
