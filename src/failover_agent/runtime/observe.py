@@ -197,7 +197,7 @@ class Observer:
 
     def _server(self) -> Server | Unknown:
         server = self._with_wal_end(self._context.observe())
-        server = without_refused_stream(server, self._peer_reports())
+        server = without_refused_stream(server, (peer.report for peer in self._peer_reports()))
         if isinstance(server, Server):
             self._server_before = server
             self._blind_since = None

@@ -53,8 +53,9 @@ def test_a_standby_that_streams_by_its_slot_is_left_alone_whatever_the_report_sa
 )
 def test_a_receiver_does_not_stream_wal_that_its_upstream_lacks(upstream, oldest_wal, streams) -> None:
     server = replace(STANDBY, streaming=True, received_lsn=500, upstream=upstream)
+    reports = [peer.report for peer in keeps(oldest_wal=oldest_wal)]
 
-    assert without_refused_stream(server, keeps(oldest_wal=oldest_wal)) == replace(server, streaming=streams)
+    assert without_refused_stream(server, reports) == replace(server, streaming=streams)
 
 
 def test_a_slot_never_stops_streaming_for_long() -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from failover_agent.core.facts.peers import serving_holder
-from failover_agent.core.model import PeerReport, Server, ServerState, Unknown
+from failover_agent.core.model import NodeReport, Server, ServerState, Unknown
 from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.snapshot import Snapshot
 
@@ -16,7 +16,7 @@ WAL_GONE_S = 60.0  # an archive's next segment may take this long, and so may a 
 START_STALLED_S = 360.0  # the start's own limit ends it sooner, unless its retries look like work
 
 
-def without_refused_stream(server: Server | Unknown, reports: Iterable[PeerReport]) -> Server | Unknown:
+def without_refused_stream(server: Server | Unknown, reports: Iterable[NodeReport]) -> Server | Unknown:
     """Clear `streaming` if the upstream, as last reported, no longer has the WAL that this server needs.
 
     A WAL receiver calls itself streaming from its login until its request is refused, and it tries twice a
@@ -25,7 +25,7 @@ def without_refused_stream(server: Server | Unknown, reports: Iterable[PeerRepor
     if not isinstance(server, Server) or not server.streaming:
         return server
 
-    upstream = next((one.report for one in reports if one.report.name == server.upstream), None)
+    upstream = next((report for report in reports if report.name == server.upstream), None)
     if upstream and 0 < server.received_lsn < upstream.kept.oldest_wal:
         return replace(server, streaming=False)
     return server
