@@ -278,4 +278,4 @@ def test_a_database_whose_name_is_not_utf8_hides_no_slot_and_no_finding(pair: tu
     primary.sql("DROP DATABASE latin WITH (FORCE)")
 
     assert "feed" in [slot.name for slot in seen.kept.slots]
-    assert (unprotected.settings, unprotected.not_seen) == (("off for database caf\ufffd",), ("caf\ufffd",))
+    assert (unprotected.settings, unprotected.not_seen) == ((r"off for database caf\351",), (r"caf\351",))

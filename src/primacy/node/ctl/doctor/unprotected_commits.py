@@ -25,15 +25,15 @@ SELECT format('%s in %s', setting, sourcefile) FROM pg_file_settings
  WHERE name = 'synchronous_commit' AND applied AND lower(setting) IN ('local', 'off', 'false', 'no', '0')
  ORDER BY 1
 """
-_OF_ROLES = """
+_OF_ROLES = f"""
 SELECT format('%s for %s', split_part(c, '=', 2),
               concat_ws(' in ', CASE WHEN s.setrole <> 0 THEN 'role ' || pg_get_userbyid(s.setrole) END,
-                        'database ' || d.datname))
+                        'database ' || {PRINTABLE}))
   FROM pg_db_role_setting s LEFT JOIN pg_database d ON d.oid = s.setdatabase, unnest(s.setconfig) c
  WHERE lower(split_part(c, '=', 1)) = 'synchronous_commit'
    AND lower(split_part(c, '=', 2)) IN ('local', 'off', 'false', 'no', '0')
  ORDER BY 1
-"""
+"""  # noqa: S608
 _DATABASES = f"SELECT {PRINTABLE} FROM pg_database WHERE datallowconn ORDER BY 1"  # noqa: S608
 _TABLES = """
 SELECT count(*) FILTER (WHERE relpersistence = 'u'), count(*) FILTER (WHERE relpersistence = 't')
