@@ -77,8 +77,12 @@ def losses(drops):
     return [" ".join(one.values()) for drop in drops for one in drop["objects"]]
 
 
-@pytest.mark.parametrize("compression", ["no images", "off", "pglz", "lz4", "zstd"])
+@pytest.mark.parametrize("compression", ["no images", "off", "on", "lz4", "zstd"])
 def test_each_loss_is_listed_with_its_name_and_time(server, session, compression):
+    (methods,) = session.execute("select enumvals from pg_settings where name = 'wal_compression'").fetchone()
+    if compression in ("lz4", "zstd") and compression not in (methods or ()):
+        pytest.skip(f"this build of PostgreSQL cannot compress WAL with {compression}")
+
     periods = []
     for setup, statements, _ in CASES:
         session.execute(f"drop table if exists t; {setup}")
