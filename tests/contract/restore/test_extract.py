@@ -86,8 +86,12 @@ def extract(server, typed, database, **selection):
     return directory, dump.run(dump.Request(*paths, CLUSTER, target, database, **selection))
 
 
+def pg_restore(server, *words, ends_well=True):
+    return as_postgres(server.bin_dir / "pg_restore", *words, ends_well=ends_well)
+
+
 def content(server, database):
-    text = as_postgres("pg_dump", "-h", server.place, "--encoding=UTF8", database)
+    text = as_postgres(server.bin_dir / "pg_dump", "-h", server.place, "--encoding=UTF8", database)
     return [line for line in text.splitlines() if "restrict " not in line]
 
 
@@ -119,7 +123,7 @@ def test_the_archive_and_its_script_undo_a_drop_with_cascade(server, dropped, se
     run(server, "shop", f"drop {dropped} cascade")
 
     directory, found = extract(server, before_last_drop(server), "shop", **selection)
-    as_postgres("pg_restore", "-h", server.place, "-1", "-d", "shop", directory / dump.ARCHIVE)
+    pg_restore(server, "-h", server.place, "-1", "-d", "shop", directory / dump.ARCHIVE)
     as_postgres("psql", "-h", server.place, "-vON_ERROR_STOP=1", "-1f", directory / dump.DEPENDENTS, "shop")
 
     assert content(server, "shop") == before
@@ -135,7 +139,7 @@ def test_a_prepared_truncate_holds_up_no_dump_and_its_rows_come_back(server):
 
     directory, found = extract(server, before_last_drop(server), "shop", tables=["ITEMS"])
     only_rows = ("--data-only", "--disable-triggers", "--strict-names", "--table=items")
-    as_postgres("pg_restore", "-h", server.place, "-1", *only_rows, "-d", "shop", directory / dump.ARCHIVE)
+    pg_restore(server, "-h", server.place, "-1", *only_rows, "-d", "shop", directory / dump.ARCHIVE)
 
     assert run(server, "shop", "table items") == [(7,)]
     assert (found["prepared"], list(found["files"])) == (["it's"], [dump.ARCHIVE])
@@ -150,9 +154,9 @@ def test_a_database_that_is_newer_than_the_backup_and_was_dropped_under_load_com
         server.ask(f'drop database "{name}"')
 
     directory, _ = extract(server, before_last_drop(server), name)
-    load = ("pg_restore", "-h", server.place, *report.CREATE_OPTIONS, directory / dump.ARCHIVE)
-    as_postgres(*load)
-    as_postgres(*load, ends_well=False)
+    load = ("-h", server.place, *report.CREATE_OPTIONS, directory / dump.ARCHIVE)
+    pg_restore(server, *load)
+    pg_restore(server, *load, ends_well=False)
 
     assert run(server, name, "select count(*) from nested") == [(100,)]
     assert run(server, name, "table items") == [(7,)], "a repeated load adds no rows"
@@ -228,7 +232,7 @@ def test_a_time_after_the_last_commit_needs_only_a_switch_on_the_primary(server,
     server.ask("select pg_switch_wal()")
     directory, _ = extract(server, planned["target"], "postgres", tables=["rows"])
 
-    assert as_postgres("pg_restore", "-af-", directory / dump.ARCHIVE).count("\n86\n\\.") == 1
+    assert pg_restore(server, "-af-", directory / dump.ARCHIVE).count("\n86\n\\.") == 1
     assert (planned["time_us"], restore_points(server)) == (now_us, before)
 
 
