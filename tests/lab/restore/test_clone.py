@@ -21,7 +21,7 @@ from tests.lab.labs import inventory_of
 from tests.lab.monitor.test_cloudwatch import SOON_S, Account
 from tests.lab.operator.command import primacy
 
-pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster, pytest.mark.timeout(5400)]
 
 PLAYBOOKS_S = 3600
 DNS = {"primacy_writer_dns": {"name": WRITER_NAME}}
