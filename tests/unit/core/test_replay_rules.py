@@ -7,7 +7,7 @@ from dataclasses import replace
 from tests.unit.core.test_rules import MINE, NOW, STANDBY, following
 
 from failover_agent.core import snapshot as a
-from failover_agent.core.facts.node import REPLAY_FIRST_BYTES, REPLAY_STILL_S
+from failover_agent.core.facts.node import REPLAY_BLOCKED_S, REPLAY_FIRST_BYTES, REPLAY_STILL_S
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.model import Holder, LeaseSeen
 from failover_agent.core.rules import decide
@@ -34,6 +34,13 @@ def test_a_standby_with_a_replay_backlog_is_promoted_when_little_is_left() -> No
 def test_replay_that_stands_still_is_left_to_the_promotion() -> None:
     assert decide(claimed.but(replay_still_s=REPLAY_STILL_S - 0.1)).rule == "await-replay"
     assert decide(claimed.but(replay_still_s=REPLAY_STILL_S)).rule == "promote"
+
+
+def test_replay_that_waits_for_a_query_is_soon_left_to_the_promotion() -> None:
+    blocked = claimed.but(server=replace(BEHIND, replay_blocked=True))
+
+    assert decide(blocked.but(replay_still_s=REPLAY_BLOCKED_S - 0.1)).rule == "await-replay"
+    assert decide(blocked.but(replay_still_s=REPLAY_BLOCKED_S)).rule == "promote"
 
 
 def test_replay_that_only_a_promotion_lets_go_on_is_not_waited_for() -> None:

@@ -16,6 +16,7 @@ from failover_agent.core.snapshot import Snapshot
 GIVE_UP_AFTER_STARTS = 3  # consecutive failed starts or promotions before the lease is released
 REPLAY_FIRST_BYTES = 16 << 20  # a larger backlog is replayed before promotion
 REPLAY_STILL_S = 30.0  # promotion may unblock such replay, and waits if one record only takes long
+REPLAY_BLOCKED_S = 1.0  # the same for replay that waits for a query, which may be about to end
 
 
 def slept_longer_than_the_lease(s: Snapshot) -> bool:
@@ -281,8 +282,9 @@ def unreplayed(s: Snapshot) -> int:
 
 def my_replay_advances(s: Snapshot) -> bool:
     """True if replay advances at full speed. Paused or delayed replay continues only on promotion."""
-    free = isinstance(s.server, Server) and not s.server.held and not s.server.replay_waits
-    return free and s.replay_still_s < REPLAY_STILL_S
+    if not isinstance(s.server, Server) or s.server.held or s.server.replay_waits:
+        return False
+    return s.replay_still_s < (REPLAY_BLOCKED_S if s.server.replay_blocked else REPLAY_STILL_S)
 
 
 def a_rewind_was_interrupted(s: Snapshot) -> bool:
