@@ -8,8 +8,10 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
+import psycopg
 import pytest
 
+from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.core.facts.node import REPLAY_FIRST_BYTES
@@ -113,3 +115,24 @@ def test_replay_that_waits_for_a_query_counts_as_done_while_its_backlog_is_small
     assert has_replayed(blocked, blocked.replayed_lsn + REPLAY_FIRST_BYTES)
     assert not has_replayed(blocked, blocked.replayed_lsn + REPLAY_FIRST_BYTES + 1)
     until(lambda: not look(db2).replay_blocked)
+
+
+def test_a_promotion_ends_a_local_session_that_blocks_replay(pair) -> None:
+    db1, db2 = pair
+    db2.sql("ALTER SYSTEM SET max_standby_streaming_delay = -1")
+    db2.sql("ALTER SYSTEM SET max_standby_archive_delay = -1")
+    db2.sql("SELECT pg_reload_conf()")
+    db1.sql("CREATE TABLE report ()")
+    until(lambda: has_replayed_all(db2, db1))
+
+    with contextlib.closing(session.connect(db2.plan, "reader")) as reader:
+        reader.execute("TABLE public.report")
+        db1.sql("DROP TABLE report")
+        until(lambda: look(db2).replay_blocked)
+        db1.postgres.stop(STOP_S)
+
+        assert db2.postgres.promote(20, SystemClock().now() + 20, above=1) == 2
+        with pytest.raises(psycopg.OperationalError):
+            reader.execute("SELECT 1")
+
+    assert db2.sql("SELECT to_regclass('public.report')") == [(None,)]

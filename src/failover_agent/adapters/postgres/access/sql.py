@@ -28,7 +28,9 @@ CONNECT_TIMEOUT_S = 2
 _STATE_TIMEOUT_MS = 700
 _TURN_S = 0.02  # to wait for the persistent connection; about what a new one costs
 
-STATE_QUERY = """
+REPLAY_IS_BLOCKED = """EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup' AND (
+    wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict'))"""
+STATE_QUERY = f"""
 SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        CASE WHEN r.yes THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
             ELSE pg_current_wal_flush_lsn() END - '0/0'::pg_lsn AS received,
@@ -42,15 +44,14 @@ SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        current_setting('primary_slot_name') AS slot, pg_postmaster_start_time()::text AS since,
        ARRAY(SELECT application_name FROM pg_stat_replication
              WHERE state = 'streaming' ORDER BY application_name) AS replicas,
-       {held} AS held,
+       {{held}} AS held,
        CASE WHEN r.yes THEN pg_is_wal_replay_paused() OR current_setting('recovery_min_apply_delay') <> '0'
             ELSE false END AS replay_waits,
-       r.yes AND EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup' AND (
-           wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict')) AS replay_blocked
+       r.yes AND {REPLAY_IS_BLOCKED} AS replay_blocked
   FROM pg_control_system() s, pg_control_checkpoint() c, pg_control_recovery() m,
        (SELECT pg_is_in_recovery() AS yes) r
   LEFT JOIN pg_stat_wal_receiver w ON true
-"""
+"""  # noqa: S608  # no external input
 
 
 @dataclass(frozen=True, slots=True)

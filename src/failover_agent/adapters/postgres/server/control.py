@@ -10,7 +10,7 @@ from functools import partial
 from typing import NamedTuple
 
 from failover_agent.adapters.linux.systemd import Unit
-from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
+from failover_agent.adapters.postgres.access.sql import REPLAY_IS_BLOCKED, Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces, timelines
 from failover_agent.adapters.postgres.data_dir.interrupted import refuse_half_rewound
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -38,8 +38,13 @@ CHECKPOINT_STALL_S = 120.0
 ASK_FOR_S = 1.0  # on one connection, between two looks at the signs of progress
 COMMAND_TIMEOUT_S = 5.0
 POLL_S = 0.01
-SLOT_SYNC_S = 0.1
+UNBLOCK_AFTER_S = 0.1  # until a promotion ends the processes that hold it up
 _END_SLOT_SYNC = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ '^slotsync'"
+_END_BLOCKING_SESSIONS = f"""
+SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+ WHERE backend_type = 'client backend' AND {REPLAY_IS_BLOCKED}
+   AND (application_name, client_port) IS DISTINCT FROM ('failover-agent', -1)
+"""  # noqa: S608  # no external input
 # The timeline and segment size, as in `on_disk.ControlFile`, without starting a program.
 _CONTROL = """
 SELECT greatest(timeline_id, min_recovery_end_timeline), bytes_per_wal_segment
@@ -373,8 +378,11 @@ def _leaves_recovery(ask: Ask, timeout_s: float) -> bool:
     for left in poll(timeout_s, POLL_S):
         if ask("SELECT pg_is_in_recovery()") == (False,):
             return True
-        if timeout_s - left > SLOT_SYNC_S:
+        if timeout_s - left > UNBLOCK_AFTER_S:
             # The end of recovery waits for this worker. In early releases of 17 and 18, it waits in turn for
             # the lost primary's answer, until TCP gives up.
             ask(_END_SLOT_SYNC)
+            # Replay waits for a conflicting query even during a promotion. Resetting the clients' TCP
+            # connections reaches neither a local session nor a query that does not check its socket.
+            ask(_END_BLOCKING_SESSIONS)
     return False
