@@ -15,10 +15,16 @@ from tests.contract.postgres_nodes import Node, empty_nodes
 
 pytestmark = pytest.mark.lab
 
-MANY = """
+# From PostgreSQL 16, a new role stays locked until the commit, and the lock table holds about 6,000 locks.
+ROLES = """
+DO $$ BEGIN
+  SET synchronous_commit = off;
+  FOR n IN 1..10000 LOOP EXECUTE format('CREATE ROLE r%s LOGIN', n); COMMIT; END LOOP;
+END $$
+"""
+MEMBERSHIPS_AND_SETTINGS = """
 CREATE ROLE a; CREATE ROLE b; CREATE ROLE c;
 DO $$ BEGIN
-  FOR n IN 1..10000 LOOP EXECUTE format('CREATE ROLE r%s LOGIN', n); END LOOP;
   EXECUTE 'GRANT a, b, c TO ' || (SELECT string_agg('r' || n, ', ') FROM generate_series(1, 10000) n);
 END $$;
 INSERT INTO pg_db_role_setting SELECT 0, oid, '{work_mem=8MB}' FROM pg_authid WHERE rolname ~ '^r[0-9]'
@@ -31,7 +37,8 @@ def node() -> Iterator[Node]:
     with empty_nodes() as (db1, _db2):
         db1.postgres.init(lambda _: None)
         db1.postgres.start_primary()
-        db1.sql(MANY)
+        db1.sql(ROLES)
+        db1.sql(MEMBERSHIPS_AND_SETTINGS)
         yield db1
 
 
