@@ -28,6 +28,8 @@ CONNECT_TIMEOUT_S = 2
 _STATE_TIMEOUT_MS = 700
 _TURN_S = 0.02  # to wait for the persistent connection; about what a new one costs
 
+# For a row of pg_stat_activity. The port is -1 on the Unix socket.
+IS_NOT_THE_AGENT = "(application_name, client_port) IS DISTINCT FROM ('failover-agent', -1)"
 REPLAY_IS_BLOCKED = """EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup' AND (
     wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict'))"""
 STATE_QUERY = f"""

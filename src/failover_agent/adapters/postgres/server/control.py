@@ -10,7 +10,7 @@ from functools import partial
 from typing import NamedTuple
 
 from failover_agent.adapters.linux.systemd import Unit
-from failover_agent.adapters.postgres.access.sql import REPLAY_IS_BLOCKED, Ask, LocalSql
+from failover_agent.adapters.postgres.access.sql import IS_NOT_THE_AGENT, REPLAY_IS_BLOCKED, Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces, timelines
 from failover_agent.adapters.postgres.data_dir.interrupted import refuse_half_rewound
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -43,7 +43,7 @@ _END_SLOT_SYNC = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE b
 _END_BLOCKING_SESSIONS = f"""
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity
  WHERE backend_type = 'client backend' AND {REPLAY_IS_BLOCKED}
-   AND (application_name, client_port) IS DISTINCT FROM ('failover-agent', -1)
+   AND {IS_NOT_THE_AGENT}
 """  # noqa: S608  # no external input
 # The timeline and segment size, as in `on_disk.ControlFile`, without starting a program.
 _CONTROL = """

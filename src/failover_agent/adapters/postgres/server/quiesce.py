@@ -12,7 +12,7 @@ import signal
 from psycopg.sql import quote
 
 from failover_agent.adapters.linux.systemd import Unit
-from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
+from failover_agent.adapters.postgres.access.sql import IS_NOT_THE_AGENT, Ask, LocalSql
 from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
 from failover_agent.adapters.postgres.server import process
 from failover_agent.errors import PostgresFailed
@@ -24,7 +24,7 @@ _SESSION_PIDS = "SELECT array_agg(pid) FROM pg_stat_activity"
 _END_SESSIONS = f"""
 SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
  WHERE datid IS NOT NULL AND usename IS DISTINCT FROM '{REPLICATOR}'
-   AND (application_name, client_port) IS DISTINCT FROM ('failover-agent', -1)
+   AND {IS_NOT_THE_AGENT}
 """  # noqa: S608  # no external input
 # The commit flushes all earlier WAL, including that of asynchronous commits.
 _FLUSH = """
