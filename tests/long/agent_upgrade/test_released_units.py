@@ -3,12 +3,16 @@
 upgrade_agent.yml leaves the released units of rotation and storage autoscaling, which then start this
 release's programs. Going back after site.yml does the opposite. The release's backup is restored
 through WAL that both have archived.
+
+This file tries 0.2.0. Each older release has a file of its own, because an interrupted file starts again.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
@@ -28,11 +32,9 @@ FEATURES = {
     "primacy_secrets": "secrets-manager",
     "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
 }
-SPECS = {
-    "c2989b77": ClusterSpec(nodes=2, backup=True, variables=FEATURES),
-    "345bc99b": ClusterSpec(nodes=2, stack="agents", backup=True, variables=FEATURES),
-    "24e36fc": ClusterSpec(nodes=2, stack="agents", backup=True),
-}
+RELEASE = Release("c2989b77")
+SPEC = ClusterSpec(nodes=2, backup=True, variables=FEATURES)
+PLAYBOOKS = ("upgrade_agent.yml", "site.yml")
 OF_FEATURES = {"failover-rotation.service", "failover-storage.service"}
 NOT_UP = ("--state=failed,auto-restart", "failover-*", "primacy-*")
 
@@ -50,11 +52,11 @@ def built_by(release: Release, spec: ClusterSpec) -> str:
     return name
 
 
-@pytest.fixture
-def cluster(commit: str) -> Iterator[Cluster]:
-    name = built_by(Release(commit), SPECS[commit])
+@contextmanager
+def cluster_of(release: Release, spec: ClusterSpec) -> Iterator[Cluster]:
+    name = built_by(release, spec)
     with removed_afterwards(LAB) as lab:
-        frozen.thaw(Cluster(lab), SPECS[commit], name)
+        frozen.thaw(Cluster(lab), spec, name)
         yield Cluster(lab)
 
 
@@ -80,10 +82,10 @@ def archive(cluster: Cluster) -> None:
     cluster.as_superuser(cluster.primary(), "pgbackrest", "--stanza=primacy", "check", timeout_s=600)
 
 
-@pytest.mark.parametrize("playbook", ["upgrade_agent.yml", "site.yml"])
-@pytest.mark.parametrize("commit", SPECS)
-def test_every_unit_runs_after_the_upgrade_and_after_going_back(cluster, commit, playbook, tmp_path):
-    spec = SPECS[commit]
+def upgrade_and_go_back(
+    cluster: Cluster, release: Release, spec: ClusterSpec, playbook: str, log: Path
+) -> None:
+    """Upgrade under writes and go back, and check the units, the backup and the rotation on the way."""
     before = cluster.wait_until_healthy(spec.nodes)
 
     def check() -> set[str]:
@@ -97,7 +99,7 @@ def test_every_unit_runs_after_the_upgrade_and_after_going_back(cluster, commit,
 
     released = check()
     with written_to(cluster, spec) as run:
-        cluster.play(playbook, spec, print, tmp_path / "upgrade.log")
+        cluster.play(playbook, spec, print, log)
         write_until(run, (upgraded_at := time.time()) + 1)
         assert len(check() - released) == 1
         rows = restored(cluster, cluster.successor(), upgraded_at)
@@ -107,9 +109,15 @@ def test_every_unit_runs_after_the_upgrade_and_after_going_back(cluster, commit,
             rotate(cluster, "--yes")
             assert secret(cluster)["username"] != login["username"]
 
-        Release(commit).play(cluster.lab, "upgrade_agent.yml", spec)
+        release.play(cluster.lab, "upgrade_agent.yml", spec)
         assert check() == released
 
         assert len({(ack.node, ack.timeline) for ack in run.recorder.acks()}) == 1
         assert_one_writer(run.recorder)
         assert_all_there(run.recorder)
+
+
+@pytest.mark.parametrize("playbook", PLAYBOOKS)
+def test_every_unit_runs_after_the_upgrade_and_after_going_back(playbook, tmp_path):
+    with cluster_of(RELEASE, SPEC) as cluster:
+        upgrade_and_go_back(cluster, RELEASE, SPEC, playbook, tmp_path / "upgrade.log")
