@@ -15,7 +15,7 @@ from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 
 LOGIN, LOG, UNIT = "/root/login.json", "/root/logins.jsonl", "login-clients"
-PER_S = 20
+PER_S = 6  # 20 logins a second, with TLS and SCRAM, take more than one of the two cores
 # Each service has eight threads, so that a slow login does not lower the rate.
 PROGRAM = """
 import json, sys, threading, time, psycopg
