@@ -114,7 +114,10 @@ def upgrade_with_deaths(run: TestRun, points: tuple[str, ...], power: bool) -> d
                 cluster.lab.fault("crash", victim)
                 wait_for("another primary", lambda: cluster.primary() != victim, WAIT_S)
                 give_power_back(cluster.lab, victim)
-        return json.loads(ordered.result())
+        told = json.loads(ordered.result())
+    # The command can end at the agent's death, and the standbys take a second to notice that death.
+    wait_for(f"the restarted agent of {victim}", partial(cluster.status_of, victim), WAIT_S)
+    return told
 
 
 def serves_everything(run: TestRun, version: int) -> None:
