@@ -14,9 +14,19 @@ from tests.unit.core.test_rules import ABSENT, DB1, ITEM, NOW, PRIMARY, STANDBY,
 
 from failover_agent.adapters.aws.lease_item import from_attributes, to_attributes
 from failover_agent.core import snapshot as a
-from failover_agent.core.facts.upgrading import RETURN_S
+from failover_agent.core.facts.upgrading import RETURN_S, SWITCH_S
 from failover_agent.core.lease import lease_writes as writes
-from failover_agent.core.model import Damaged, Fork, Holder, LeaseSeen, Mode, Server, SyncSet, Unknown
+from failover_agent.core.model import (
+    Damaged,
+    Fork,
+    Holder,
+    LeaseSeen,
+    Mode,
+    PeerReport,
+    Server,
+    SyncSet,
+    Unknown,
+)
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.upgrading import UPGRADING
 from failover_agent.core.snapshot import HeldLease, Snapshot
@@ -103,6 +113,32 @@ def test_a_standby_leaves_the_first_claim_to_the_primary_which_has_the_logical_s
     seen = following.but(
         lease=LeaseSeen(COMMITTED.but(holder=holder), NOW - 99, NOW),
         peer_reports=(),
+        upgrading=PRIMARYS.but(step="switching"),
+        server=replace(STANDBY, system_identifier="new", streaming=False),
+        postgres_version=18,
+        upgrade_step_s=waited_s,
+    )
+
+    assert any(isinstance(x, a.Claim) for x in decide(seen).actions) == claims
+
+
+@pytest.mark.parametrize(
+    ("doing", "silent_s", "waited_s", "claims"),
+    [
+        pytest.param("start", 0, RETURN_S, False, id="it is starting"),
+        pytest.param("start", 5, RETURN_S, False, id="it missed a few polls"),
+        pytest.param("start", RETURN_S, RETURN_S, True, id="it has fallen silent"),
+        pytest.param("start", 0, SWITCH_S, True, id="it takes too long"),
+        pytest.param("", 0, RETURN_S, True, id="its start has failed"),
+    ],
+)
+def test_a_standby_waits_longer_for_a_primary_that_is_slow_to_start_the_new_version(
+    doing: str, silent_s: float, waited_s: float, claims: bool
+) -> None:
+    stopped = report(DB1, replace(STOPPED, system_identifier="new")).report
+    seen = following.but(
+        lease=LeaseSeen(COMMITTED, NOW - 99, NOW),
+        peer_reports=(PeerReport(replace(stopped, doing=doing), NOW - silent_s),),
         upgrading=PRIMARYS.but(step="switching"),
         server=replace(STANDBY, system_identifier="new", streaming=False),
         postgres_version=18,
