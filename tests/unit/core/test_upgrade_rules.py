@@ -102,6 +102,18 @@ def test_no_node_undoes_switches_or_uses_its_data_unless_the_lease_allows_it() -
     assert {rule.name for rule in UPGRADING} - fired == set()
 
 
+def an_upgraded_standby_claims(holder: Holder | None, waited_s: float, *peer_reports: PeerReport) -> bool:
+    seen = following.but(
+        lease=LeaseSeen(COMMITTED.but(holder=holder), NOW - 99, NOW),
+        peer_reports=peer_reports,
+        upgrading=PRIMARYS.but(step="switching"),
+        server=replace(STANDBY, system_identifier="new", streaming=False),
+        postgres_version=18,
+        upgrade_step_s=waited_s,
+    )
+    return any(isinstance(x, a.Claim) for x in decide(seen).actions)
+
+
 @pytest.mark.parametrize(
     ("holder", "waited_s", "claims"),
     [(ITEM.holder, 0, False), (ITEM.holder, RETURN_S, True), (None, 0, True)],
@@ -110,16 +122,7 @@ def test_no_node_undoes_switches_or_uses_its_data_unless_the_lease_allows_it() -
 def test_a_standby_leaves_the_first_claim_to_the_primary_which_has_the_logical_slots(
     holder: Holder | None, waited_s: float, claims: bool
 ) -> None:
-    seen = following.but(
-        lease=LeaseSeen(COMMITTED.but(holder=holder), NOW - 99, NOW),
-        peer_reports=(),
-        upgrading=PRIMARYS.but(step="switching"),
-        server=replace(STANDBY, system_identifier="new", streaming=False),
-        postgres_version=18,
-        upgrade_step_s=waited_s,
-    )
-
-    assert any(isinstance(x, a.Claim) for x in decide(seen).actions) == claims
+    assert an_upgraded_standby_claims(holder, waited_s) == claims
 
 
 @pytest.mark.parametrize(
@@ -136,16 +139,9 @@ def test_a_standby_waits_longer_for_a_primary_that_is_slow_to_start_the_new_vers
     doing: str, silent_s: float, waited_s: float, claims: bool
 ) -> None:
     stopped = report(DB1, replace(STOPPED, system_identifier="new")).report
-    seen = following.but(
-        lease=LeaseSeen(COMMITTED, NOW - 99, NOW),
-        peer_reports=(PeerReport(replace(stopped, doing=doing), NOW - silent_s),),
-        upgrading=PRIMARYS.but(step="switching"),
-        server=replace(STANDBY, system_identifier="new", streaming=False),
-        postgres_version=18,
-        upgrade_step_s=waited_s,
-    )
+    primary = PeerReport(replace(stopped, doing=doing), NOW - silent_s)
 
-    assert any(isinstance(x, a.Claim) for x in decide(seen).actions) == claims
+    assert an_upgraded_standby_claims(ITEM.holder, waited_s, primary) == claims
 
 
 @pytest.mark.parametrize(("mode", "may_claim"), [("async", ("a", "b", "c")), ("quorum", ("a", "b"))])
