@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from failover_agent import killpoints
+from failover_agent.core.facts.upgrading import SWITCH_S
 from failover_agent.core.model import LeaseItem, ServerState
 from tests.sim import replicas
 from tests.sim import wal as w
@@ -215,7 +216,7 @@ class Upgrades:
     def _the_primary_dies_for_good(self, faults: Faults, _: float) -> None:
         """A standby takes over without it: with the old version before the commit, else with the new."""
         world, primary = self._world, self._primary()
-        bound_s = 40 + 6 * world.slowest.ttl_s
+        bound_s = SWITCH_S + 25 + 6 * world.slowest.ttl_s
 
         def die() -> None:
             faults.strike_by_name("power-loss", primary, 2 * bound_s)

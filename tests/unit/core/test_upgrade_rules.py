@@ -14,19 +14,9 @@ from tests.unit.core.test_rules import ABSENT, DB1, ITEM, NOW, PRIMARY, STANDBY,
 
 from failover_agent.adapters.aws.lease_item import from_attributes, to_attributes
 from failover_agent.core import snapshot as a
-from failover_agent.core.facts.upgrading import RETURN_S, SWITCH_S
+from failover_agent.core.facts.upgrading import SWITCH_S
 from failover_agent.core.lease import lease_writes as writes
-from failover_agent.core.model import (
-    Damaged,
-    Fork,
-    Holder,
-    LeaseSeen,
-    Mode,
-    PeerReport,
-    Server,
-    SyncSet,
-    Unknown,
-)
+from failover_agent.core.model import Damaged, Fork, Holder, LeaseSeen, Mode, Server, SyncSet, Unknown
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.upgrading import UPGRADING
 from failover_agent.core.snapshot import HeldLease, Snapshot
@@ -102,46 +92,24 @@ def test_no_node_undoes_switches_or_uses_its_data_unless_the_lease_allows_it() -
     assert {rule.name for rule in UPGRADING} - fired == set()
 
 
-def an_upgraded_standby_claims(holder: Holder | None, waited_s: float, *peer_reports: PeerReport) -> bool:
-    seen = following.but(
-        lease=LeaseSeen(COMMITTED.but(holder=holder), NOW - 99, NOW),
-        peer_reports=peer_reports,
-        upgrading=PRIMARYS.but(step="switching"),
-        server=replace(STANDBY, system_identifier="new", streaming=False),
-        postgres_version=18,
-        upgrade_step_s=waited_s,
-    )
-    return any(isinstance(x, a.Claim) for x in decide(seen).actions)
-
-
 @pytest.mark.parametrize(
     ("holder", "waited_s", "claims"),
-    [(ITEM.holder, 0, False), (ITEM.holder, RETURN_S, True), (None, 0, True)],
+    [(ITEM.holder, SWITCH_S - 1, False), (ITEM.holder, SWITCH_S, True), (None, 0, True)],
     ids=["expired", "expired long ago", "released"],
 )
 def test_a_standby_leaves_the_first_claim_to_the_primary_which_has_the_logical_slots(
     holder: Holder | None, waited_s: float, claims: bool
 ) -> None:
-    assert an_upgraded_standby_claims(holder, waited_s) == claims
+    seen = following.but(
+        lease=LeaseSeen(COMMITTED.but(holder=holder), NOW - 99, NOW),
+        peer_reports=(),
+        upgrading=PRIMARYS.but(step="switching"),
+        server=replace(STANDBY, system_identifier="new", streaming=False),
+        postgres_version=18,
+        upgrade_step_s=waited_s,
+    )
 
-
-@pytest.mark.parametrize(
-    ("doing", "silent_s", "waited_s", "claims"),
-    [
-        pytest.param("start", 0, RETURN_S, False, id="it is starting"),
-        pytest.param("start", 5, RETURN_S, False, id="it missed a few polls"),
-        pytest.param("start", RETURN_S, RETURN_S, True, id="it has fallen silent"),
-        pytest.param("start", 0, SWITCH_S, True, id="it takes too long"),
-        pytest.param("", 0, RETURN_S, True, id="its start has failed"),
-    ],
-)
-def test_a_standby_waits_longer_for_a_primary_that_is_slow_to_start_the_new_version(
-    doing: str, silent_s: float, waited_s: float, claims: bool
-) -> None:
-    stopped = report(DB1, replace(STOPPED, system_identifier="new")).report
-    primary = PeerReport(replace(stopped, doing=doing), NOW - silent_s)
-
-    assert an_upgraded_standby_claims(ITEM.holder, waited_s, primary) == claims
+    assert any(isinstance(x, a.Claim) for x in decide(seen).actions) == claims
 
 
 @pytest.mark.parametrize(("mode", "may_claim"), [("async", ("a", "b", "c")), ("quorum", ("a", "b"))])

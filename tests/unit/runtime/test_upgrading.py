@@ -13,6 +13,7 @@ from tests.support.requests import give, let_decide, place
 from tests.support.safety import overlapping_gates
 from tests.support.world import Died
 
+from failover_agent.core.facts.upgrading import SWITCH_S
 from failover_agent.core.model import LeaseItem, LeaseSeen, Mode, ServerState, Unknown, WriteAccepted
 from failover_agent.core.snapshot import Snapshot
 
@@ -150,6 +151,17 @@ def test_a_built_standby_takes_over_if_the_primary_is_lost_after_the_commit(mode
     ends(world, "done", NEW)
     assert world.primary() != "db1"
     assert "clone" not in world.rules_of("db1")
+
+
+def test_a_primary_whose_agent_is_slow_to_restart_keeps_its_role() -> None:
+    world = cluster()
+    order(world)
+    world.run_until(lambda: "db1" in world.restarts)
+
+    world.restarts["db1"] += 0.75 * SWITCH_S
+    ends(world, "done", NEW)
+
+    assert world.primary() == "db1"
 
 
 @DEATHS

@@ -10,7 +10,6 @@ from failover_agent.core.upgrade.upgrading import LeaseUpgrade, Upgrading
 
 CATCH_UP_S = 10.0  # without replay, once a standby's stream has ended before the shutdown checkpoint
 SILENT_S = 5.0  # the primary waits this long for a standby whose agent does not answer
-RETURN_S = 15.0  # upgraded standbys leave the claim to the primary for at least this long
 SWITCH_S = 60.0  # for the holder to restart its agent, and again to start the new version
 
 
@@ -194,20 +193,14 @@ def the_new_version_does_not_start(s: Snapshot) -> bool:
 
 
 def the_primary_may_yet_claim(s: Snapshot) -> bool:
-    """True for a while, unless it has released the lease. Its lease can expire while its agent restarts.
+    """True for `SWITCH_S`, unless it has released the lease. Its lease can expire while its agent restarts.
 
-    While that agent reports a running job, it has as long to start the new version as a holder has.
+    Its reports are not consulted: an agent that restarts on a busy host is as silent as a dead one.
     """
     item = s.item()
     if item is None or item.holder is None or item.stack == "pacemaker":
         return False
-    primary = item.holder.name
-    if primary == s.me.name:
-        return False
-
-    recent = (peer.report for peer in s.peer_reports if s.now - peer.at < RETURN_S)
-    is_starting = any(report.name == primary and report.doing for report in recent)
-    return s.upgrade_step_s < (SWITCH_S if is_starting else RETURN_S)
+    return item.holder.name != s.me.name and s.upgrade_step_s < SWITCH_S
 
 
 def i_may_start_the_new_version(s: Snapshot) -> bool:
