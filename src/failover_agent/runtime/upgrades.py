@@ -91,7 +91,8 @@ class Upgrades:
             return seen
 
         is_committed = upgrade_facts.the_upgrade_is_committed(seen)
-        if is_committed != self._was_committed:
+        is_known = upgrade_facts.lease_item(seen) is not None
+        if is_known and is_committed != self._was_committed:
             self._was_committed = is_committed
             self._step_at = seen.now
 

@@ -164,6 +164,23 @@ def test_a_primary_whose_agent_is_slow_to_restart_keeps_its_role() -> None:
     assert world.primary() == "db1"
 
 
+def test_failed_reads_of_the_lease_do_not_prolong_the_wait_for_a_lost_primary(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    world = cluster()
+    world.die_at("upgrade-committed-before-switch", with_host=True, comes_back=False)
+    order(world)
+    world.run_until(lambda: "upgrade-primary-first" in world.rules_of("db2"))
+
+    world.run(SWITCH_S / 2)
+    with monkeypatch.context() as outage:
+        outage.setattr(world.store, "read", lambda: Unknown("timed out"))
+        world.run(3)
+    world.run(SWITCH_S / 2 + 10)
+
+    assert world.acknowledges("db2") or world.acknowledges("db3")
+
+
 @DEATHS
 @pytest.mark.parametrize("point", [*points.ON_A_STANDBY, *points.IN_AN_UNDO])
 def test_a_death_of_a_standby_or_during_an_undo_leaves_the_old_version(point: str, with_host: bool) -> None:
