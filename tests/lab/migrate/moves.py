@@ -32,7 +32,8 @@ def assert_equal_rows(move: Move) -> None:
 
 
 def assert_no_traces(move: Move, on_target: str = DATABASE) -> None:
-    assert (move.on_source(TRACES), move.on_target(TRACES, database=on_target)) == ("", "")
+    traces = {"source": move.on_source(TRACES), "target": move.on_target(TRACES, database=on_target)}
+    assert not any(traces.values()), traces
     for node in move.cluster.nodes():
         words = ("systemctl", "show", "-P", "UnitFileState,ActiveState", "failover-migration")
         assert sorted(move.cluster.lab.execute(node, *words).split()) == ["disabled", "inactive"], node
