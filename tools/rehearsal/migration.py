@@ -45,7 +45,7 @@ CREATE ROLE mover LOGIN REPLICATION PASSWORD '{password}' IN ROLE app, pg_signal
 CREATE DATABASE shop OWNER app;
 """
 # Everything of a migration's that a database can hold. Neither side has any of these before.
-# What a migration can leave behind. The schema primacy_verify belongs to the cluster.
+# The schema primacy_verify belongs to the cluster.
 TRACES = """
 SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE database = current_database()
 UNION ALL SELECT 'publication ' || pubname FROM pg_publication
@@ -53,7 +53,8 @@ UNION ALL SELECT 'subscription ' || subname FROM pg_subscription
 UNION ALL SELECT 'origin ' || roname FROM pg_replication_origin
 UNION ALL SELECT 'event trigger ' || evtname FROM pg_event_trigger
 UNION ALL SELECT 'trigger ' || tgname FROM pg_trigger WHERE tgname ~ 'primacy'
-UNION ALL SELECT 'schema ' || nspname FROM pg_namespace WHERE nspname ~ '^primacy_(?!verify$)'
+UNION ALL SELECT 'schema ' || nspname FROM pg_namespace
+           WHERE nspname ~ 'primacy' AND nspname <> 'primacy_verify'
 UNION ALL SELECT 'role ' || rolname FROM pg_roles WHERE rolname = 'primacy_migration'
 """
 # Independent of the product's comparison: one line per table, with a digest of its sorted rows.
