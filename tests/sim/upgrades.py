@@ -216,10 +216,11 @@ class Upgrades:
     def _the_primary_dies_for_good(self, faults: Faults, _: float) -> None:
         """A standby takes over without it: with the old version before the commit, else with the new."""
         world, primary = self._world, self._primary()
-        bound_s = SWITCH_S + 25 + 6 * world.slowest.ttl_s
+        before_commit_s = 40 + 6 * world.slowest.ttl_s
+        after_commit_s = SWITCH_S + 25 + 6 * world.slowest.ttl_s  # the standbys wait for the primary's claim
 
         def die() -> None:
-            faults.strike_by_name("power-loss", primary, 2 * bound_s)
+            faults.strike_by_name("power-loss", primary, 2 * after_commit_s)
             world.scheduler.sleep(0.0)
 
         killpoints.arm(self._dice.choice(POINTS), die)
@@ -228,6 +229,8 @@ class Upgrades:
         others = [host for host in world.in_service() if host is not primary]
         if primary.up or all(self.is_held_back(host) or self._lags_too_far(host) for host in others):
             return
+
+        bound_s = after_commit_s if self.version == self.wanted else before_commit_s
         if not world.run(bound_s, lambda: any(h.postgres.state is ServerState.PRIMARY for h in others)):
             world.mistake(primary, "U1", "it dies during an upgrade, and no standby takes over")
         world.run(self._dice.uniform(0, 3))
