@@ -164,6 +164,30 @@ def test_a_primary_whose_agent_is_slow_to_restart_keeps_its_role() -> None:
     assert world.primary() == "db1"
 
 
+class PrefersDb2(UpgradeWorld):
+    """All nodes are in one zone, and db2 has the highest priority."""
+
+    def adapt(self, ports, settings):
+        me = replace(settings.me, az="az-1")
+        return super().adapt(ports, replace(settings, me=me, priority=int(me.name == "db2")))
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_primary_that_reboots_after_the_commit_keeps_its_role_whatever_its_rank(mode: Mode) -> None:
+    world = PrefersDb2("db1", "db2", "db3", mode=mode, failsafe=True)
+    assert world.bring_up() == "db1"
+    world.run(3)
+    world.die_at("upgrade-committed-before-switch", with_host=True, comes_back=False)
+    order(world)
+    world.run_until(lambda: "upgrade-primary-first" in world.rules_of("db2"))
+
+    world.run(SWITCH_S / 3)
+    world.power_on("db1")
+    ends(world, "done", NEW)
+
+    assert world.primary() == "db1"
+
+
 def test_failed_reads_of_the_lease_do_not_prolong_the_wait_for_a_lost_primary(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -192,6 +192,14 @@ def the_new_version_does_not_start(s: Snapshot) -> bool:
     return not runs and (node_facts.starts_keep_failing(s) or s.upgrade_step_s > SWITCH_S)
 
 
+def the_standbys_wait_for_my_claim(s: Snapshot) -> bool:
+    """True if this node has committed the upgrade, and the lease still names it as the holder."""
+    item = s.item()
+    if item is None or item.holder is None:
+        return False
+    return item.holder.name == s.me.name and no_epoch_has_begun_since(s)
+
+
 def the_primary_may_yet_claim(s: Snapshot) -> bool:
     """True for `SWITCH_S`, unless it has released the lease. Its lease can expire while its agent restarts.
 

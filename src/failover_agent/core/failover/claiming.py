@@ -17,6 +17,7 @@ import math
 
 from failover_agent.core.facts import node as node_facts
 from failover_agent.core.facts import peers as peer_facts
+from failover_agent.core.facts import upgrading as upgrade_facts
 from failover_agent.core.failover.election import (
     Candidate,
     Verdict,
@@ -88,6 +89,8 @@ def why_not(s: Snapshot) -> str:
         return unfit(peer_facts.myself(s), item, s.lag_limit_bytes)
     if seals_decide(s):
         return _why_not_by_seals(s, item)
+    if upgrade_facts.the_standbys_wait_for_my_claim(s):  # no node has written since, so none is ahead (U1)
+        return unfit(peer_facts.myself(s), item, s.lag_limit_bytes)
 
     waits = [
         *peer_facts.unanswered(s),
