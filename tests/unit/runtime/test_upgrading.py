@@ -188,6 +188,19 @@ def test_a_primary_that_reboots_after_the_commit_keeps_its_role_whatever_its_ran
     assert world.primary() == "db1"
 
 
+def test_an_operator_who_accepts_the_loss_ends_the_wait_for_a_lost_primary() -> None:
+    world = cluster()
+    world.die_at("upgrade-committed-before-switch", with_host=True, comes_back=False)
+    order(world)
+    world.run_until(lambda: "upgrade-primary-first" in world.rules_of("db2"))
+    world.run(SWITCH_S / 4)
+
+    assert give(world.nodes["db2"].agent, "failover", to="db2", accept_loss=True)["ok"]
+    world.run(SWITCH_S / 4)
+
+    assert world.acknowledges("db2")
+
+
 def test_failed_reads_of_the_lease_do_not_prolong_the_wait_for_a_lost_primary(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from failover_agent.core.facts import node as node_facts
+from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.failover import pacemaker
 from failover_agent.core.model import LeaseItem, Server
 from failover_agent.core.snapshot import Snapshot
@@ -207,6 +208,8 @@ def the_primary_may_yet_claim(s: Snapshot) -> bool:
     """
     item = s.item()
     if item is None or item.holder is None or item.stack == "pacemaker":
+        return False
+    if peer_facts.an_operator_accepted_the_loss(s):
         return False
     return item.holder.name != s.me.name and s.upgrade_step_s < SWITCH_S
 
