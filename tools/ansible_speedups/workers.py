@@ -23,6 +23,7 @@ from typing import Any
 import jinja2
 from ansible import release
 from ansible._internal._templating import _jinja_bits
+from ansible.module_utils._internal import _datatag
 from ansible.plugins.loader import filter_loader, lookup_loader, test_loader
 from jinja2.environment import TemplateExpression
 
@@ -44,6 +45,8 @@ def prepare() -> None:
     Environment.compile = _compile
     Environment.compile_expression = _compile_expression
     filter_loader.get, test_loader.get = cache(filter_loader.get), cache(test_loader.get)
+    # Each use of a role copies its files in depth. Like `str`, a tagged string never changes.
+    _datatag._AnsibleTaggedStr.__deepcopy__ = lambda text, _memo: text
     os.register_at_fork(before=_load_plugins, after_in_child=gc.freeze)
 
 
