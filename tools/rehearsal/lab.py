@@ -17,6 +17,15 @@ from ec2_lab.model import REGIONS, LabPaths, host_name
 from rehearsal.errors import BuildFailed, CommandFailed, LabGone
 
 EC2_LAB = str(Path(sys.executable).parent / "ec2-lab")
+KEPT_CHARACTERS = 800  # at each end of an error's output
+
+
+def _shortened(errors: str) -> str:
+    """Return both ends of a long output: psql names the cause first, and a traceback names it last."""
+    text = errors.strip()
+    if len(text) <= 2 * KEPT_CHARACTERS:
+        return text
+    return f"{text[:KEPT_CHARACTERS]}\n…\n{text[-KEPT_CHARACTERS:]}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +79,7 @@ class Lab:
             ) from late
         if check and done.returncode:
             raise CommandFailed(
-                f"ec2-lab {' '.join(words[:3])} exited with {done.returncode}: {done.stderr.strip()[-800:]}",
+                f"ec2-lab {' '.join(words[:3])} exited with {done.returncode}: {_shortened(done.stderr)}",
                 hint="Check ./run lab status, and the lab's log under /run/ec2-lab.",
             )
         return done.stdout
