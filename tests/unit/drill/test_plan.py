@@ -133,6 +133,15 @@ def test_the_verdict(kind: str, mode: str, measured: dict[str, Any], passes: boo
     assert (not list(broken_promises(planned(kind, mode=mode), report))) == passes
 
 
+@pytest.mark.parametrize("kind", FAILURES)
+def test_only_a_power_loss_without_a_failover_suggests_a_longer_fault(kind: str) -> None:
+    report = Report("id", kind, "shop", "alice", 0.0, new_primary="db1", lost_rows=0)
+
+    reasons = " ".join(broken_promises(planned(kind), report))
+
+    assert ("`primacy drill cut-off`" in reasons) == (kind == "power-loss")
+
+
 def test_the_outage_is_the_longest_gap_since_the_start_even_if_writes_never_resume() -> None:
     assert longest_gap_s([0, 9, 10, 12.5, 13], since=9.5, until=13.1) == 2.5
     assert longest_gap_s([9, 10], since=9.5, until=70) == 60

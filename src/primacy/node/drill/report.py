@@ -66,6 +66,11 @@ def broken_promises(plan: Plan, report: Report) -> Iterator[str]:
             yield "the partner acknowledged no write"
     elif report.new_primary == plan.primary:
         yield f"no standby took over: {plan.primary} is still the primary"
+        if plan.kind == "power-loss":
+            yield (
+                f"{plan.primary} may have rebooted before it was declared lost. HINT: run"
+                f" `primacy drill cut-off`, which lasts {plan.hold_s} s."
+            )
 
 
 def text(report: Mapping[str, Any]) -> str:
