@@ -13,6 +13,13 @@ def fence_count(shop, node):
     return shop.lab.execute(node, "stonith_admin", "--history=*", "--output-as=xml").count("<fence_event ")
 
 
+def delay_corosync_at_boot(shop, node):
+    """A lab host reboots in 3 s, and would rejoin before the others have declared it lost."""
+    directory = "/etc/systemd/system/corosync.service.d"
+    drop_in = f"printf '[Service]\\nExecStartPre=/bin/sleep 20\\n' >{directory}/slow-boot.conf"
+    shop.lab.execute(node, "sh", "-ec", f"mkdir -p {directory}; {drop_in}; sync")
+
+
 def test_a_working_primary_is_replaced_without_being_fenced(shop):
     primary = wait_until_agreed(shop.cluster)
     old = shop.instance(primary)
@@ -29,6 +36,7 @@ def test_a_working_primary_is_replaced_without_being_fenced(shop):
 
 def test_a_power_loss_drill_passes(shop):
     primary = wait_until_agreed(shop.cluster)
+    delay_corosync_at_boot(shop, primary)
 
     with shop.writing():
         shop.primacy("drill", "power-loss", "--yes")
