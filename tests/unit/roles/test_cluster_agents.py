@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from tests.unit.roles.programs import ROLES
 
+from failover_agent.adapters.pacemaker.attributes import NEVER, SCORE
+
 FILES = ROLES / "pacemaker/files"
 # Answers by the path that is asked for; who asks for another one hears nothing.
 CURL = """#!/bin/sh
@@ -23,6 +25,9 @@ case $* in
 kill*) rm -f "$HERE/runs" ;;
 esac
 """
+ATTRD_UPDATER = """#!/bin/sh
+echo "$*" >"$HERE/attribute"
+"""
 
 
 class Node:
@@ -32,7 +37,7 @@ class Node:
         self.place = place
         (place / "answers").mkdir()
         (place / "runs").touch()
-        for name, text in (("curl", CURL), ("systemctl", SYSTEMCTL)):
+        for name, text in (("curl", CURL), ("systemctl", SYSTEMCTL), ("attrd_updater", ATTRD_UPDATER)):
             (place / name).write_text(text)
             (place / name).chmod(0o755)
 
@@ -94,6 +99,33 @@ def test_monitor_fails_without_an_answer_unless_a_probe_finds_postgresql_stopped
     (node.place / "runs").unlink()
     assert node.run("postgresql", "monitor").returncode == 7
     assert node.run("postgresql", "monitor", OCF_RESKEY_CRM_meta_interval="3000").returncode == 1
+
+
+def test_monitor_withdraws_the_promotion_score_only_if_the_agent_does_not_answer(node: Node) -> None:
+    attribute = node.place / "attribute"
+    node.answers("monitor", "8 ")
+    node.run("postgresql", "monitor", OCF_RESKEY_CRM_meta_interval="3000")
+    assert not attribute.exists()
+
+    (node.place / "answers/monitor").unlink()
+    node.run("postgresql", "monitor", OCF_RESKEY_CRM_meta_interval="3000")
+
+    assert attribute.read_text().split() == ["--name", SCORE, f"--update={NEVER}"]
+
+
+@pytest.mark.parametrize("has_answered_since", [False, True])
+def test_an_agent_that_a_monitor_has_given_up_on_is_asked_only_once(
+    node: Node, has_answered_since: bool
+) -> None:
+    node.run("postgresql", "monitor", OCF_RESKEY_CRM_meta_interval="3000")
+    if has_answered_since:
+        node.answers("start", "0 ")
+        node.run("postgresql", "start")
+
+    node.run("postgresql", "stop", OCF_RESKEY_CRM_meta_timeout="11000")
+
+    assert (node.asked().count("http://agent/pacemaker/stop") > 1) == has_answered_since
+    assert not (node.place / "runs").exists()
 
 
 def test_the_route_monitor_follows_ec2_and_tolerates_an_api_outage(node: Node) -> None:
