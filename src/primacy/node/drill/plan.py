@@ -125,7 +125,7 @@ def _check_failure(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fen
         raise refused(kind, value, "a cluster that recovers without an operator", hint)
     if kind == "agent" and status["stack"] == "pacemaker":
         value = "Pacemaker chooses the primary"
-        raise refused(kind, value, "the agents to choose it", "Run `primacy drill power-loss` instead.")
+        raise refused(kind, value, "the agents to choose it", "Run `primacy drill cut-off` instead.")
     streaming = [member for member in _counting(status) if member["state"] == "streaming"]
     sync = status["sync"]
     if status["mode"] == "strict" and sync and len(streaming) <= sync["k"]:
