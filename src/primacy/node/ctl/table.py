@@ -176,7 +176,7 @@ def upkeep_line(cluster: ClusterStatus, now: float) -> str:
     elif ended := cluster.get("last_backup_at"):
         parts.append(f"last backup {duration(now - ended)} ago")
     elif cluster.get("backups_enabled"):
-        parts.append("no backup is known yet")
+        parts.append("no backup is known yet (see `failoverctl backup status`)")
 
     days = [d for member in cluster["members"] for d in member.get("certificate_days_left", {}).values()]
     if days and min(days) >= CERTIFICATE_WARNING_DAYS:  # otherwise `certificate_lines` warns
