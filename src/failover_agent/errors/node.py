@@ -137,7 +137,7 @@ class LogicalSlotsAtRisk(AgentError):
 
 
 class LoginRefused(SourceUnavailable):
-    """PostgreSQL on another node rejects the login of one of the cluster's internal roles."""
+    """An internal role cannot log in to another node, whose PostgreSQL is unreachable or rejects it."""
 
     remedy = "Check that PostgreSQL is running there, then its `pg_hba.conf` and the role's privileges."
 

@@ -43,4 +43,18 @@ def test_the_other_threads_go_on_while_a_silent_server_is_asked(tmp_path: Path) 
         other.join()
 
     assert refused.value.object == "login of role replicator at db1"
+    assert "pg_hba.conf" not in refused.value.fields()["remedy"]
     assert max(later - earlier for earlier, later in itertools.pairwise(turns)) < STANDSTILL_S
+
+
+def test_a_closed_port_is_not_blamed_on_pg_hba_conf(tmp_path: Path) -> None:
+    secret = tmp_path / "replicator"
+    secret.write_text("a password\n")
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        port = closed.getsockname()[1]
+        plan = replace(PLAN, members={"db1": "127.0.0.1"}, replication_port=port, replication_secret=secret)
+        with pytest.raises(LoginRefused) as refused:
+            prove_login(plan, "db1", REPLICATOR)
+
+    assert "pg_hba.conf" not in refused.value.fields()["remedy"]

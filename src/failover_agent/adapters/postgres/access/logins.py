@@ -23,6 +23,7 @@ SELECT (SELECT count(*) FROM pg_ls_dir('.', true, false)), (pg_stat_file('PG_VER
        length(pg_read_binary_file('PG_VERSION')), length(pg_read_binary_file('PG_VERSION', 0, 1, true))
 """
 _OTHER = {REPLICATOR: ("replication=yes", b"IDENTIFY_SYSTEM"), REWINDER: ("dbname=postgres", _REWINDS)}
+_NO_CONNECTION = re.compile("Connection refused|timeout expired|timed out|No route to host|is unreachable")
 
 
 def prove_login(plan: PostgresPlan, upstream: str, role: str) -> int:
@@ -66,6 +67,14 @@ def refused(role: str, upstream: str, secret: Path, error_text: str) -> LoginRef
             expected="a free connection",
             hint=f"The agent retries. If this persists, end some idle sessions on {upstream}, and make the"
             " applications' pools smaller than `max_connections`.",
+        )
+    if _NO_CONNECTION.search(line):
+        return LoginRefused.about(
+            f"login of role {role} at {upstream}",
+            value=f"no connection: {line}",
+            expected="a server that accepts connections on the replication port",
+            hint=f"`failoverctl status` shows whether {upstream} and its PostgreSQL are running. If they are,"
+            " check that the security groups allow that port between the nodes.",
         )
     return LoginRefused.about(
         f"login of role {role} at {upstream}",
