@@ -103,6 +103,16 @@ def test_people_read_the_single_case_as_well(troubled: OneAgent) -> None:
     assert "no ec2:ReplaceRoute" in done.stdout
 
 
+@pytest.mark.parametrize("remedy", [LeaseMissing.remedy, "Ask a colleague."])
+def test_the_general_remedy_is_printed_once(agent: OneAgent, remedy: str) -> None:
+    problem = {"error": "LeaseMissing", "message": "no lease", "remedy": remedy}
+    agent.answers["/cluster"] = lambda _: {"rule": "", "members": [], "problems": [problem]}
+
+    words = " ".join(agent.run("explain").stdout.split())
+
+    assert (words.count(LeaseMissing.remedy), words.count(remedy)) == (1, 1)
+
+
 @pytest.mark.parametrize("alarms", [[], ["volume-unwritable"]])
 def test_only_a_node_without_trouble_is_told_to_do_nothing(agent: OneAgent, alarms: list[str]) -> None:
     members = [{"name": "db1", "alarms": alarms}]

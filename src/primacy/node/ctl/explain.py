@@ -101,10 +101,11 @@ def _exact_topics(name: str) -> list[Topic]:
 def _show(topics: Iterable[Topic], console: Console, problems: Iterable[Problem] = ()) -> None:
     for topic in topics:
         console.print(f"[bold]{escape(topic.name)}[/] ({topic.kind})")
-        for problem in problems:
-            if problem["error"] == topic.name:
-                console.print(f"[red]{escape(problem['message'])}[/]\n→ {escape(problem['remedy'])}")
+        current = [problem for problem in problems if problem["error"] == topic.name]
+        for problem in current:
+            console.print(f"[red]{escape(problem['message'])}[/]\n→ {escape(problem['remedy'])}")
         console.print(escape(topic.meaning))
-        if topic.remedy is not None:
+        is_printed = bool(topic.remedy) and any(topic.remedy in problem["remedy"] for problem in current)
+        if topic.remedy is not None and not is_printed:
             console.print(f"\nWhat to do: {escape(topic.remedy or 'Nothing.')}")
         console.print()
