@@ -23,7 +23,10 @@ class PeerRefused(AgentError):
 
 
 class NoPrimary(AgentError):
-    """The lease is free, but no node claims it: a node that may have the newest commits is unreachable."""
+    """The lease is free, but no node claims it.
+
+    Either a node that may have the newest commits is unreachable, or Pacemaker has not promoted a node.
+    """
 
     remedy = (
         "Start every database node that is down; the cluster then elects a primary. If the missing nodes are"

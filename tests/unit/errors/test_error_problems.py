@@ -198,3 +198,4 @@ def test_no_primary_names_the_missing_nodes_and_is_not_reported_during_a_failove
 
     [problem] = [e for e in world.nodes[others[1]].agent.problems() if isinstance(e, NoPrimary)]
     assert any(missing in problem.value for missing in (new, others[0])), problem
+    assert "crm_mon" not in problem.fields()["remedy"]

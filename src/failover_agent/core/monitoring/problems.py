@@ -99,14 +99,11 @@ def _of_no_primary(s: Snapshot) -> tuple[AgentError, ...]:
     decision = decide(s)
     if decision.rule not in ("campaign", "not-me", "not-promoted"):
         return ()
-    return (
-        NoPrimary.about(
-            "primary of the cluster",
-            value=f"none: {decision.because}",
-            expected="one",
-            hint=NoPrimary.remedy,
-        ),
-    )
+    hint = NoPrimary.remedy
+    if decision.rule == "not-promoted":
+        hint = f"`crm_mon -1A` shows what Pacemaker is waiting for. {hint}"
+    value = f"none: {decision.because}"
+    return (NoPrimary.about("primary of the cluster", value=value, expected="one", hint=hint),)
 
 
 def _alarms(s: Snapshot) -> tuple[AgentError, ...]:

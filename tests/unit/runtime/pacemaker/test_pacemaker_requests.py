@@ -188,6 +188,7 @@ def test_two_nodes_a_standby_that_was_off_meanwhile_waits_for_the_other() -> Non
     assert scores[-1] == NEVER
     [problem] = [e for e in world.nodes["db2"].agent.problems() if isinstance(e, NoPrimary)]
     assert "db1" in problem.value
+    assert "crm_mon" in problem.fields()["remedy"]
     world.power_on("db1")
     world.run_until(lambda: scores[-1] != NEVER or world.nodes["db1"].pacemaker.scores[-1] > 0)
 
