@@ -26,7 +26,7 @@ from primacy.common.threads import Workers
 
 Verb = Literal["start", "stop", "promote", "demote", "monitor"]
 
-STATE_FILE = "pacemaker"  # key in run_dir
+STATE_FILE = "pacemaker"  # key in run_dir; the resource agent writes it if it stops PostgreSQL itself (D7)
 SET_SCORE_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves no resource (D2)
 HAND_OVER_S = 1.0  # from the offer of the lease until the successor serves
 BEGINS_S = 10.0  # for a newly started agent to take its first snapshot
@@ -273,10 +273,12 @@ class PacemakerRequests:
                 self._save()
             return _shown(role)
 
-        self.last_request = replace(request, at=now)
-        has_lost_lease = core.another_holds_the_lease(seen)
-        if request.role == "primary" and has_lost_lease:
+        if request.role == "primary" and core.another_holds_the_lease(seen):
+            # After this answer, Pacemaker no longer counts the node as promoted (D2).
+            self.last_request = PacemakerRequest("standby", now)
+            self._save()
             return DONE
+        self.last_request = replace(request, at=now)
         return _shown(request.role)
 
     def _wait(self, done: Callable[[], bool], limit_s: float) -> bool:

@@ -155,6 +155,24 @@ def test_a_node_that_believes_itself_promoted_beside_a_holder_says_so_no_more() 
     assert ask(world, "db2", "monitor") == DONE
 
 
+def test_a_promote_request_ends_once_a_monitor_has_reported_a_standby() -> None:
+    """D2. db1's agent was not running when Pacemaker demoted the node."""
+    world = under_pacemaker()
+    world.stop_agent("db1")
+    world.postgres("db1").state = ServerState.STOPPED
+    world.run(30)
+    ask(world, "db2", "promote")
+    world.start_agent("db1")
+    world.run_until(lambda: world.postgres("db1").streaming)
+    assert ask(world, "db1", "monitor") == DONE
+
+    world.power_off("db2")
+    world.run(20)
+
+    assert served_by(world) == []
+    assert ask(world, "db1", "monitor") == DONE
+
+
 def test_a_stopped_pacemaker_leaves_the_primary_where_it_is() -> None:
     world = under_pacemaker()
     for node in world.nodes.values():
