@@ -9,6 +9,7 @@ before anybody is promoted.
 
 from __future__ import annotations
 
+import json
 import random
 from collections.abc import Callable
 from functools import partial
@@ -17,7 +18,7 @@ from typing import TYPE_CHECKING
 from failover_agent.core.failover.fencing import Fencing, Membership
 from failover_agent.core.failover.pacemaker import FOLLOWED_S, NEVER
 from failover_agent.core.model import ServerState, Unknown
-from failover_agent.runtime.pacemaker.requests import DONE, NOT_RUNNING, Answer
+from failover_agent.runtime.pacemaker.requests import DONE, NOT_RUNNING, STATE_FILE, Answer
 from tests.sim.history import Ack
 from tests.sim.host import Host
 from tests.sim.sched import Actor
@@ -33,6 +34,7 @@ CHANGES = 0.4  # of these: the stack is changed meanwhile
 ALONE = 0.4  # of those in mode async: a standby boots that was off while the lost primary wrote on
 RESTARTS = 0.1  # of the promotions: PostgreSQL dies there while the order is on its way
 HANGS = 0.3  # of the others: an agent hangs until Pacemaker stops PostgreSQL there
+ENDS = 0.5  # of the rest: an agent is not running for that long
 FENCING = Fencing("stop-instance", "wait", 20.0, "automatic")
 TOKEN_S = 1.0  # a silent node is lost after this
 LOOK_S = 0.2
@@ -68,6 +70,8 @@ class SimPacemaker:
         self._asked_at: dict[str, float] = {}
         self._answered_at: dict[str, float] = {}
         self._promoted = ""
+        # By host, until its next promotion: the agent that did not answer a stop.
+        self._stopped_without: dict[str, Life | None] = {}
         self.actor = Actor(world.scheduler, "pacemaker")
         self.actor.spawn("decide", self._run)
 
@@ -101,6 +105,8 @@ class SimPacemaker:
         told, last = agent.context.pacemaker.last_request, self._last
         if told is None or told.role != "primary":
             world.mistake(host, "D1", "it claims the lease, and Pacemaker has not promoted it")
+        if self._stopped_without.get(host.name, host.life) is not host.life:
+            world.mistake(host, "D7", "it claims the lease, and Pacemaker stopped it before its agent began")
         if item.mode != "async" or last is None or world.hosts[last.node].up or last.node == host.name:
             return
         if last.at - self._misses.get(host.name, last.at) > AWAY_S:
@@ -113,6 +119,7 @@ class SimPacemaker:
             self._world.scheduler.sleep(LOOK_S)
             members = self._with_quorum()
             if self.maintenance:
+                self._stopped_without.clear()
                 continue
             for host in self._world.in_service():
                 if host.talks() and host not in members and self._started.get(host.name) == host.boots:
@@ -207,6 +214,7 @@ class SimPacemaker:
 
     def _promote(self, host: Host) -> None:
         world = self._world
+        self._stopped_without.pop(host.name, None)
         if host.postgres.state is ServerState.STANDBY and self._restarts.random() < RESTARTS:
             host.postgres.crash()
             world.scheduler.sleep(LOOK_S)
@@ -233,6 +241,9 @@ class SimPacemaker:
     def _resource_agent_stops(self, host: Host) -> bool:
         """What roles/pacemaker/files/postgresql does, and whether it tells a success."""
         done = self._ask(host, "stop", within_s=self.stop_s)
+        if done is None and host.up:
+            self._stopped_without[host.name] = host.life
+            host.run_files.pages[STATE_FILE] = json.dumps({"role": "stopped", "at": 0.0})
         if done != DONE and host.up:
             host.postgres.crash()
         return True
@@ -307,10 +318,22 @@ class Stacks:
         elif world.dice_for("timeouts of operations").random() < HANGS:
             hangs = partial(self._faults.strike_for, 12.0, "agent-hangs", self._faults.victim(), self._hangs)
             world.scheduler.after(2.5, hangs)
+        elif (ends_dice := world.dice_for("ended agents")).random() < ENDS:
+            away_s, victim = ends_dice.uniform(6.0, 14.0), self._faults.victim()
+            ends = partial(self._faults.strike_for, away_s, "agent-ends", victim, self._ends)
+            world.scheduler.after(2.5, ends)
 
     def _hangs(self, host: Host, seconds: float) -> Callable[[], None]:
-        """For longer than Pacemaker waits. No fault of a run lasts a minute, so it waits less meanwhile."""
-        pacemaker, wake = self._world.pacemaker, self._faults.agent_stopped(host, seconds)
+        return self._outlasts_pacemaker(self._faults.agent_stopped(host, seconds))
+
+    def _ends(self, host: Host, _: float) -> Callable[[], None]:
+        if host.life is not None:
+            host.life.kill()
+        return self._outlasts_pacemaker(self._world.starter(host))
+
+    def _outlasts_pacemaker(self, wake: Callable[[], None] | None) -> Callable[[], None]:
+        """Make Pacemaker wait less until the agent is woken, because no fault of a run lasts a minute."""
+        pacemaker = self._world.pacemaker
         assert pacemaker is not None, "only runs with one have a story of it"
         pacemaker.silent_s, pacemaker.stop_s = 2.0, 3.0
 

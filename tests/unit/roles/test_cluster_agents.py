@@ -8,9 +8,14 @@ import xml.etree.ElementTree as ET
 from pathlib import Path
 
 import pytest
+from tests.support.quorum import three
+from tests.support.requests import let_decide
 from tests.unit.roles.programs import ROLES
 
+from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.pacemaker.attributes import NEVER, SCORE
+from failover_agent.core.model import ServerState
+from failover_agent.runtime.pacemaker.requests import STATE_FILE
 
 FILES = ROLES / "pacemaker/files"
 # Answers by the path that is asked for; who asks for another one hears nothing.
@@ -47,6 +52,7 @@ class Node:
     def run(self, program: str, *words: str, given: str = "", **env: str) -> subprocess.CompletedProcess[str]:
         place = str(self.place)
         known = {"HERE": place, "HA_RSCTMP": place, "PATH": f"{place}:{os.environ['PATH']}"}
+        known["OCF_RESKEY_socket"] = f"{place}/control.sock"
         in_time = {"OCF_RESKEY_CRM_meta_timeout": "3000"}
         argv = ("sh", str(FILES / program), *words)
         return subprocess.run(
@@ -92,6 +98,24 @@ def test_postgresql_is_killed_if_the_agent_does_not_answer_stop_or_demote(
 ) -> None:
     assert node.run("postgresql", order).returncode == code
     assert not (node.place / "runs").exists()
+
+
+@pytest.mark.parametrize("order", ["stop", "demote"])
+def test_the_next_agent_obeys_a_stop_that_happened_without_it(node: Node, order: str) -> None:
+    """D7."""
+    world = three("quorum")
+    let_decide(world, "pacemaker")
+    world.nodes["db1"].agent.ask_for_pacemaker("monitor", "")
+    world.stop_agent("db1")
+
+    node.run("postgresql", order)
+    world.postgres("db1").state = ServerState.STOPPED
+    world.nodes["db1"].run_files.save(STATE_FILE, JsonStateFiles(node.place).load(STATE_FILE))
+    world.start_agent("db1")
+    world.run(30)
+
+    assert world.postgres("db1").state is ServerState.STOPPED
+    assert world.lease().holder is None
 
 
 def test_monitor_fails_without_an_answer_unless_a_probe_finds_postgresql_stopped(node: Node) -> None:
