@@ -105,7 +105,7 @@ def _show(topics: Iterable[Topic], console: Console, problems: Iterable[Problem]
         for problem in current:
             console.print(f"[red]{escape(problem['message'])}[/]\n→ {escape(problem['remedy'])}")
         console.print(escape(topic.meaning))
-        is_printed = bool(topic.remedy) and any(topic.remedy in problem["remedy"] for problem in current)
+        is_printed = topic.remedy and any(topic.remedy in problem["remedy"] for problem in current)
         if topic.remedy is not None and not is_printed:
             console.print(f"\nWhat to do: {escape(topic.remedy or 'Nothing.')}")
         console.print()
