@@ -157,7 +157,9 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
         roles,
         postgresql_version=version(owned),
         postgresql_port=5432,
+        postgresql__bin_dir=str(owned.server.bin_dir),
         adopt__path=str(owned.place / "old"),
+        adopt__bin_dir=str(owned.server.bin_dir),
         pgbouncer__password="secret",
     )
 
