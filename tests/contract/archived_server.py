@@ -19,8 +19,12 @@ CLUSTER = "shop"
 ENOUGH_S = 180
 
 
-def as_postgres(*words: object, ends_well: bool = True) -> str:
+def as_postgres(*words: object, ends_well: bool = True, bind: tuple[Path, Path] | None = None) -> str:
+    """Run a program and return its output. With `bind`, it sees the first directory at the second's path."""
     argv = ("runuser", "-u", "postgres", "--", *map(str, words))
+    if bind:
+        script = f'mount --bind {shlex.join(map(str, bind))} && exec "$@"'
+        argv = ("unshare", "--mount", "sh", "-c", script, "sh", *argv)
     done = subprocess.run(argv, capture_output=True, text=True, timeout=ENOUGH_S, cwd="/")
     assert (done.returncode == 0) is ends_well, done.stdout + done.stderr
     return (done.stdout + done.stderr).strip()

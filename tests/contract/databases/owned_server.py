@@ -146,9 +146,8 @@ def _restart_with_extensions(server: Server) -> None:
         shutil.copytree(source, own, dirs_exist_ok=True)
     (own / "fixed.control").write_text("default_version = '1'\nschema = its_own\n")
     (own / "fixed--1.sql").touch()
-    restart = f"{server.bin_dir}/pg_ctl -D {data} -l {server.place}/server.log -s restart"
-    script = f"mount --bind {own} {shared} && runuser -u postgres -- {restart}"
-    subprocess.run(("unshare", "--mount", "sh", "-c", script), cwd="/", check=True)
+    log = server.place / "server.log"
+    as_postgres(server.bin_dir / "pg_ctl", "-D", data, "-l", log, "-s", "restart", bind=(own, shared))
 
 
 @contextlib.contextmanager

@@ -71,13 +71,13 @@ class Server:
         return psycopg.connect(host=str(self.place), user=user, dbname=database, autocommit=True)
 
     def run(self, program: str, *words: object) -> str:
-        return as_postgres("env", "-C", self.place, *ENVIRONMENT, newest_bin_dir() / program, *words)
+        argv = ("env", "-C", self.place, *ENVIRONMENT, newest_bin_dir() / program, *words)
+        return as_postgres(*argv, bind=(self.place / "extension", _installed_extensions()))
 
     def initdb(self, name: str) -> None:
         self.run("initdb", "-D", name, "-A", "trust", "--no-sync", "--locale=C.UTF-8")
         with (self.place / name / "postgresql.conf").open("a") as conf:
             conf.write(f"listen_addresses = ''\nunix_socket_directories = '{self.place}'\nfsync = off\n")
-            conf.write(f"extension_destdir = '{self.place}'\n")  # Debian's prefix for extensions
 
     def start(self, name: str) -> None:
         (self.place / "data").unlink(missing_ok=True)
@@ -119,10 +119,13 @@ class Server:
             until(lambda: not self.workers(), 60)
 
 
+def _installed_extensions() -> Path:
+    return Path(as_postgres(newest_bin_dir() / "pg_config", "--sharedir"), "extension")
+
+
 def _install(server: Server) -> None:
     place, program = server.place, server.place / "primacy-aws-s3"
-    extensions = place / server.run("pg_config", "--sharedir").lstrip("/") / "extension"
-    extensions.mkdir(parents=True)
+    extensions = shutil.copytree(_installed_extensions(), place / "extension")
     copy_program("aws_s3.__main__", place / "transfer.py")
     moved = {
         "/usr/local/bin/primacy-aws-s3": program,
