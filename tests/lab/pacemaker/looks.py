@@ -44,3 +44,9 @@ def why_no_primary(cluster: Cluster, node: str) -> str:
 
 def runs_postgresql(cluster: Cluster, node: str) -> bool:
     return bool(cluster.lab.processes(node, "-x", "postgres"))
+
+
+def promotions(cluster: Cluster, node: str, since: float) -> list[str]:
+    """The lines in which the node's Pacemaker logs the result of an attempt to promote it."""
+    journal = cluster.journal(node, since, unit="pacemaker")
+    return re.findall(f"Result of promote operation for postgresql on {node}: .*", journal)

@@ -16,7 +16,7 @@ from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to
 from tests.lab.logs import unbounded_logs
 
-from .looks import SOON_S, runs_postgresql, serving, shown, wait_until_agreed, why_no_primary
+from .looks import SOON_S, promotions, runs_postgresql, serving, shown, wait_until_agreed, why_no_primary
 
 pytestmark = pytest.mark.lab
 
@@ -120,6 +120,18 @@ def test_postgresql_is_stopped_without_its_agent_and_no_node_is_fenced_for_it(ru
     with frozen_agent(cluster, node):
         wait_for("PostgreSQL's end", lambda: not runs_postgresql(cluster, node), SOON_S, every_s=1)
         assert "Online: [ db1 db2 db3 ]" in shown(cluster, node)
+
+
+def test_a_primary_whose_agent_is_stopped_is_replaced_and_not_promoted_again(run: TestRun) -> None:
+    cluster, lab = run.cluster, run.cluster.lab
+    old, began = cluster.primary(), time.time()
+
+    lab.execute(old, "systemctl", "stop", "failover-agent", timeout_s=SOON_S)
+
+    (new,) = wait_for("another primary", lambda: set(serving(cluster)) - {old}, SOON_S, every_s=1)
+    wait_until_agreed(cluster)  # the new primary has fenced the old one, whose agent starts at boot
+    assert promotions(cluster, new, began) != []
+    assert promotions(cluster, old, began) == []
 
 
 def test_after_all_that_no_log_and_no_series_of_scheduler_inputs_is_without_a_limit(cluster: Cluster) -> None:
