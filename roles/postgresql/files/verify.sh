@@ -15,7 +15,8 @@ systemctl --quiet is-active primacy-postgresql.service || exit 0
 set statement_timeout = '5s';
 select 'problem: ' || sourcefile || ' line ' || sourceline || ': ' || name || ': ' || error from pg_file_settings where error is not null and error <> 'setting could not be applied';
 select 'problem: pg_hba.conf line ' || line_number || ': ' || error from pg_hba_file_rules where error is not null;
-select 'problem: pg_ident.conf line ' || line_number || ': ' || error from pg_ident_file_mappings where error is not null;
+select $$select 'problem: pg_ident.conf line ' || line_number || ': ' || error from pg_ident_file_mappings where error is not null$$
+  where current_setting('server_version_num')::int >= 150000 \gexec
 select case when name in ('max_connections', 'max_worker_processes', 'max_wal_senders', 'max_prepared_transactions', 'max_locks_per_transaction')
   then case when coalesce((select f.setting from pg_file_settings f where f.name = s.name order by f.seqno desc limit 1), boot_val)::numeric
     < setting::numeric then 'lower: ' else 'restart: ' end

@@ -6,6 +6,7 @@ ends such a start with "recovery aborted because of insufficient parameter setti
 
 from __future__ import annotations
 
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,7 +18,7 @@ from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
 from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import entered
-from tests.contract.postgres_nodes import Node, look, two_nodes, until
+from tests.contract.postgres_nodes import USER, Node, look, two_nodes, until
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -115,13 +116,14 @@ def test_the_playbook_tells_what_becomes_lower_from_what_becomes_higher(both: tu
     """By the statements of the role's own proof."""
     _db1, db2 = both
     proof = Path("roles/postgresql/files/verify.sh").read_text()
-    statements = proof.partition("<<'SQL'")[2].partition("\n")[2].partition("\nSQL")[0].split(";\n")
+    script = proof.partition("<<'SQL'")[2].partition("\n")[2].partition("\nSQL")[0]
+    psql = (db2.plan.program("psql"), "-XAt", "-vON_ERROR_STOP=1", "-h", db2.plan.socket_dir, "-U", USER)
     say(db2, max_connections=LOW, max_wal_senders=HIGHER, shared_buffers=4096)
 
     for _start in ("as it ran", "raised by the agent"):
         db2.sql("SELECT pg_reload_conf()")
         until(lambda: running(db2, "max_connections") == (HIGH, True))
-        told = [row[0] for statement in statements for row in db2.sql(statement.rstrip(";")) or ()]
+        told = subprocess.check_output(psql, input=script, text=True).splitlines()
         assert "lower: max_connections" in told
         assert (
             ("restart: max_wal_senders" in told)
