@@ -11,10 +11,13 @@ import psycopg
 import pytest
 from psycopg import errors
 
+from tests.contract.postgres_nodes import newest_bin_dir
+
 from .s3_server import BUCKET, REGION, Server, exported, imported, running
 
 pytestmark = pytest.mark.needs("root")
 
+VERSION = int(newest_bin_dir().parent.name)
 Session = psycopg.Connection[Any]
 URI = f"aws_commons.create_s3_uri('{BUCKET}', 'file', '{REGION}')"
 AWKWARD = r"""
@@ -190,6 +193,8 @@ def test_an_export_reads_strings_as_the_session_does(server: Server, app: Sessio
 def test_a_spreadsheets_file_gives_the_rows_or_the_error_that_copy_gives(
     server: Server, app: Session, body: bytes, options: str, works: bool
 ) -> None:
+    if "header match" in options and VERSION < 15:
+        pytest.skip("HEADER MATCH is new in PostgreSQL 15")
     app.execute(TABLE)
     assert isinstance(assert_imports_as_copy(server, app, body, options), list) == works
 
@@ -286,6 +291,7 @@ def test_the_extension_and_its_grants_survive_a_dump_and_pg_upgrade(server: Serv
 
     server.stop()
     server.initdb("second")
-    server.run("pg_upgrade", "-b", server.run("pg_config", "--bindir"), "-d", "first", "-D", "second", "-N")
+    folders = ("-b", server.run("pg_config", "--bindir"), "-d", "first", "-D", "second")
+    server.run("pg_upgrade", *folders, *(["--no-sync"] if VERSION >= 15 else []))
     server.start("second")
     assert_works("app")

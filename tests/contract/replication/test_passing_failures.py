@@ -58,6 +58,8 @@ def kept_wal(node: Node) -> list[object]:
 )
 def test_a_crash_recovery_that_its_host_prevents_is_postponed(pair: Pair, line: str, remedy: str) -> None:
     db1, _db2 = pair
+    if line.startswith("shared_preload_libraries") and db1.plan.version < 15:
+        pytest.skip("single-user mode loads these libraries only from PostgreSQL 15 on")
     with setting(db1, line), entered(db1.namespace), pytest.raises(RewindPostponed) as failure:
         db1.postgres.rewind("db2", quiet)
 

@@ -148,7 +148,8 @@ def test_a_prepared_truncate_holds_up_no_dump_and_its_rows_come_back(server):
 @pytest.mark.parametrize("name", ["other", "New = Shop"])
 def test_a_database_that_is_newer_than_the_backup_and_was_dropped_under_load_comes_back(server, name):
     server.ask(f'drop database if exists "{name}"')
-    server.ask(f"create database \"{name}\" template shop encoding 'LATIN1' locale 'C' strategy file_copy")
+    strategy = "strategy file_copy" if int(server.bin_dir.parent.name) >= 15 else ""  # the only one before
+    server.ask(f"create database \"{name}\" template shop encoding 'LATIN1' locale 'C' {strategy}")
     server.ask(f'alter database "{name}" allow_connections false')
     with commits(server):
         server.ask(f'drop database "{name}"')

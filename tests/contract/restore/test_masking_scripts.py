@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.errors import RestoreFailed
+from primacy.common.wait import poll
 from primacy.node.backup.restore.private_server import PrivateServer
 from primacy.node.backup.restore.staging import masking, residue
 from primacy.node.backup.restore.staging.copy import SERVER_SETTINGS, Copy
@@ -90,6 +91,8 @@ def fill(server, more=""):
         for (gid,) in connection.execute("SELECT gid FROM pg_prepared_xacts").fetchall():
             connection.execute(f"ROLLBACK PREPARED '{gid}'")
         connection.execute(CARDS + more)
+    # Before PostgreSQL 15, the statistics count these rows late, and they would seem to be the script's.
+    assert any(server.row("SELECT sum(n_tup_ins) > 0 FROM pg_stat_user_tables") == (True,) for _ in poll(30))
 
 
 def mask(server, script, schema=""):

@@ -77,10 +77,12 @@ class Upgrade:
         (new.parent / "work").mkdir()
         shutil.chown(place / "work", "postgres")
         initdb = (self.new.bin_dir / "initdb", "-D", new, "--no-sync", "-A", "trust", "--wal-segsize=1")
-        as_postgres(*initdb, *(["--no-data-checksums"] if int(self.new.bin_dir.parent.name) >= 18 else []))
+        version = int(self.new.bin_dir.parent.name)
+        as_postgres(*initdb, *(["--no-data-checksums"] if version >= 18 else []))
         folders = ("-b", self.old.bin_dir, "-d", old, "-D", new)
-        plain = ("-o", "-c archive_mode=off -c wal_keep_size=1000000", "--link", "--no-sync")
-        as_postgres("env", "-C", place / "work", self.new.bin_dir / "pg_upgrade", *folders, *plain)
+        plain = ("-o", "-c archive_mode=off -c wal_keep_size=1000000", "--link")
+        quick = ["--no-sync"] if version >= 15 else []
+        as_postgres("env", "-C", place / "work", self.new.bin_dir / "pg_upgrade", *folders, *plain, *quick)
         note = {"system_identifier": fields["Database system identifier"], "data_dir": str(old)}
         (new / archive.UPGRADED_FROM).write_text(json.dumps(note | {"checkpoint": self.checkpoint}))
         shutil.chown(new / archive.UPGRADED_FROM, "postgres")
