@@ -128,6 +128,17 @@ def test_a_plan_fails_with_the_refusal_that_would_stop_the_playbook(account: Acc
     assert "InventoryRefused: primacy_mode" in done.stderr
 
 
+def test_a_plan_names_the_file_that_is_not_valid_yaml(account: Account, tmp_path: Path) -> None:
+    operator = Newcomer(account.lab, tmp_path / "shop", "--alerts=none")
+    file = operator.inventory / "group_vars/all/more.yml"
+    file.write_text("primacy_instance_types: {db: m7i.large\nprimacy_sizing: auto\n")
+
+    refused = operator.asks_for_a_plan()
+
+    assert refused.returncode == 1
+    assert f"InventoryUnreadable: {file}, line 2" in refused.stderr
+
+
 def test_a_development_cluster_in_existing_subnets_adds_only_what_is_planned(
     account: Account, tmp_path: Path
 ) -> None:
