@@ -88,6 +88,11 @@ class Host:
     def is_replica(self) -> bool:
         return self.group == "db" and re.fullmatch(r"read\d+", self.name) is not None
 
+    @property
+    def needs_a_start(self) -> bool:
+        """True if it is off and should run. Read replicas and retired nodes may be off."""
+        return self.is_off and not self.is_replica and self.group != "db_retired"
+
 
 @dataclass(frozen=True, slots=True)
 class Inventory:
@@ -118,7 +123,9 @@ def read(sources: Sequence[str]) -> Inventory:
     """Return the inventory, from the cache if that is fresh. Without `sources`, Ansible's default applies."""
     last_read = cached(sources)
     with contextlib.suppress(OSError):
-        if last_read and 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S:
+        is_fresh = 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S
+        # An operator who has seen a stopped instance is about to start it.
+        if last_read and is_fresh and not any(host.needs_a_start for host in last_read.hosts):
             return last_read
     try:
         variables = _render(sources, RENDER_AGAIN_TIMEOUT_S if last_read else RENDER_TIMEOUT_S)

@@ -62,8 +62,7 @@ def _beyond_the_agent(cluster: Cluster, node: Host) -> Json:
 
 def _stopped(cluster: Cluster) -> dict[str, str]:
     """Return the IDs of the instances that should run, by name."""
-    needed = (host for host in cluster.hosts if not host.is_replica and host.group != "db_retired")
-    return {host.name: host.instance_id for host in needed if host.is_off}
+    return {host.name: host.instance_id for host in cluster.hosts if host.needs_a_start}
 
 
 def _how_to_start(cluster: Cluster) -> Iterator[str]:

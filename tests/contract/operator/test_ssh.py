@@ -387,6 +387,26 @@ def test_ansible_renders_the_example_inventory_again_when_it_changes(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("first", "expected"), [("stopped", "pending"), ("running", "running")])
+def test_a_fresh_listing_is_reused_unless_it_has_a_stopped_node(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, first: str, expected: str
+) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setattr(inventory, "RENDER_AGAIN_TIMEOUT_S", 120)
+    monkeypatch.chdir(tmp_path)
+    script, answer = tmp_path / "ec2.sh", tmp_path / "answer"
+    script.write_text(f"#!/bin/sh\ncat {answer}\n")
+    script.chmod(0o755)
+
+    for state in (first, "pending"):
+        variables = {"db1": {"ec2_state": {"name": state}}}
+        answer.write_text(json.dumps({"db": ["db1"], "_meta": {"hostvars": variables}}))
+        (host,) = inventory.read([str(script)]).hosts
+
+    assert host.state == expected
+
+
+@pytest.mark.slow
 def test_cached_hosts_replace_an_unreadable_inventory_but_not_an_empty_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
