@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import asdict
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,7 @@ from pydantic import ValidationError
 
 from failover_agent.core.backup.archive import TimelineHistory
 from primacy.node.backup.catalog import Catalog
-from primacy.node.backup.record import STATE_FILE, Record
+from primacy.node.backup.record import STATE_FILE, BackupState, Record
 from primacy.node.backup.wal_gaps import Backup, name_of
 from primacy.node.monitor.alerts import backups
 from primacy.node.monitor.alerts.database import ArchivedSegments, ReplayLag
@@ -169,3 +170,20 @@ def test_every_segment_of_a_batch_is_counted(archived: list[str], segment_bytes:
         counter.note(name, segment_bytes)
 
     assert counter.count == count
+
+
+def test_the_last_backup_stays_known_when_the_node_that_took_it_falls_silent(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    members = [{"name": f"db{n}", "address": f"127.0.0.{n}", "az": "a"} for n in (1, 2)]
+    monitor = Monitor(config(tmp_path, members=members))
+    standby = watcher(tmp_path, monitor)
+    record = asdict(BackupState()) | {"at": 100, "recent": [{"ended": 90}]}
+    reports = iter([standby.report() | {"backups": record}, None])
+    monkeypatch.setattr(monitor, "ask", lambda *_: next(reports))
+
+    standby.ask("db2")
+    standby.ask("db2")
+
+    assert standby.alerts({})["silent"] == ["db2"]
+    assert standby.backups({})["last"] == {"ended": 90}

@@ -93,6 +93,7 @@ class Watcher:
         self._near_misses: deque[tuple[float, float]] = deque()  # time and count
         self._peers: dict[str, Json | None] = {m.name: None for m in config.members if m.name != self._me}
         self._last_alerts: dict[str, list[Json]] = {name: [] for name in self._peers}
+        self._last_backups: dict[str, Json | None] = {}  # a lost primary's backups are still there
 
     def start(self) -> None:
         monitor = self._monitor
@@ -126,6 +127,7 @@ class Watcher:
         finally:
             if report is not None:
                 self._last_alerts[name] = report["alerts"]
+                self._last_backups[name] = report["backups"]
             self._peers[name] = report if report and report["age_s"] < OUTDATED_S else None
 
     def evaluate(self) -> None:
@@ -183,7 +185,10 @@ class Watcher:
         return pair.with_lag(status, facts | {self._me: self._database.facts()}) or {}
 
     def backups(self, query: Mapping[str, str]) -> Json:
-        states = {name: report and report["backups"] for name, report in self._reports(query).items()}
+        states = {
+            name: report["backups"] if report else self._last_backups.get(name)
+            for name, report in self._reports(query).items()
+        }
         found = backups.summary(states, self._monitor.status(), time.time())
         return {"enabled": backup_settings.PATH.exists()} | found
 
