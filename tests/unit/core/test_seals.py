@@ -55,6 +55,7 @@ def test_as_many_seals_as_the_item_says_and_not_one_fewer() -> None:
     assert why_not_claim(ITEM, "b", [sealed("b")]).startswith("1 of 2 seals of version 7")
     all_needed = ITEM.but(sync=replace(ITEM.sync, k=1))
     assert why_not_claim(all_needed, "b", [sealed("b"), sealed("c")]).endswith("waiting for d")
+    assert why_not_claim(all_needed, "b", []).endswith("waiting for c, d")
     assert why_not_claim(all_needed, "b", [sealed("b"), sealed("c"), sealed("d")]) == ""
 
 

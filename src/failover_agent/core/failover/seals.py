@@ -239,7 +239,7 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
 
     seals = counted(item, answers)
     if len(seals) < seals_needed(item.sync):
-        return _too_few(item, seals)
+        return _too_few(item, me, seals)
     if me not in seals:
         return "it is not sealed itself"
     if me in (a.name for a in eligible_by_seals(item, seals.values())):
@@ -250,8 +250,9 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
     return f"{best.name} has received {show(best.lsn)}, it has {show(own_seal.lsn)}"
 
 
-def _too_few(item: LeaseItem, seals: dict[str, Sealed]) -> str:
-    away = [name for name in item.sync.members if name not in seals]
+def _too_few(item: LeaseItem, me: str, seals: dict[str, Sealed]) -> str:
+    """Name the nodes that an operator can start. This one seals itself once enough of them answer."""
+    away = [name for name in item.sync.members if name not in seals and name != me] or [me]
     return (
         f"{len(seals)} of {seals_needed(item.sync)} seals of version {item.sync.version} collected;"
         f" waiting for {', '.join(away)}"

@@ -42,10 +42,11 @@ class Assessment:
         if self.target:
             return self.target
         why = "; ".join(f"{name}: {reason}" for name, reason in self.reasons.items())
-        raise PeerRefused(
-            f"no standby can take over ({why})",
-            hint="`failoverctl switchover --dry-run` shows which standbys could.",
-        )
+        message = f"no standby can take over ({why})"
+        if len(self.reasons) == 1:  # it may have been named, and then no other was considered
+            ((name, reason),) = self.reasons.items()
+            message = f"{name} cannot take over: {reason}"
+        raise PeerRefused(message, hint="`failoverctl switchover --dry-run` shows which standbys could.")
 
 
 def considered(context: AgentContext, to: str) -> list[str]:
