@@ -288,8 +288,8 @@ groups:
       source: monitor
     annotations:
       summary: A node is unreachable
-      description: Start or replace the instance, or repair its network.
-      runbook: docs/how-to/runbook.md#a-standby-is-not-streaming
+      description: Start the instance, or stop and start it if EC2 shows it as running. Otherwise repair its network.
+      runbook: docs/how-to/runbook.md#a-node-is-silent
   - alert: PrimacyAgentDown
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="agent-down"}[5m])) == 1
     labels:

@@ -47,6 +47,12 @@ def test_an_error_of_postgresql_that_a_migration_passes_on_is_explained() -> Non
     assert "42501" in found["meaning"]
 
 
+def test_an_alert_is_explained_with_its_section_of_the_runbook() -> None:
+    (topic,) = about("node-down")
+
+    assert (topic.kind, topic.remedy.endswith("#a-node-is-silent.")) == ("alert", True)
+
+
 def test_a_setting_is_found_with_and_without_its_prefix() -> None:
     assert explained("leave_after_s") == explained("failover_agent_leave_after_s")
 

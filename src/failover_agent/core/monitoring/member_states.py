@@ -11,6 +11,7 @@ MEMBER_STATES = {
     "starting": "PostgreSQL is starting.",
     "absent": "There is no data directory.",
     "silent": "The node that you queried cannot reach this member's agent. See `why` in `--json`."
-    " Normal for a replica, which is powered off while it is not needed.",
+    " The runbook's section 'A node is silent' says what to do."
+    " It is normal only for a read replica, which is powered off while it is not needed.",
     "no answer from PostgreSQL": "The agent cannot determine PostgreSQL's state. See `why` in `--json`.",
 }

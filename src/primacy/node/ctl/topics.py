@@ -15,6 +15,7 @@ from failover_agent.core.monitoring.alarms import ALARMS
 from failover_agent.core.monitoring.member_states import MEMBER_STATES
 from failover_agent.core.rules import RULES
 from failover_agent.errors import NameNotKnown, every_error
+from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
 
 ONE_TYPO = 0.92  # difflib ratio that allows one wrong letter in a long name
 ALIKE = 0.75  # difflib ratio that allows two wrong letters in a short name
@@ -39,6 +40,8 @@ def all_topics() -> Iterator[Topic]:
         yield Topic(name, "state in `failoverctl status`", meaning)
     for name, alarm in ALARMS.items():
         yield Topic(name, "alarm", f"{alarm.meaning}\n\nWhat the agent does: {alarm.agent}", alarm.do)
+    for alert in ALERTS.values():
+        yield Topic(alert.name, "alert", f"{alert.summary}.", f"{alert.action} See {RUNBOOK}#{alert.anchor}.")
     for setting in settings():
         default = f"Default: {setting['default']}." if setting["default"] else "It has no default."
         meaning = f"{setting['meaning']}\n\n{default} {setting['change']}"
@@ -76,7 +79,7 @@ def about(name: str, program: str = "failoverctl") -> list[Topic]:
         return index[near[0]]
     raise NameNotKnown.about(
         name,
-        value="no error, rule, state, alarm or setting has this name",
+        value="no error, rule, state, alarm, alert or setting has this name",
         expected=f"one of {', '.join(names)}" if names else "a name that `failoverctl status` shows",
         hint=f"Did you mean {' or '.join(f'`{program} explain {n}`' for n in names)}?"
         if names
