@@ -18,6 +18,7 @@ from primacy.cli.errors import Failure
 from primacy.cli.text import progress
 from primacy.common import database_names, session_options
 from primacy.common.progress import poll
+from primacy.common.units import quantity
 from primacy.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
 
 CLOSED_S = 600
@@ -73,7 +74,7 @@ def archive(cluster: Cluster, primary: str) -> None:
             if not waiting:
                 return
             if waiting // SHOWN_EVERY_SEGMENTS != before // SHOWN_EVERY_SEGMENTS:
-                progress(f"  {waiting} WAL segments are left")
+                progress(f"  {quantity(waiting, 'WAL segment')} left")
     what = f"the archiver has not reached {last_segment}" if last_segment else "some sessions do not end"
     raise Failure("RemoteCommandFailed", f"{primary}: {what}, after {STALLED_S:g} s without progress")
 

@@ -1,4 +1,4 @@
-"""Formats durations and sizes for people."""
+"""Formats durations, sizes and quantities for people."""
 
 from __future__ import annotations
 
@@ -17,3 +17,8 @@ def size(count: float) -> str:
         if count >= unit_bytes:
             return f"{count / unit_bytes:.1f} {unit}"
     return f"{count:.0f} B"
+
+
+def quantity(count: int, noun: str) -> str:
+    """Format a count with its noun, which has a regular plural."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"

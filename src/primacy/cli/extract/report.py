@@ -11,6 +11,7 @@ from pathlib import Path
 from primacy.cli.remote import Json
 from primacy.cli.text import note, progress, say
 from primacy.common import units
+from primacy.common.units import quantity
 
 SHOWN = 10
 DEFAULT_PORT = 5432
@@ -54,7 +55,7 @@ def doubts(found: Sequence[str]) -> None:
 def extracted(dumped: Json, time: str, archive: Path, dependents: Path | None, port: int) -> None:
     say(f"Wrote {archive} ({units.size(archive.stat().st_size)}) from {dumped['database']} as of {time}.")
     for table, count in dumped["rows"].items():
-        say(f"  {table}: {_counted(count, 'row')}")
+        say(f"  {table}: {quantity(count, 'row')}")
     for field, text in WARNINGS.items():
         if dumped[field]:
             note(f"{text}: {_some(dumped[field])}")
@@ -68,7 +69,7 @@ def extracted(dumped: Json, time: str, archive: Path, dependents: Path | None, p
         options = " ".join(CREATE_OPTIONS)
     say(f"To undo {undone}: {AS_SUPERUSER} pg_restore{at_port} {options} < {shlex.quote(str(archive))}")
     if dependents:
-        what = f"{_counted(dumped['views'], 'view')} and {_counted(dumped['foreign_keys'], 'foreign key')}"
+        what = f"{quantity(dumped['views'], 'view')} and {quantity(dumped['foreign_keys'], 'foreign key')}"
         command = f"{AS_SUPERUSER} psql{at_port} -X -v ON_ERROR_STOP=1 -1 -f - -d {database}"
         say(f"Then, for the {what} that CASCADE drops too: {command} < {shlex.quote(str(dependents))}")
     say("After TRUNCATE, DELETE or UPDATE, or if the name exists again, see docs/how-to/extract.md.")
@@ -115,7 +116,3 @@ def _second(time: str) -> str:
 
 def _some(names: Sequence[str]) -> str:
     return ", ".join(names[:SHOWN]) + (f" and {len(names) - SHOWN} more" if len(names) > SHOWN else "")
-
-
-def _counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"

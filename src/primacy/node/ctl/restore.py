@@ -19,6 +19,7 @@ from failover_agent.core.replication import lsn
 from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
 from primacy.common import programs
 from primacy.common.cluster_status import ClusterStatus
+from primacy.common.units import quantity
 from primacy.common.wait import call_with_retry
 from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
@@ -259,7 +260,7 @@ def _show(summary: Mapping[str, Any], as_json: bool) -> None:
     else:
         source = (
             f"backup {summary['backup']} of {summary['backup_ended']}, {in_bytes(summary['database_bytes'])},"
-            f" then {summary['wal_files']} WAL segments"
+            f" then {quantity(summary['wal_files'], 'WAL segment')}"
         )
     for line in (
         f"{source}; recovery ends at {summary['end_lsn']}",

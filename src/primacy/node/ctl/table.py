@@ -20,7 +20,7 @@ from primacy.common.cluster_status import (
     PartnerStatus,
     Problem,
 )
-from primacy.common.units import duration, size
+from primacy.common.units import duration, quantity, size
 from primacy.hosts.healthy import HEALTHY, is_parked
 from primacy.node.ctl import replicas
 from primacy.node.monitor import pair
@@ -207,11 +207,11 @@ def updates_line(member: MemberStatus, now: float) -> str:
     urgent = []
     if due["security"]:
         oldest = duration(now - due["security_since"])
-        urgent.append(f"{_count(due['security'], 'security update')} pending for up to {oldest}")
+        urgent.append(f"{quantity(len(due['security']), 'security update')} pending for up to {oldest}")
     if due["reboot"]:
         urgent.append("a reboot is due")
     if due["restart"]:
-        urgent.append(f"{_count(due['restart'], 'service')} to restart")
+        urgent.append(f"{quantity(len(due['restart']), 'service')} to restart")
     if due["lists_refreshed_at"] is None:
         urgent.append("its package lists could not be refreshed")
     elif now - due["lists_refreshed_at"] > LISTS_WARNING_S:
@@ -220,12 +220,8 @@ def updates_line(member: MemberStatus, now: float) -> str:
     parts = [f"[yellow]{part}[/]" for part in urgent]
     if due["other"]:
         noun = "other update" if due["security"] else "update"
-        parts.append(f"{_count(due['other'], noun)} available")
+        parts.append(f"{quantity(len(due['other']), noun)} available")
     return f"{member['name']}: {'; '.join(parts)}" if parts else ""
-
-
-def _count(things: list[str], noun: str) -> str:
-    return f"{len(things)} {noun}{'' if len(things) == 1 else 's'}"
 
 
 def certificate_lines(members: list[MemberStatus], now: float) -> list[str]:
@@ -370,7 +366,7 @@ def _endpoints(endpoints: list[EndpointStatus], follows: bool) -> Table:
             continue
 
         routes: dict[tuple[str, str], list[str]] = {}
-        for zone in zones:
+        for zone in sorted(zones, key=lambda zone: zone["az"] or zone["table_id"]):
             routes.setdefault((zone["node"], zone["because"]), []).append(zone["az"] or zone["table_id"])
 
         for (node, because), places in routes.items():

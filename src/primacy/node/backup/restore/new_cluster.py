@@ -28,6 +28,7 @@ from failover_agent.adapters.postgres.rebuild.executor import Executor, Position
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
 from primacy.common import database_names, files, programs, progress
+from primacy.common.units import quantity
 from primacy.node.backup import markers
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
@@ -188,7 +189,8 @@ class NewCluster:
             )
             order = Restoring(request.cluster, config, allow_invalid=request.allow_invalid, **plan.fields())
             print(
-                f"restoring backup {order.backup} and {plan.segments} WAL segments, to {order.until}",
+                f"restoring backup {order.backup} and {quantity(plan.segments, 'WAL segment')},"
+                f" to {order.until}",
                 flush=True,
             )
             self._warnings = plan.warnings()

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.errors import BackupFailed, RestoreRefused
+from primacy.common.units import quantity
 from primacy.node.backup.bucket import Bucket, Version, region_of
 from primacy.node.backup.catalog import Catalog, parse_backup_info
 from primacy.node.backup.past_bucket import PastBucket, changes_around
@@ -234,6 +235,7 @@ def _summary(plan: Plan) -> str:
     ended = times.show(times.from_seconds(plan.base.ended))
     return (
         f"The data as of {times.show(plan.until_us())} on timeline {plan.timeline}: backup {plan.base.label}"
-        f" of {ended} ({plan.base.size / 1e9:.1f} GB) and {plan.segments} WAL segments. That takes about"
+        f" of {ended} ({plan.base.size / 1e9:.1f} GB) and {quantity(plan.segments, 'WAL segment')}."
+        " That takes about"
         f" {math.ceil(plan.takes_s() / 60)} min after the instances are up."
     )

@@ -14,6 +14,7 @@ from failover_agent import config as configuration
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.errors import AgentError, ConfigRefused
 from primacy.common.threads import Threads
+from primacy.common.units import quantity
 from primacy.node.ctl.doctor import checks
 from primacy.node.ctl.doctor.checks import Finding, Result, examine, problems
 from primacy.node.ctl.output import print_json, stdout_console
@@ -61,5 +62,5 @@ def _show(results: Sequence[Result], found: list[dict[str, str]], console: Conso
         outcome = f"[red]failed[/]: {escape(str(errors[0].args[0]))}" if errors else "[green]ok[/]"
         console.print(f"{result.check:{width}}  {outcome}", soft_wrap=True)
     show_problems(found, console)
-    count = f"{len(found)} problem{'' if len(found) == 1 else 's'}"
+    count = quantity(len(found), "problem")
     console.print(f"\n[red]{count}[/]" if found else "\n[green]all checks passed[/]")
