@@ -24,10 +24,11 @@ for url; do :; done
 echo "$url" >>"$HERE/asked"
 cat "$HERE/answers/${url##*/}" 2>/dev/null || exit 7
 """
+# The file `runs` has the unit's state. A unit that is deactivating survives SIGKILL, as in hung disk I/O.
 SYSTEMCTL = """#!/bin/sh
 case $* in
-*is-active*) [ -e "$HERE/runs" ] ;;
-kill*) rm -f "$HERE/runs" ;;
+*is-active*) cat "$HERE/runs" 2>/dev/null || echo inactive; grep -qsx active "$HERE/runs" ;;
+kill*) grep -qsx deactivating "$HERE/runs" || rm -f "$HERE/runs" ;;
 esac
 """
 ATTRD_UPDATER = """#!/bin/sh
@@ -41,7 +42,7 @@ class Node:
     def __init__(self, place: Path) -> None:
         self.place = place
         (place / "answers").mkdir()
-        (place / "runs").touch()
+        (place / "runs").write_text("active\n")
         for name, text in (("curl", CURL), ("systemctl", SYSTEMCTL), ("attrd_updater", ATTRD_UPDATER)):
             (place / name).write_text(text)
             (place / name).chmod(0o755)
@@ -100,13 +101,21 @@ def test_postgresql_is_killed_if_the_agent_does_not_answer_stop_or_demote(
     assert not (node.place / "runs").exists()
 
 
-@pytest.mark.parametrize("order", ["stop", "demote"])
+def test_a_stop_fails_while_a_process_survives_the_kill(node: Node) -> None:
+    (node.place / "runs").write_text("deactivating\n")
+
+    assert node.run("postgresql", "stop").returncode == 1
+
+
+@pytest.mark.parametrize("order", ["stop", "demote", "monitor"])
 def test_the_next_agent_obeys_a_stop_that_happened_without_it(node: Node, order: str) -> None:
-    """D7."""
+    """D7. A probe that finds PostgreSQL stopped takes the place of a stop."""
     world = three("quorum")
     let_decide(world, "pacemaker")
     world.nodes["db1"].agent.ask_for_pacemaker("monitor", "")
     world.stop_agent("db1")
+    JsonStateFiles(node.place).save(STATE_FILE, world.nodes["db1"].run_files.load(STATE_FILE))
+    (node.place / "runs").unlink()
 
     node.run("postgresql", order)
     world.postgres("db1").state = ServerState.STOPPED
@@ -118,11 +127,18 @@ def test_the_next_agent_obeys_a_stop_that_happened_without_it(node: Node, order:
     assert world.lease().holder is None
 
 
-def test_monitor_fails_without_an_answer_unless_a_probe_finds_postgresql_stopped(node: Node) -> None:
-    assert node.run("postgresql", "monitor").returncode == 1
-    (node.place / "runs").unlink()
-    assert node.run("postgresql", "monitor").returncode == 7
-    assert node.run("postgresql", "monitor", OCF_RESKEY_CRM_meta_interval="3000").returncode == 1
+@pytest.mark.parametrize(
+    ("state", "interval_ms", "code"),
+    [("active", 0, 1), ("activating", 0, 1), ("inactive", 0, 7), ("failed", 0, 7), ("inactive", 3000, 1)],
+)
+def test_monitor_fails_without_an_answer_unless_a_probe_finds_postgresql_stopped(
+    node: Node, state: str, interval_ms: int, code: int
+) -> None:
+    (node.place / "runs").write_text(f"{state}\n")
+    (node.place / "primacy-agent-given-up").touch()  # so that it asks only once
+
+    assert node.run("postgresql", "monitor", OCF_RESKEY_CRM_meta_interval=str(interval_ms)).returncode == code
+    assert JsonStateFiles(node.place).load(STATE_FILE) is None
 
 
 def test_monitor_withdraws_the_promotion_score_only_if_the_agent_does_not_answer(node: Node) -> None:

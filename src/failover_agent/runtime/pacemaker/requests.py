@@ -54,8 +54,12 @@ class PacemakerRequests:
     """Owns Pacemaker's last request to this node, the epoch that it has followed, and the published score.
 
     The loop calls `round` and `ask_to_move`, request threads call `execute` and `hands_free`, and one worker
-    at a time publishes the score. `_lock` guards only the start of that worker. The other fields hold
-    immutable values that are replaced as a whole, and `_save` repeats until the file has the latest.
+    at a time publishes the score. `_lock` guards the start of that worker, and changes to the last request by
+    request threads. The other fields hold immutable values that are replaced as a whole, and `_save` repeats
+    until the file has the latest.
+
+    Pacemaker runs one action at a time, but an agent that wakes from a hang receives all that timed out at
+    once. The last of them was a stop, so neither a demotion nor a monitor may undo a stop (D7).
     """
 
     def __init__(
@@ -226,13 +230,7 @@ class PacemakerRequests:
         if verb == "monitor":
             return self._monitor(seen)
 
-        wanted = _WANTED[verb]
-        if verb == "start":
-            wanted = self._runs() or wanted  # a running server counts as started, and keeps its role
-
-        if self.last_request is None or self.last_request.role != wanted:
-            self._journal.event("pacemaker", orders=verb)
-        self.last_request = PacemakerRequest(wanted, self._clock.now())
+        self._record(verb)
         self._save()
         crash_point("ordered-before-done")
         self._last_score = None  # Pacemaker may have restarted and lost the score
@@ -247,6 +245,27 @@ class PacemakerRequests:
         if self._wait(has_left_role, STOP_S):
             return DONE
         return Answer(FAILED, f"PostgreSQL has not left its role within {STOP_S:g} s")
+
+    def _record(self, verb: Verb) -> None:
+        """Make an action the last request."""
+        wanted = _WANTED[verb]
+        if verb == "start":
+            wanted = self._runs() or wanted  # a running server counts as started, and keeps its role
+
+        request = PacemakerRequest(wanted, self._clock.now())
+        with self._lock:
+            before = self.last_request.role if self.last_request is not None else None
+            if verb == "demote" and before == "stopped":
+                return
+            self.last_request = request
+        if before != wanted:
+            self._journal.event("pacemaker", orders=verb)
+
+    def _update(self, read: PacemakerRequest | None, request: PacemakerRequest) -> None:
+        """Replace the request that a monitor has read, unless another action has replaced it since."""
+        with self._lock:
+            if self.last_request is read:
+                self.last_request = request
 
     def _runs(self) -> Role | None:
         if self.last_request is None:
@@ -269,16 +288,16 @@ class PacemakerRequests:
             role = core.ocf_role(seen)
             if role != "stopped":
                 # A newly started Pacemaker adopts the current role.
-                self.last_request = PacemakerRequest(role, now)
+                self._update(request, PacemakerRequest(role, now))
                 self._save()
             return _shown(role)
 
         if request.role == "primary" and core.another_holds_the_lease(seen):
             # After this answer, Pacemaker no longer counts the node as promoted (D2).
-            self.last_request = PacemakerRequest("standby", now)
+            self._update(request, PacemakerRequest("standby", now))
             self._save()
             return DONE
-        self.last_request = replace(request, at=now)
+        self._update(request, replace(request, at=now))
         return _shown(request.role)
 
     def _wait(self, done: Callable[[], bool], limit_s: float) -> bool:

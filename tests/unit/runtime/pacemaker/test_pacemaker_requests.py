@@ -122,6 +122,18 @@ def test_stopped_nodes_run_nothing_until_they_are_started() -> None:
     world.run_until(lambda: world.postgres("db3").streaming)
 
 
+def test_a_demotion_that_arrives_after_the_stop_does_not_start_postgresql() -> None:
+    """D7."""
+    world = under_pacemaker()
+    ask(world, "db1", "stop")
+
+    ask(world, "db1", "demote")
+    world.run(30)
+
+    assert world.postgres("db1").state is ServerState.STOPPED
+    assert ask(world, "db1", "monitor") == NOT_RUNNING
+
+
 def test_a_server_whose_control_file_is_damaged_counts_as_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
     world = under_pacemaker()
     damaged = world.postgres("db3")
