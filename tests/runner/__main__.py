@@ -39,6 +39,8 @@ def main(words: list[str]) -> int:
         if unknown := [name for name in words if name not in SCENARIOS]:
             refuse(f"Molecule has no scenario {', '.join(unknown)}", f"choose from {', '.join(SCENARIOS)}")
         return run(plans.of_files([f"molecule/{name}" for name in words or SCENARIOS]))
+    if part == "long" and words and is_path(directory := f"tests/long/{words[0]}"):
+        words[0] = directory
     if words or part == "long":
         only_pytest(["-m", plans.SELECTIONS[part], *words])
     if part == "lab":
