@@ -50,6 +50,7 @@ def teardown(
         say(WHAT_GOES)
         say(f"Would run: {command}")
         click.echo("Nothing was changed. To delete the cluster, add --confirm with its name.")
+        click.echo("That is refused while the inventory has `primacy_deletion_protection: true`.")
         return
     if not other:
         play(PLAYBOOK, cluster.inventory, *options, is_verbose=verbose, say=say)

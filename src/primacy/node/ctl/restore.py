@@ -306,9 +306,10 @@ def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
             raise _ended(order, f"{order['by']} did not take over" if step == "handed" else RESUMED)
         if (step == "done" and cluster["holder"] in running) or (step == "handed" and order["by"] in running):
             return dict(order)
-        state = states.get(order.get("by") or cluster["holder"], "")
-        if state != before and not quiet:
-            click.echo(f"  {state}", err=True)
+        node = order.get("by") or cluster["holder"]
+        state = states.get(node, "")
+        if state and state != before and not quiet:
+            click.echo(f"  {node}: {state}", err=True)
         before = state
         time.sleep(POLL_S)
 
