@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 SHARE = 0.12  # of the runs
 CHANGES = 0.4  # of these: the stack is changed meanwhile
 ALONE = 0.4  # of those in mode async: a standby boots that was off while the lost primary wrote on
+NO_BOOT = 0.4  # of those: it was not off, but in Pacemaker's standby mode
 RESTARTS = 0.1  # of the promotions: PostgreSQL dies there while the order is on its way
 HANGS = 0.3  # of the others: an agent hangs until Pacemaker stops PostgreSQL there
 ENDS = 0.5  # of the rest: an agent is not running for that long
@@ -60,7 +61,9 @@ class SimPacemaker:
         self.maintenance = item is None or item.stack != "pacemaker"
         self.silent_s, self.stop_s = SILENT_S, STOP_S
         self.fences = False  # a fence is under way
+        self.in_standby_mode: set[str] = set()  # members that may run no resource
         self._last: Ack | None = None
+        self._last_boot = 0  # of the host that sent it
         self._misses: dict[str, float] = {}  # by standby: since when
         self._scores: dict[str, tuple[int, int]] = {}  # by host: of which boot, score
         self._changed_at = 0.0  # when a score last changed
@@ -90,7 +93,7 @@ class SimPacemaker:
     def acknowledged(self, ack: Ack) -> None:
         """Since when which standbys miss what clients are told."""
         by = self._world.hosts[ack.node]
-        self._last = ack
+        self._last, self._last_boot = ack, by.boots
         for name, receiver in self._world.receivers.items():
             if name == by.name or receiver.streams_from(by):
                 self._misses.pop(name, None)
@@ -107,8 +110,11 @@ class SimPacemaker:
             world.mistake(host, "D1", "it claims the lease, and Pacemaker has not promoted it")
         if self._stopped_without.get(host.name, host.life) is not host.life:
             world.mistake(host, "D7", "it claims the lease, and Pacemaker stopped it before its agent began")
-        if item.mode != "async" or last is None or world.hosts[last.node].up or last.node == host.name:
+        if item.mode != "async" or last is None or last.node == host.name:
             return
+        writer = world.hosts[last.node]
+        if writer.up or writer.boots != self._last_boot:
+            return  # it may have reported its position
         if last.at - self._misses.get(host.name, last.at) > AWAY_S:
             world.mistake(host, "D4", f"it claims the lease, and was away while {last.node} wrote on")
 
@@ -154,6 +160,10 @@ class SimPacemaker:
             if host not in members and host.name not in self._clean and not self._fence(host, members):
                 return
         for host in members:
+            if host.name in self.in_standby_mode:
+                if self._started.get(host.name) == host.boots:
+                    self._stop(host)
+                continue
             if self._started.get(host.name) != host.boots:
                 self._adopt_or_start(host)
             self._monitor(host)
@@ -311,7 +321,9 @@ class Stacks:
             return
         item = world.item()
         if item is not None and item.mode == "async" and dice.random() < ALONE:
-            world.scheduler.after(dice.uniform(2.5, 4.0), self._boots_alone)
+            stays_up = world.dice_for("standby mode").random() < NO_BOOT
+            story = self._starts_alone if stays_up else self._boots_alone
+            world.scheduler.after(dice.uniform(2.5, 4.0), story)
         elif item is None or item.stack == "agents" or dice.random() < CHANGES:
             at = dice.uniform(0.1, 0.8) * seconds
             world.scheduler.after(at, lambda: self._begin(2 * seconds))
@@ -357,6 +369,24 @@ class Stacks:
                 self._faults.strike_for(lasts, "stopped-by-a-person", host, self._stopped)
         after(away_s, partial(self._faults.strike_by_name, "power-loss", primary, 25.0))
 
+    def _starts_alone(self) -> None:
+        """Pacemaker stops the standbys, and starts them again just after the primary is lost."""
+        hosts, dice, after = self._world.in_service(), self._dice, self._world.scheduler.after
+        primary = next((h for h in hosts if h.life is not None and h.life.holds_lease()), None)
+        if primary is None:
+            return
+        away_s = dice.uniform(AWAY_S + 1.2, AWAY_S + 2.5)  # Pacemaker needs a moment to stop them
+        for host in hosts:
+            if host is not primary:
+                lasts = away_s + dice.uniform(0.1, 1.0)
+                self._faults.strike_for(lasts, "standby-mode", host, self._in_standby_mode)
+        if self._world.dice_for("how the primary is lost").random() < 0.5:
+            after(away_s, partial(self._faults.strike_by_name, "power-loss", primary, 25.0))
+        else:
+            after(
+                away_s, partial(self._faults.strike_for, 25.0, "stopped-by-a-person", primary, self._stopped)
+            )
+
     def _stopped(self, host: Host, _: float) -> Callable[[], None]:
         host.power_off()
         host.stopped = True
@@ -367,6 +397,12 @@ class Stacks:
                 self._world.starter(host)()
 
         return start
+
+    def _in_standby_mode(self, host: Host, _: float) -> Callable[[], None]:
+        pacemaker = self._world.pacemaker
+        assert pacemaker is not None, "only runs with one have a story of it"
+        pacemaker.in_standby_mode.add(host.name)
+        return partial(pacemaker.in_standby_mode.discard, host.name)
 
     def _begin(self, seconds: float) -> None:
         self._faults.strike_for(seconds, "another-stack", self._faults.victim(), self._change)

@@ -152,6 +152,15 @@ def test_in_async_a_node_that_did_not_follow_to_the_end_waits_for_who_may_have_m
     assert score(behind.but(followed=0, server=replace(ALONE, received_lsn=ORDERED.lsn))) > 0
 
 
+@pytest.mark.parametrize(("followed", "is_candidate"), [(0, False), (ORDERED.epoch, True)])
+def test_in_async_a_standby_that_is_connecting_is_a_candidate_only_if_it_has_streamed(
+    followed: int, is_candidate: bool
+) -> None:
+    connecting = following.but(lease=LeaseSeen(ORDERED, NOW, NOW), server=ALONE, unstreamed_s=1)
+
+    assert (score(connecting.but(followed=followed)) > 0) == is_candidate
+
+
 def test_a_standby_has_followed_until_its_stream_was_broken_for_long() -> None:
     seen = following.but(lease=LeaseSeen(ORDERED, NOW, NOW))
     assert isinstance(seen.server, Server)
@@ -160,6 +169,13 @@ def test_a_standby_has_followed_until_its_stream_was_broken_for_long() -> None:
     assert follows(broken.but(unstreamed_s=1)) is None
     assert follows(broken.but(unstreamed_s=9)) == 0
     assert follows(missing) is None
+
+
+@pytest.mark.parametrize("state", [ServerState.STOPPED, ServerState.STARTING])
+def test_a_server_that_is_down_while_the_primary_serves_has_not_followed(state: ServerState) -> None:
+    seen = following.but(lease=LeaseSeen(ORDERED, NOW, NOW))
+
+    assert follows(seen.but(server=replace(STOPPED, state=state))) == 0
 
 
 @pytest.mark.parametrize(

@@ -129,10 +129,20 @@ def why_not(s: Snapshot) -> str:
     if why := unfit(peer_facts.myself(s), item, lag_limit_bytes):
         return why
     if peer_facts.another_node_serves(s):
-        return "it is not streaming from the primary" if s.unstreamed_s > FOLLOWED_S else ""
+        return "it is not streaming from the primary" if _is_cut_off(s, item) else ""
     if by_seals or _is_offered(s):
         return ""
     return _why_not_known_whole(s, item)
+
+
+def _is_cut_off(s: Snapshot, item: LeaseItem) -> bool:
+    """True if the stream has been broken for long or, in async, has not begun since the server started (D4).
+
+    The primary may have died since its last report, and Pacemaker would promote this node at once.
+    """
+    assert isinstance(s.server, Server), "checked by unfit"
+    has_not_begun = item.mode == "async" and not s.followed and not s.server.streaming
+    return has_not_begun or s.unstreamed_s > FOLLOWED_S
 
 
 def _why_not_known_whole(s: Snapshot, item: LeaseItem) -> str:
@@ -203,6 +213,8 @@ def follows(s: Snapshot) -> int | None:
         return None
     if s.server.streaming and s.server.upstream == item.last_holder:
         return item.epoch
+    if s.server.state is not ServerState.STANDBY:
+        return 0  # `unstreamed_s` counts only while a standby runs
     return 0 if s.unstreamed_s > FOLLOWED_S else None
 
 
