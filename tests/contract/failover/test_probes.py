@@ -305,11 +305,13 @@ def test_the_ballast_brings_a_full_volume_back(node: Node) -> None:
 
 
 def fill(path: Path) -> None:
-    """Every block that is left, those kept for root included."""
+    """Take every block that is free now, root's too, but not those of a ballast that is removed meanwhile."""
+    volume = os.statvfs(path.parent)
+    free_bytes = volume.f_bfree * volume.f_frsize
     with path.open("wb") as file, contextlib.suppress(OSError):
         size = 0
         for step in (1 << 24, 1 << 20, 1 << 12):
             with contextlib.suppress(OSError):
-                while True:
+                while size + step <= free_bytes:
                     os.posix_fallocate(file.fileno(), size, step)
                     size += step
