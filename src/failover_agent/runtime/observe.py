@@ -35,6 +35,7 @@ class Observer:
         self._suspected_token = ""  # the last token whose missed renewal was logged
         self._server_before: Server | None = None  # PostgreSQL's state when it last responded
         self._blind_since: float | None = None  # since when it has not responded
+        self._reports: tuple[PeerReport, ...] = ()  # of the last snapshot
         self._unstreamed_since: float | None = None  # since when a standby has not streamed
         self._unmoved: tuple[int, float] | None = None  # a standby's end of WAL, and since when
         self._replayed: tuple[int, float] | None = None  # a standby's replay position, and since when
@@ -72,6 +73,7 @@ class Observer:
         self._end_when_suspected(lease)
 
         now = clock.now()
+        self._reports = self._peer_reports()
         seen = Snapshot(
             now=now,
             me=settings.me,
@@ -81,7 +83,7 @@ class Observer:
             server=server,
             lease=lease,
             held_lease=context.keeper.held_lease(),
-            peer_reports=self._peer_reports(),
+            peer_reports=self._reports,
             slept_s=max(slept_s, now - round_began),
             server_before=self._server_before,
             blind_s=_lasts_s(self._blind_since, now),
@@ -197,7 +199,7 @@ class Observer:
 
     def _server(self) -> Server | Unknown:
         server = self._with_wal_end(self._context.observe())
-        server = without_refused_stream(server, (peer.report for peer in self._peer_reports()))
+        server = without_refused_stream(server, (peer.report for peer in self._reports))
         if isinstance(server, Server):
             self._server_before = server
             self._blind_since = None
@@ -305,6 +307,7 @@ class Observer:
     def forget(self) -> None:
         """Discard all earlier observations and restart their timers (N7)."""
         self._lease = None
+        self._reports = ()
         self._unstreamed_since = None
         self._unmoved = None
         self._replayed = None
