@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -16,8 +15,9 @@ from primacy.node.verify.report import Report
 from primacy.node.verify.run import Request, verify
 from tests.contract.replication.test_tablespaces import folder
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node
+from tests.runner import machine
 
-VERSION = int(os.environ.get("VERIFY_POSTGRES", "15"))
+VERSION = int(machine.CHOSEN_POSTGRES or 15)
 PAGE = 8192
 
 
