@@ -94,7 +94,7 @@ def test_both_clusters_are_healthy_before_and_after_a_switchover_which_their_his
 
 def test_another_major_version_and_a_cut_peering_are_named(world: World):
     attach(world)
-    assert "ConfigRefused" in diagnosed(world, WEST, version=14)
+    assert "ConfigRefused" in diagnosed(world, WEST, version=world.nodes[WEST].plan.version + 1)
 
     nft_in_west(world, CUT)
 

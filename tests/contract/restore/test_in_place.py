@@ -182,6 +182,8 @@ def test_recovery_continues_over_every_raise_of_max_connections(cluster):
 
 def test_a_standby_rewinds_with_wal_from_the_archive_or_makes_room_for_a_clone(cluster):
     db1, db2 = cluster.db1, cluster.db2
+    if db2.plan.version < 15:
+        pytest.skip("pg_rewind cannot find restore_command outside of the data directory before 15")
     get = f"pgbackrest --config={cluster.settings.config} --stanza=c archive-get %f %p"
     guarded = f'{Path(sys.executable).with_name("failover-restore")} /no/agent %f "{get}"'
     with db2.plan.config_file.open("a") as file:

@@ -110,12 +110,12 @@ def test_without_an_archive_clients_stay_and_unlogged_tables_are_still_found(ser
     listen(server, "")
     server.ask('create database "a=b c"')
     as_postgres("psql", "-h", server.place, "dbname='a=b c'", "-c", 'create unlogged table "Cart" (n serial)')
-    server.ask("create unlogged sequence tickets")
+    expected = ['a=b c.public."Cart"']
+    if int(server.bin_dir.parent.name) >= 15:
+        server.ask("create unlogged sequence tickets")
+        expected.append("postgres.public.tickets (a sequence)")
 
     last_commits.archive(cluster, "db1")
 
     assert admits()
-    assert last_commits.unlogged_tables(cluster, "db1") == [
-        'a=b c.public."Cart"',
-        "postgres.public.tickets (a sequence)",
-    ]
+    assert last_commits.unlogged_tables(cluster, "db1") == expected
