@@ -127,7 +127,7 @@ class Watcher:
         finally:
             if report is not None:
                 self._last_alerts[name] = report["alerts"]
-                self._last_backups[name] = report["backups"]
+                self._last_backups[name] = report.get("backups")
             self._peers[name] = report if report and report["age_s"] < OUTDATED_S else None
 
     def evaluate(self) -> None:
