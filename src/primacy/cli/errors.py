@@ -15,6 +15,13 @@ from primacy.common import errors
 class Failure(errors.Failure, click.ClickException):  # type: ignore[misc]  # both set `message`, alike
     """A foreseen failure. Click prints it, and exits with 1."""
 
+    @classmethod
+    def parse(cls, text: str) -> Failure:
+        """Return the failure whose text is `Name: message HINT: hint`."""
+        name, _, rest = text.partition(": ")
+        message, _, hint = rest.partition(" HINT: ")
+        return cls(name, message, hint[:1].upper() + hint[1:])
+
     def with_hint(self, hint: str) -> Failure:
         """Return a plain Failure with the same name and message."""
         return Failure(self.name, self.message, hint)

@@ -111,7 +111,7 @@ class Inventory:
     def require_current(self) -> None:
         """Raise InventoryUnreadable if the hosts are only those that EC2 listed last."""
         if self.outage:
-            raise _explained(self.outage, InventoryUnreadable)
+            raise InventoryUnreadable.parse(self.outage)
 
     def of_next_generation(self) -> Inventory:
         """Return the same inventory with the next generation's nodes as the database nodes."""
@@ -138,7 +138,7 @@ def read(sources: Sequence[str]) -> Inventory:
     if any(values.get("primacy_secrets") == "secrets-manager" for values in variables.values()):
         _fetch_secrets(inventory)
     if inventory.outage:
-        note(_explained(inventory.outage, Failure).message)
+        note(Failure.parse(inventory.outage).message)
         return inventory
     with contextlib.suppress(OSError):  # a read-only home only makes the next command slower
         file = _cache(sources)
@@ -185,7 +185,7 @@ def remember_primary(sources: Sequence[str], name: str) -> None:
 def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
     """Build the inventory from each host's rendered variables. Refuses what is another cluster's."""
     for refused in identity.refusals(variables):
-        raise _explained(str(refused), Failure)
+        raise Failure.parse(str(refused))
     hosts = tuple(host_of(name, variables[name]) for name in sorted(variables))
     node = next((variables[host.name] for host in hosts if host.group == "db"), None)
     if node is None:
@@ -263,16 +263,9 @@ def _render(sources: Sequence[str], timeout_s: float) -> dict[str, dict[str, Any
 def _unreadable(output: str) -> Failure:
     """Return the failure for Ansible's output, with the remedy that fits its cause."""
     if ours := re.search(r"\b[A-Z][a-z]+(?:[A-Z][a-z]+)+: .* HINT: .*", output):
-        return _explained(ours[0], InventoryUnreadable)
+        return InventoryUnreadable.parse(ours[0])
     message = f"Ansible could not read the inventory:\n{output.strip()[:1500]}"
     return setup_failure(output) or InventoryUnreadable("InventoryUnreadable", message, NAME_IT)
-
-
-def _explained(sentence: str, kind: type[Failure]) -> Failure:
-    """Return the failure whose text is `Name: message HINT: hint`."""
-    name, _, rest = sentence.partition(": ")
-    message, _, hint = rest.partition(" HINT: ")
-    return kind(name, message, hint[:1].upper() + hint[1:])
 
 
 def _stamps(sources: Sequence[str]) -> dict[str, int]:

@@ -40,7 +40,7 @@ INVENTORY_PLUGINS = (
     "primacy.primacy.controller_packages,primacy.primacy.generation,"
     "amazon.aws.aws_ec2,host_list,script,auto,yaml,ini"
 )
-UNREADABLE_FILE = re.compile(r"^\[WARNING\]: InventoryUnreadable: (.*) HINT: (.*)", re.MULTILINE)
+UNREADABLE_FILE = re.compile(r"^\[WARNING\]: (InventoryUnreadable: .* HINT: .*)", re.MULTILINE)
 ACTION_PLUGINS = Path(__file__).with_name("action_plugins")
 SILENT_S = 24 * 3600.0  # without a line of output
 RELEASE_S = 15.0
@@ -208,8 +208,7 @@ def _failure(name: str, report: Report, log: Path) -> Failure:
     if not report.has_failures:
         installation.raise_if_ansible_crashed(output)
         if found := UNREADABLE_FILE.search(output):
-            message, hint = found.groups()
-            return InventoryUnreadable("InventoryUnreadable", message, hint[:1].upper() + hint[1:])
+            return InventoryUnreadable.parse(found[1])
     complaints = re.findall(r"^\[(?:ERROR|WARNING)\]: .*", output, re.MULTILINE)
     if cause := setup_failure("\n".join(complaints)):
         return cause
