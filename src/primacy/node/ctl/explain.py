@@ -15,6 +15,7 @@ from failover_agent.core.rules import decide
 from failover_agent.errors import NameNotKnown, NoAgent
 from failover_agent.version import own_version
 from primacy.common.cluster_status import ClusterStatus, Problem
+from primacy.common.units import quantity
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.output import print_json, stdout_console
 from primacy.node.ctl.topics import Topic, about
@@ -58,7 +59,7 @@ def explain_node(node: str, control: ControlClient, as_json: bool) -> None:
     if has_trouble:  # a rule that needs no action must not read as the verdict on the node
         found = [replace(one, remedy=one.remedy or None) if one.name == rule else one for one in found]
     console = stdout_console()
-    console.print(f"{node}: {len(problems) or 'no'} problem{'' if len(problems) == 1 else 's'}\n")
+    console.print(f"{node}: {quantity(len(problems), 'problem') if problems else 'no problems'}\n")
     _show(found, console, problems)
 
 

@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from primacy.common.units import quantity
 from primacy.common.wait import poll
 from primacy.node.migrate import check as checks
 from primacy.node.migrate import progress
@@ -38,7 +39,7 @@ def check(node: Node, options: Options) -> Json:
     names, findings = checks.check(node, options)
     answer: Json = {"ok": True, "databases": names, "findings": [finding.fields() for finding in findings]}
     if errors := sum(finding.severity == "error" for finding in findings):
-        message = f"the check found {errors} error{'s' if errors > 1 else ''}"
+        message = f"the check found {quantity(errors, 'error')}"
         answer |= {"ok": False, **MigrationFailed("CheckFailed", message, "Follow their hints.").problem()}
     return answer
 
