@@ -358,34 +358,34 @@ class Stacks:
 
     def _boots_alone(self) -> None:
         """The standbys die, the primary writes on and dies, too, and they come back without it."""
-        hosts, dice, after = self._world.in_service(), self._dice, self._world.scheduler.after
-        primary = next((h for h in hosts if h.life is not None and h.life.holds_lease()), None)
-        if primary is None:
+        if (primary := self._primary()) is None:
             return
-        away_s = dice.uniform(AWAY_S + 0.2, AWAY_S + 1.5)
-        for host in hosts:
-            if host is not primary:
-                lasts = away_s + dice.uniform(0.1, 1.0)
-                self._faults.strike_for(lasts, "stopped-by-a-person", host, self._stopped)
-        after(away_s, partial(self._faults.strike_by_name, "power-loss", primary, 25.0))
+        away_s = self._dice.uniform(AWAY_S + 0.2, AWAY_S + 1.5)
+        self._take_standbys_away(primary, away_s, "stopped-by-a-person", self._stopped)
+        self._world.scheduler.after(away_s, partial(self._faults.strike_by_name, "power-loss", primary, 25.0))
 
     def _starts_alone(self) -> None:
         """Pacemaker stops the standbys, and starts them again just after the primary is lost."""
-        hosts, dice, after = self._world.in_service(), self._dice, self._world.scheduler.after
-        primary = next((h for h in hosts if h.life is not None and h.life.holds_lease()), None)
-        if primary is None:
+        if (primary := self._primary()) is None:
             return
-        away_s = dice.uniform(AWAY_S + 1.2, AWAY_S + 2.5)  # Pacemaker needs a moment to stop them
-        for host in hosts:
-            if host is not primary:
-                lasts = away_s + dice.uniform(0.1, 1.0)
-                self._faults.strike_for(lasts, "standby-mode", host, self._in_standby_mode)
+        away_s = self._dice.uniform(AWAY_S + 1.2, AWAY_S + 2.5)  # Pacemaker needs a moment to stop them
+        self._take_standbys_away(primary, away_s, "standby-mode", self._in_standby_mode)
         if self._world.dice_for("how the primary is lost").random() < 0.5:
-            after(away_s, partial(self._faults.strike_by_name, "power-loss", primary, 25.0))
+            lose = partial(self._faults.strike_by_name, "power-loss", primary, 25.0)
         else:
-            after(
-                away_s, partial(self._faults.strike_for, 25.0, "stopped-by-a-person", primary, self._stopped)
-            )
+            lose = partial(self._faults.strike_for, 25.0, "stopped-by-a-person", primary, self._stopped)
+        self._world.scheduler.after(away_s, lose)
+
+    def _primary(self) -> Host | None:
+        return next((h for h in self._world.in_service() if h.life and h.life.holds_lease()), None)
+
+    def _take_standbys_away(
+        self, primary: Host, away_s: float, name: str, fault: Callable[[Host, float], Callable[[], None]]
+    ) -> None:
+        """Strike every other host. Each returns within a second after `away_s`."""
+        for host in self._world.in_service():
+            if host is not primary:
+                self._faults.strike_for(away_s + self._dice.uniform(0.1, 1.0), name, host, fault)
 
     def _stopped(self, host: Host, _: float) -> Callable[[], None]:
         host.power_off()
