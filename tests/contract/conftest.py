@@ -34,7 +34,7 @@ def net() -> Iterator[Net]:
 def pgbackrest_for_the_chosen_version() -> Iterator[None]:
     """Put the hosts' pgBackRest on the PATH for PostgreSQL 16 and later, which Debian 12's cannot read."""
     is_chosen = machine.CHOSEN_POSTGRES and not machine.lacks(machine.LAB)
-    if not is_chosen or int(postgres_versions.chosen_bin_dir().parent.name) < 16:
+    if not is_chosen or postgres_versions.major_version(postgres_versions.chosen_bin_dir()) < 16:
         yield
         return
     with tempfile.TemporaryDirectory(prefix="pgbackrest-") as place, pytest.MonkeyPatch.context() as patch:

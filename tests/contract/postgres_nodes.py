@@ -30,6 +30,7 @@ from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.runner import machine
 from tests.support import postgres_versions
 from tests.support.certificates import Authority
+from tests.support.postgres_versions import major_version
 
 from .namespaces import entered, node_with_neighbours
 
@@ -214,7 +215,7 @@ def make_node(name: str, namespace: str, place: Path, shared: Path, bin_dir: Pat
             (place / part).chmod(0o700)
     plan = PostgresPlan(
         node=name,
-        version=int(bin_dir.parent.name),
+        version=major_version(bin_dir),
         bin_dir=bin_dir,
         data_dir=place / "srv/main",
         config_file=place / "etc/postgresql.conf",

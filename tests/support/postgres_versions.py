@@ -34,6 +34,11 @@ def bin_dir(version: int | str) -> Path:
     return prefix / "bin"
 
 
+def major_version(programs: Path) -> int:
+    """Return the major version of a directory of programs, Debian's or conda-forge's."""
+    return int(programs.parent.name.partition(".")[0])
+
+
 def chosen_bin_dir() -> Path:
     """Return the programs that PRIMACY_TEST_POSTGRES asks for. Without them, the run ends as a failure."""
     version = machine.CHOSEN_POSTGRES

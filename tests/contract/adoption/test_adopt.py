@@ -16,6 +16,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.errors import DataDirectoryRefused
 from primacy.node.ctl import adopt
 from tests.contract.postgres_nodes import USER, newest_bin_dir
+from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES
 
 pytestmark = pytest.mark.lab
@@ -33,7 +34,7 @@ def plan() -> Iterator[PostgresPlan]:
         as_postgres(bin_dir / "initdb", "-D", str(data_dir), "-U", USER, "-A", "peer")
         yield PostgresPlan(
             node="db1",
-            version=int(bin_dir.parent.name),
+            version=major_version(bin_dir),
             bin_dir=bin_dir,
             data_dir=data_dir,
             config_file=data_dir / "postgresql.conf",

@@ -16,6 +16,7 @@ from primacy.node.backup.restore import in_place
 from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER
 from tests.contract.databases.owned_server import Owned, owned, planted
+from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES
 
 __all__ = ["owned", "planted"]
@@ -99,7 +100,7 @@ def test_the_role_refuses_only_a_new_node_and_only_unless_the_change_is_accepted
     }
     shared = {
         "ansible_python_interpreter": sys.executable,
-        "postgresql_version": int(restored.server.bin_dir.parent.name),
+        "postgresql_version": major_version(restored.server.bin_dir),
     }
     inventory = {"db": {"hosts": hosts, "vars": shared}, "up": {"hosts": dict.fromkeys(hosts)}}
     tasks = ROLES / "failover_agent/tasks"

@@ -30,6 +30,7 @@ from primacy.node.rotation.settings import Settings as RotationSettings
 from tests.contract.archived_server import CLUSTER
 from tests.contract.databases.owned_server import Owned, owned, planted, task
 from tests.support.postgres_plan import PLAN
+from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES
 
 __all__ = ["owned", "planted"]
@@ -53,7 +54,7 @@ def backups(owned: Owned) -> Settings:
 
 
 def version(owned: Owned) -> int:
-    return int(owned.server.bin_dir.parent.name)
+    return major_version(owned.server.bin_dir)
 
 
 def results(owned: Owned, roles: dict[str, list[Json]], **given: Any) -> Json:

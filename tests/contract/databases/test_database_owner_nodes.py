@@ -30,6 +30,7 @@ from tests.contract.databases.owned_server import Owned, owned, planted
 from tests.contract.logins.test_ldap_sync import LIBRARIES
 from tests.contract.postgres_nodes import until
 from tests.support.postgres_plan import PLAN
+from tests.support.postgres_versions import major_version
 
 __all__ = ["owned", "planted"]
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -52,7 +53,7 @@ def plan(owned: Owned) -> PostgresPlan:
     shutil.chown(secret, "postgres")
     return replace(
         PLAN,
-        version=int(owned.server.bin_dir.parent.name),
+        version=major_version(owned.server.bin_dir),
         bin_dir=owned.server.bin_dir,
         data_dir=owned.place / "old",
         socket_dir=owned.place,

@@ -14,11 +14,12 @@ import pytest
 
 from primacy.inventory import databases, roles
 from tests.contract.postgres_nodes import USER, newest_bin_dir
+from tests.support.postgres_versions import major_version
 
 pytestmark = pytest.mark.needs("root")
 
 MODULE = Path(__file__).parents[3] / "plugins/modules/declared_objects.py"
-VERSION = int(newest_bin_dir().parent.name)
+VERSION = major_version(newest_bin_dir())
 NAMES = ("100%", "50% off", "o'brien", 'the "best"', r"back\slash", "%s", "Grüße", "Upper", "a-b.c")
 
 

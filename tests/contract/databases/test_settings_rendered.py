@@ -23,6 +23,7 @@ from primacy.hosts import plain_server
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.contract.role_files import render
 from tests.support.certificates import Authority
+from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES
 
 VERSIONS = range(13, 19)
@@ -123,7 +124,7 @@ def as_postgres(*argv: Any) -> str:
 def started(rendered: Path) -> Iterator[Started]:
     """The server that is here, with the settings of its version: loopback, its own files, else as written."""
     bin_dir = newest_bin_dir()
-    version = int(bin_dir.parent.name)
+    version = major_version(bin_dir)
     place = rendered / str(version)
     assert place.exists(), f"PostgreSQL {version} is none of {VERSIONS}"
     data_dir, log = place / "data", place / "log"

@@ -17,13 +17,13 @@ from primacy.hosts import try_server
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.role_files import GIVEN, TEMPLATES, render
 from tests.support.certificates import Authority
-from tests.support.postgres_versions import build_settings
+from tests.support.postgres_versions import build_settings, major_version
 from tests.unit.roles.programs import ROLES
 
 pytestmark = pytest.mark.needs("root")
 
 NOWHERE = "/nowhere/postgresql"
-VERSION = int(newest_bin_dir().parent.name)
+VERSION = major_version(newest_bin_dir())
 TYPED = {
     "postgresql_hba_entries": [
         {"database": "my db", "user": "o'brien, 100%", "address": "10.99.0.0/16"},

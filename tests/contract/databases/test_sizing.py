@@ -22,10 +22,11 @@ import yaml
 from rehearsal.waiting import wait_for
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.role_files import GIVEN
+from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES
 
 BIN = newest_bin_dir()
-VERSION = int(BIN.parent.name)
+VERSION = major_version(BIN)
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,

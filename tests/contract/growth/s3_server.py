@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -119,6 +120,7 @@ class Server:
             until(lambda: not self.workers(), 60)
 
 
+@cache
 def _installed_extensions() -> Path:
     return Path(as_postgres(newest_bin_dir() / "pg_config", "--sharedir"), "extension")
 

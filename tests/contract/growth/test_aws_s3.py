@@ -12,12 +12,13 @@ import pytest
 from psycopg import errors
 
 from tests.contract.postgres_nodes import newest_bin_dir
+from tests.support.postgres_versions import major_version
 
 from .s3_server import BUCKET, REGION, Server, exported, imported, running
 
 pytestmark = pytest.mark.needs("root")
 
-VERSION = int(newest_bin_dir().parent.name)
+VERSION = major_version(newest_bin_dir())
 Session = psycopg.Connection[Any]
 URI = f"aws_commons.create_s3_uri('{BUCKET}', 'file', '{REGION}')"
 AWKWARD = r"""

@@ -19,6 +19,7 @@ from tests.contract.logins.test_ldap_sync import LIBRARIES
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.contract.role_files import render
 from tests.support.certificates import Authority
+from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES, copy_program
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("built_with_ldap")]
@@ -109,7 +110,7 @@ def install(domain: Domain, version: int) -> Path:
 def start_postgres(domain: Domain) -> None:
     programs = newest_bin_dir()
     data = domain.place / "data"
-    options = f"-F -c config_file={install(domain, int(programs.parent.name))} -c data_directory={data}"
+    options = f"-F -c config_file={install(domain, major_version(programs))} -c data_directory={data}"
     become = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--reset-env")
     domain.run("install", "-d", "-o", USER, data)
     domain.run(*become, programs / "initdb", "-N", "--locale=C.UTF-8", data)

@@ -30,6 +30,7 @@ from tests.contract.postgres_nodes import newest_bin_dir
 from tests.support.certificates import Authority
 from tests.support.memory import MemoryLeaseStore
 from tests.support.postgres_plan import PLAN
+from tests.support.postgres_versions import major_version
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
@@ -57,7 +58,7 @@ def server() -> Iterator[PostgresPlan]:
         tls = f"-c ssl=on -c ssl_cert_file={certificate} -c ssl_key_file={key}"
         run("pg_ctl", "start", "-l", str(place / "log"), "-o", f"-F -h 127.0.0.1 -p {port} -k {place} {tls}")
         yield replace(
-            PLAN, version=int(programs.parent.name), socket_dir=place, port=port, tls_ca=place / "ca.crt"
+            PLAN, version=major_version(programs), socket_dir=place, port=port, tls_ca=place / "ca.crt"
         )
         run("pg_ctl", "stop", "-m", "immediate")
 

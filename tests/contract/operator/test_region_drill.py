@@ -27,6 +27,7 @@ from tests.support import pair_status
 from tests.support.certificates import Authority
 from tests.support.memory import MemoryLeaseStore
 from tests.support.postgres_plan import PLAN
+from tests.support.postgres_versions import major_version
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
@@ -40,7 +41,7 @@ class Pair(nodes.Node):
     def __init__(self, place: Path, port: int) -> None:
         self.place, self.port, self.writer, self.switched = place, port, "shop", list[str]()
         self.name, self.control, self.items = "db1", self, DrillItems(MemoryLeaseStore(), time.time)
-        version, ca = int(newest_bin_dir().parent.name), place / "ca.crt"
+        version, ca = major_version(newest_bin_dir()), place / "ca.crt"
         self.postgres = replace(PLAN, version=version, socket_dir=place / "shop", port=port, tls_ca=ca)
         here, there = ([SimpleNamespace(name="db1", address=address)] for address in ADDRESSES.values())
         self.config = SimpleNamespace(

@@ -26,6 +26,7 @@ from primacy.node.backup.extract import archive, dump, spelling, switch
 from primacy.node.backup.restore import times
 from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
+from tests.support.postgres_versions import major_version
 from tests.unit.backup.test_turns import Referee
 
 pytestmark = pytest.mark.needs("root")
@@ -148,7 +149,7 @@ def test_a_prepared_truncate_holds_up_no_dump_and_its_rows_come_back(server):
 @pytest.mark.parametrize("name", ["other", "New = Shop"])
 def test_a_database_that_is_newer_than_the_backup_and_was_dropped_under_load_comes_back(server, name):
     server.ask(f'drop database if exists "{name}"')
-    strategy = "strategy file_copy" if int(server.bin_dir.parent.name) >= 15 else ""  # the only one before
+    strategy = "strategy file_copy" if major_version(server.bin_dir) >= 15 else ""  # the only one before
     server.ask(f"create database \"{name}\" template shop encoding 'LATIN1' locale 'C' {strategy}")
     server.ask(f'alter database "{name}" allow_connections false')
     with commits(server):

@@ -26,7 +26,7 @@ from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
 from tests.contract.backup.test_archiving import Agent
 from tests.contract.postgres_nodes import newest_bin_dir, until
-from tests.support.postgres_versions import bin_dir
+from tests.support.postgres_versions import bin_dir, major_version
 
 ARCHIVE = "import sys; from failover_agent.adapters.archive import archive; sys.exit(archive(*sys.argv[1:]))"
 
@@ -77,7 +77,7 @@ class Upgrade:
         (new.parent / "work").mkdir()
         shutil.chown(place / "work", "postgres")
         initdb = (self.new.bin_dir / "initdb", "-D", new, "--no-sync", "-A", "trust", "--wal-segsize=1")
-        version = int(self.new.bin_dir.parent.name)
+        version = major_version(self.new.bin_dir)
         as_postgres(*initdb, *(["--no-data-checksums"] if version >= 18 else []))
         folders = ("-b", self.old.bin_dir, "-d", old, "-D", new)
         plain = ("-o", "-c archive_mode=off -c wal_keep_size=1000000", "--link")
@@ -116,7 +116,7 @@ class Upgrade:
 def upgrade_of_archived_server() -> Iterator[Upgrade]:
     """The old version runs, with one backup of a table `rows` that has 1."""
     new_bin = newest_bin_dir()
-    with archived_server(bundles=True, bin_dir=bin_dir(int(new_bin.parent.name) - 1)) as old:
+    with archived_server(bundles=True, bin_dir=bin_dir(major_version(new_bin) - 1)) as old:
         place, agent = old.place, Agent()
         listeners = HttpServers(App(agent, ["db1"], postgres_uid=pwd.getpwnam("postgres").pw_uid))
         listeners.open_unix(place / "door", "postgres")
