@@ -9,8 +9,8 @@ PLAYBOOKS = Path(__file__).parents[2] / "playbooks"
 HEAD = """\
 # Playbooks
 
-Run them on the controller: `ansible-playbook playbooks/NAME.yml -i inventory/NAME`.
-In the collection, the name is `primacy.primacy.NAME`.
+Run them on the controller: `ansible-playbook primacy.primacy.NAME -i inventory/CLUSTER`.
+In a checkout, the name is `playbooks/NAME.yml`.
 """
 
 

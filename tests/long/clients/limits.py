@@ -43,7 +43,7 @@ class Limit:
     remedy: Remedy
 
 
-WRITER = Remedy("connect to `writer`")
+WRITER = Remedy("connect to the writer endpoint")
 PGBOUNCER = Remedy("`primacy_pooler: pgbouncer`", POOLERS[SESSION])
 SESSION_MODE = Remedy("`pgbouncer_pool_mode: session`", POOLERS[SESSION])
 NO_SPLITTING = Remedy("`pgpool_split_roles: []`, the default", {"pgpool_split_roles": []})
@@ -149,12 +149,13 @@ def table(direct: Answers, pooled: Mapping[str, Answers], versions: Mapping[str,
     rows = [f"| {limit.through} | {limit.text} | {limit.remedy.text} |" for limit in LIMITS]
     return "\n".join(
         [
-            f"`./run test long clients` runs {len(direct)} cases with psycopg, asyncpg, SQLAlchemy, Alembic,"
-            " Django, node-postgres, JDBC, `pg_dump`,",
-            f"`pg_restore` and `pgbench`. Of these, {same[PGPOOL]} answer through pgpool-II"
-            f" {versions['pgpool2']} as they do directly, or {same[SPLIT]} for a split role;",
-            f"{same[SESSION]} through PgBouncer {versions['pgbouncer']}, and {same[TRANSACTION]}"
-            " in its transaction mode. The others:",
+            f"{len(direct)} [test cases](../development/testing.md#drivers) compare a pooler with a direct"
+            " connection, using psycopg, asyncpg, SQLAlchemy, Alembic, Django,",
+            "node-postgres, JDBC, `pg_dump`, `pg_restore` and `pgbench`."
+            f" Through pgpool-II {versions['pgpool2']}, {same[PGPOOL]} behave the same"
+            f" ({same[SPLIT]} for a split role).",
+            f"Through PgBouncer {versions['pgbouncer']}, {same[SESSION]} do"
+            f" ({same[TRANSACTION]} in transaction mode). These are the differences:",
             "",
             "| through | difference | what helps |",
             "|---|---|---|",

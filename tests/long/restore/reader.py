@@ -12,7 +12,7 @@ from rehearsal.cluster import ROOT, Cluster
 
 PAGE = re.sub(r" \\\n +", " ", (ROOT / "docs/how-to/backup-and-pitr.md").read_text())
 PRINTED = set(re.findall(r"^ {4,}(?:(?:[\d*]+ +){5})?((?:primacy ctl|ansible-playbook|cd) .*)", PAGE, re.M))
-MOMENT = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
+MOMENT = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)?")
 
 
 class Reader:
