@@ -90,7 +90,7 @@ def test_a_primary_that_stands_still_whose_volume_hangs_or_is_full_is_left(
     fill(filler)
     until(lambda: world.status("db2")["holder"] == "db2" and _takes_writes(db2))
     assert db2.sql("SELECT array_agg(i ORDER BY i) FROM t") == [([1, 2, 4, 4],)]
-    assert "disk-full" in alarms(world, "db1")
+    until(lambda: "disk-full" in alarms(world, "db1"))  # PostgreSQL may die of it before the next probe
     filler.unlink()
     until(lambda: world.settled("db2", "db1") and alarms(world, "db1") == [])
 
