@@ -74,8 +74,7 @@ class Together:
 
     def _primary(self, otherwise: Host) -> Host:
         """Whom it is worth hurting."""
-        serving = (h for h in self._world.in_service() if h.life is not None and h.life.holds_lease())
-        return next(serving, otherwise)
+        return self._world.holding_host() or otherwise
 
     def outage(self, _: Host, __: float) -> Undo:
         """The store is away for everybody and back for each at another time; somebody is hurt meanwhile."""

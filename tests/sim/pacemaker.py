@@ -358,7 +358,7 @@ class Stacks:
 
     def _boots_alone(self) -> None:
         """The standbys die, the primary writes on and dies, too, and they come back without it."""
-        if (primary := self._primary()) is None:
+        if (primary := self._world.holding_host()) is None:
             return
         away_s = self._dice.uniform(AWAY_S + 0.2, AWAY_S + 1.5)
         self._take_standbys_away(primary, away_s, "stopped-by-a-person", self._stopped)
@@ -366,7 +366,7 @@ class Stacks:
 
     def _starts_alone(self) -> None:
         """Pacemaker stops the standbys, and starts them again just after the primary is lost."""
-        if (primary := self._primary()) is None:
+        if (primary := self._world.holding_host()) is None:
             return
         away_s = self._dice.uniform(AWAY_S + 1.2, AWAY_S + 2.5)  # Pacemaker needs a moment to stop them
         self._take_standbys_away(primary, away_s, "standby-mode", self._in_standby_mode)
@@ -375,9 +375,6 @@ class Stacks:
         else:
             lose = partial(self._faults.strike_for, 25.0, "stopped-by-a-person", primary, self._stopped)
         self._world.scheduler.after(away_s, lose)
-
-    def _primary(self) -> Host | None:
-        return next((h for h in self._world.in_service() if h.life and h.life.holds_lease()), None)
 
     def _take_standbys_away(
         self, primary: Host, away_s: float, name: str, fault: Callable[[Host, float], Callable[[], None]]

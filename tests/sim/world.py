@@ -248,6 +248,10 @@ class World:
     def in_service(self) -> list[Host]:
         return [host for host in self.hosts.values() if host.member]
 
+    def holding_host(self) -> Host | None:
+        """Return the first host in service whose agent holds the lease."""
+        return next((h for h in self.in_service() if h.life is not None and h.life.holds_lease()), None)
+
     @contextmanager
     def handover_of(self, life: Life) -> Iterator[None]:
         """While a person's order to hand over is with this agent."""

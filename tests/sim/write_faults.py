@@ -33,15 +33,11 @@ class WriteFaults:
 
     def _begin(self) -> None:
         """Another epoch, and what happens to its writes."""
-        host = self._holder()
+        host = self._world.holding_host()
         if host is not None:
             moment, story = self._dice.choice((("first-set", self._killed), ("set-grows", self._unheard)))
             self._faults.trigger_at(moment, story)
             self._faults.strike_by_name(self._dice.choice(("switchover", "power-loss")), host, 1.0)
-
-    def _holder(self) -> Host | None:
-        hosts = self._world.in_service()
-        return next((h for h in hosts if h.life is not None and h.life.holds_lease()), None)
 
     def _killed(self, holder: Host) -> None:
         """Its next life knows neither whether the write landed, nor that it is about to."""
