@@ -97,5 +97,5 @@
         quiet: true
         fail_msg: >-
           NotInAPair: {{ primacy_cluster }} has a partner, which must change with it. Nothing was changed. HINT: run `primacy -i
-          INVENTORY {{ check_pair_needs }} --partner PARTNERS_INVENTORY`.
+          INVENTORY {{ check_pair_needs }} --partner PARTNER_INVENTORY`.
       when: check_pair_needs | default('') != ''

@@ -24,9 +24,12 @@
           is_awaited=partner_is_awaited | default(false), has_nodes=primacy_pair is truthy,
           is_unattached=partner_is_unattached | default(false)) }}
 
+# The former writer keeps the authority, which its clients trust.
 - name: Report the shared certificate authority
   ansible.builtin.debug:
     msg: >-
-      NextStep: this cluster and {{ partner_former }} still share a certificate authority and the applications' passwords. In the former
-      standby cluster, run `primacy rotate authority --yes`, and change the applications' password files.
-  when: partner_former | default('') != ''
+      NextStep: this cluster and {{ partner_former }} still share a certificate authority and the applications' passwords. For its own,
+      run `primacy rotate authority --yes`, and change the applications' password files.
+  when:
+    - partner_former | default('') != ''
+    - partner__nodes | select | selectattr('was_standby', 'defined') | map(attribute='was_standby') | unique | list == [true]

@@ -20,6 +20,6 @@
     fail_msg: >-
       StillAttached: {{ primacy_cluster }} is attached to {{ partner__status.partner.cluster | default('') }}, as
       {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: run `primacy -i INVENTORY teardown --partner
-      PARTNERS_INVENTORY`, which leaves the database to the partner. If the partner has detached unseen, stop
+      PARTNER_INVENTORY`, which leaves the database to the partner. If the partner has detached unseen, stop
       this cluster's instances and add -e teardown_final_snapshot=false.
   when: partner__read.rc | default(1) == 0

@@ -49,17 +49,20 @@ def read(root: Path | str, encodings: list[str]) -> dict[str, Any] | None:
         "backup": {key: conf[key] for key in ("repo1-s3-bucket", "repo1-s3-kms-key-id") if key in conf},
         "authorities": _text(root / "etc/primacy/tls/ca.crt"),
         "keys": [f"/{key.relative_to(root)}" for key in root.glob("etc/primacy/keys/*.key")],
-        "pair_state": _pair_state() if re.search(r"(?m)^partner:", agent) else "",
+        **(_pair() if re.search(r"(?m)^partner:", agent) else {"pair_state": ""}),
         **_databases(data_dir, encodings),
     }
 
 
-def _pair_state() -> str:
-    """Return this cluster's state in its pair, or an empty string if the agent does not say."""
+def _pair() -> dict[str, Any]:
+    """Return this cluster's state in its pair, which is empty if the agent does not say."""
     try:
-        return pair_state(agent_status(QUERY_TIMEOUT_S))
+        status = agent_status(QUERY_TIMEOUT_S)
+        state = pair_state(status)
     except (OSError, ValueError, KeyError, TypeError):
-        return ""
+        return {"pair_state": ""}
+    wrote_last = ((status or {}).get("partner") or {}).get("wrote_last")
+    return {"pair_state": state, "was_standby": state == "detached" and wrote_last is False}
 
 
 def _databases(data_dir: Path, encodings: list[str]) -> dict[str, Any]:

@@ -93,7 +93,8 @@ _OPERATIONS = (
     Cell(
         "blue-green", "partner", "NotInAPair", Basis.POSTGRESQL,
         "a standby cluster is a physical copy of the old generation, and cannot follow the new one",
-        ("to keep the pair, use `primacy upgrade --partner INVENTORY` and stop here", *_DETACH_MEANWHILE),
+        ("to keep the pair, use `primacy upgrade --partner PARTNER_INVENTORY` and stop here",
+         *_DETACH_MEANWHILE),
     ),
     Cell(
         "blue-green", "pacemaker", "GenerationRefused", Basis.UNSUPPORTED,

@@ -16,6 +16,7 @@ KEYS = {
     "cluster": r"[a-z0-9][a-z0-9-]{0,39}",
     "region": REGION,
     "secrets_dir": r"[/~].*",
+    "inventory": r".+",
     "via": "peering|gateway",
 }
 EXAMPLE = "write {cluster: NAME, region: REGION}; secrets_dir: ABSOLUTE_PATH and via: gateway are optional"

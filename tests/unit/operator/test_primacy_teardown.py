@@ -21,7 +21,7 @@ ALL = ["check", "switchover in a", "detach in b", "delete"]
 def steps_of(monkeypatch):
     def run(ours, theirs, failing="", options=("--confirm", "a"), primary="running"):
         a = SimpleNamespace(name="a", inventory=["a"], state=ours, is_stopped=False)
-        b = SimpleNamespace(name="b", state=theirs)
+        b = SimpleNamespace(name="b", inventory=["b"], state=theirs)
         steps = []
 
         def take(step):

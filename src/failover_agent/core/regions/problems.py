@@ -19,6 +19,10 @@ from failover_agent.errors import (
 )
 
 SILENT_S = 15.0  # three reads of a node that does not hold the lease
+_MAY_TAKE_OVER = (
+    "Check the partner's nodes, the peering's routes, and port 8009 between the regions. If its region is"
+    " lost, `failoverctl region takeover` shows what a takeover would lose."
+)
 
 
 def problems(s: Snapshot) -> Iterator[AgentError]:
@@ -31,7 +35,10 @@ def problems(s: Snapshot) -> Iterator[AgentError]:
     if view is None or view.cluster != item.pairing.partner:
         yield _about(PartnerUnreachable, partner, "not in this node's agent.yml", "the partner of the lease")
     elif min(view.silent_s, view.running_s) > SILENT_S:
-        yield _about(PartnerUnreachable, partner, _silence(view.silent_s), "an answer")
+        hint = _MAY_TAKE_OVER if item.follows else PartnerUnreachable.remedy
+        yield PartnerUnreachable.about(
+            partner, value=_silence(view.silent_s), expected="an answer", hint=hint
+        )
     if view is not None and view.has_witness and min(view.witness_silent_s, view.running_s) > SILENT_S:
         yield _about(WitnessUnreachable, "the witness", _silence(view.witness_silent_s), "its item")
 

@@ -29,7 +29,7 @@ class Upgrade(Command):
     kind = "upgrade"
     within_s = 100.0
     no_node_error = UpgradeRefused
-    in_a_pair = "Run `primacy upgrade --partner INVENTORY` on the controller."
+    in_a_pair = "Run `primacy upgrade --partner PARTNER_INVENTORY` on the controller."
 
     def __init__(self) -> None:
         self._ordering = threading.Lock()

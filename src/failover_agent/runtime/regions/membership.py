@@ -36,7 +36,9 @@ def attach(step: Step) -> dict[str, object]:
     theirs = _ask_partner(step).lease
     if theirs is not None and step.call.request.words.get("again") is True:
         if why := terms.why_not_again(item, theirs, parity):
-            hint = "Nothing was changed. After a major upgrade, run `primacy upgrade --partner INVENTORY`."
+            hint = (
+                "Nothing was changed. For a new version, run `primacy upgrade --partner PARTNER_INVENTORY`."
+            )
             raise step.refused(f"{step.partner} {why}", "a standby cluster with this cluster's data", hint)
     elif theirs is not None:
         raise step.refused(

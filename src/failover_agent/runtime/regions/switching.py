@@ -119,9 +119,9 @@ def _await_primary(step: Step, waits: LongWaits, result: Callable[[], dict[str, 
         found = readiness.obstacle(answers[0]) if answers else None
         first = f"{found.why}: {found.remedy}" if found else "`failoverctl status` shows why"
         return (
-            f"Neither cluster accepts writes. In {step.partner}, {first}. To write here again instead, run"
-            f" `failoverctl region takeover --accept-loss` in {step.regions.cluster}: it loses only what"
-            f" {step.partner} has committed meanwhile."
+            f"Neither cluster accepts writes. In the partner {step.partner}, {first}. To write here again"
+            f" instead, run `failoverctl region takeover --accept-loss` in {step.regions.cluster}: it loses"
+            f" only what {step.partner} has committed meanwhile."
         )
 
     if not waits.for_promotion(step.partner, sight, result, stalled_s=TARGET_SERVES_S, every_s=POLL_S):
@@ -148,7 +148,7 @@ def _require_ready(step: Step, own: Pairing) -> tuple[NodeReport, int]:
     if not is_standby_in_term or not answer.report.leads:
         raise step.refused(f"{step.partner} has no standby leader in term {own.term}", "one", hint)
     if found := readiness.obstacle(answer):
-        hint = f"Nothing was changed. In {step.partner}, {found.remedy}. Then run the command again."
+        hint = f"Nothing was changed. In the partner {step.partner}, {found.remedy}. Then try again."
         raise step.refused(f"{step.partner} could not serve: {found.why}", "a cluster that can serve", hint)
 
     me = qualified(step.regions.cluster, context.me)

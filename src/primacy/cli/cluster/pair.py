@@ -10,6 +10,7 @@ import click
 from primacy.cli.cluster import lasting
 from primacy.cli.cluster.choose import STATUS, STATUS_TIMEOUT_S, require_primary
 from primacy.cli.cluster.connection import Cluster
+from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure
 from primacy.common.cluster_status import ClusterStatus, pair_state
 from primacy.common.wait import poll
@@ -17,11 +18,20 @@ from primacy.common.wait import poll
 ORDER_S = 120.0  # a switchover is followed beyond it
 SEE_STATUS = "See `primacy status`, then run this again."
 
+
+def remember_partner(context: click.Context, _option: click.Parameter, given: Sequence[str]) -> Sequence[str]:
+    """The callback of --partner, so that the commands in messages name what was typed."""
+    hints.name_partner(given)
+    context.find_root().call_on_close(lambda: hints.name_partner(()))
+    return given
+
+
 partner_option = click.option(
     "--partner",
     multiple=True,
     type=click.Path(exists=True),
     metavar="INVENTORY",
+    callback=remember_partner,
     help="The inventory of the partner in the second region. Required in a pair.",
 )
 extra_vars_option = click.option(
@@ -41,7 +51,7 @@ def partner_of(cluster: Cluster, inventory: Sequence[str]) -> Cluster | None:
     if not inventory:
         if recorded:
             message = f"{cluster.name} has the partner {recorded[0]}, which must change with it"
-            raise Failure("NotInAPair", message, f"Add --partner with the inventory of {recorded[0]}.")
+            raise Failure("NotInAPair", message, add_partner(recorded[0]))
         return None
     partner = Cluster(inventory)
     click.get_current_context().call_on_close(partner.close)
@@ -49,6 +59,12 @@ def partner_of(cluster: Cluster, inventory: Sequence[str]) -> Cluster | None:
         message = f"{cluster.name} and {partner.name} are not each other's partners"
         raise Failure("BadArgument", message, "Name the inventory of the cluster in primacy_partner.")
     return partner
+
+
+def add_partner(name: str) -> str:
+    """Return the hint for a missing --partner."""
+    found = hints.options(hints.partner(), "--partner")
+    return f"Add {found}." if found else f"Add --partner with the inventory of {name}."
 
 
 def _recorded(cluster: Cluster) -> tuple[str, str] | None:
@@ -59,7 +75,8 @@ def _recorded(cluster: Cluster) -> tuple[str, str] | None:
 
 def status_of(cluster: Cluster) -> ClusterStatus | None:
     """Return the status of any node, or None if its agent does not answer."""
-    done = cluster.on_any_node(STATUS, STATUS_TIMEOUT_S)
+    with hints.about(cluster.inventory):
+        done = cluster.on_any_node(STATUS, STATUS_TIMEOUT_S)
     status: ClusterStatus | None = json.loads(done.stdout) if done.ok else None
     return status
 
@@ -78,7 +95,7 @@ def writer_first(one: Cluster, other: Cluster) -> tuple[Cluster, Cluster]:
             return writer, standby
     found = " and ".join(f"{c.name} is {state or 'without an agent'}" for c, state in states.items())
     hint = (
-        "See `primacy status` in both. If both are detached, remove primacy_partner and run"
+        "See `primacy -i EACH_INVENTORY status`. If both are detached, remove primacy_partner and run"
         " `primacy -i EACH_INVENTORY apply`."
     )
     raise Failure("PartnerRefused", f"{found}, so they are no writer and its standby cluster", hint)
@@ -86,10 +103,11 @@ def writer_first(one: Cluster, other: Cluster) -> tuple[Cluster, Cluster]:
 
 def order(writer: Cluster, *words: str, retry_s: float = ORDER_S) -> str:
     """Run `failoverctl region`. It is refused until agents that have just started answer each other."""
-    for _ in poll(retry_s, 2):
-        primary = require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S)
-        done = lasting.run(writer, primary, ["failoverctl", "region", *words], ORDER_S)
-        if done.ok:
-            return done.stdout.strip()
-    message = f"failoverctl region {words[0]} failed on {done.host}: {done.stderr.strip()}"
-    raise Failure("RemoteCommandFailed", message, SEE_STATUS)
+    with hints.about(writer.inventory):
+        for _ in poll(retry_s, 2):
+            primary = require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S)
+            done = lasting.run(writer, primary, ["failoverctl", "region", *words], ORDER_S)
+            if done.ok:
+                return done.stdout.strip()
+        message = f"failoverctl region {words[0]} failed on {done.host}: {done.stderr.strip()}"
+        raise Failure("RemoteCommandFailed", message, SEE_STATUS)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from collections.abc import Sequence
 
@@ -17,7 +18,7 @@ from primacy.cli.commands.completion import failoverctl_args, failoverctl_comman
 from primacy.cli.console import hints
 from primacy.cli.console.errors import SessionLost
 from primacy.cli.console.text import note
-from primacy.common.typed_commands import NODE_VARIABLE, PROGRAM_VARIABLE
+from primacy.common.typed_commands import NODE_VARIABLE, PARTNER_VARIABLE, PROGRAM_VARIABLE
 
 WATCH_OPTIONS = ("--watch", "-w", "--interval")
 LONG_COMMANDS = ("verify", "backup", "restore", "reinit")  # their work outlives a connection
@@ -71,6 +72,8 @@ def environment(host: Host, *, is_verb: bool) -> list[str]:
     env = ["env", "LC_ALL=C.UTF-8", f"PRIMACY_OPERATOR={operator()}"]
     if is_verb:
         env += [f"{PROGRAM_VARIABLE}={hints.program()}", f"{NODE_VARIABLE}={host.name}"]
+    if is_verb and (partner := hints.partner()):
+        env.append(f"{PARTNER_VARIABLE}={shlex.join(partner)}")
     return env
 
 

@@ -25,7 +25,7 @@ from primacy.cli.cluster import operations, pair, safeguards
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.commands import last_commits
-from primacy.cli.console import consent
+from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, printable, progress
 from primacy.common import errors
@@ -220,7 +220,7 @@ def _start_all(unfinished: list[Side], *, is_pair: bool) -> None:
         starting = [side for side in unfinished if side.cluster.name not in failures]
         for side in starting:
             try:
-                with _aws_failures():
+                with hints.about(side.cluster.inventory), _aws_failures():
                     step(side)
             except errors.Failure as failure:
                 failures[side.cluster.name] = failure
@@ -257,14 +257,16 @@ def _require_running(cluster: Cluster, power: Power, but: Sequence[str] = ()) ->
     down = ", ".join(node.name for node in cluster.nodes if node.instance_id not in excused)
     if down:
         hint = "It may have been fenced. See `primacy status` before you start it in EC2."
-        raise Failure("NotStopped", f"`primacy stop` has not stopped {down} of {cluster.name}", hint)
+        message = f"`primacy stop` has not stopped {down} of {cluster.name}"
+        raise Failure("NotStopped", message, hints.addressed(hint, cluster.inventory))
 
 
 def _checked(cluster: Cluster, power: Power) -> Side:
     """Return a cluster that may stop. The record of an interrupted stop knows what was changed since."""
     from primacy.controller.power import Stop
 
-    status = _await_healthy(cluster, 15, "Nothing was stopped. See `primacy status`.")
+    with hints.about(cluster.inventory):
+        status = _await_healthy(cluster, 15, "Nothing was stopped. See `primacy status`.")
     has_migration_service = cluster.run(status["holder"], MIGRATES).ok
     if has_migration_service or any(host.group == "db_next" for host in cluster.hosts):
         operations.require(cluster, "stop", {"migration": "see `primacy migrate status`"})
@@ -483,12 +485,14 @@ def _restore_failover(side: Side, *, needs_primary: bool) -> None:
         status = pair.status_of(side.cluster) if _running_nodes(side) else None
         if status is None or any(healthy.problems(status, (), routed=False)):
             remedy = f"If {side.record.primary} cannot start, `primacy resume` lets a standby take over."
-            raise Failure("PrimaryMissing", f"paused, because no primary serves. {remedy}")
+            message = f"paused, because no primary serves. {remedy}"
+            raise Failure("PrimaryMissing", hints.addressed(message, side.cluster.inventory))
         side.save(primary=status["holder"])
 
     _end_pause(side, RESTORE_S)
     if side.record.was_paused:
-        raise Failure("ClusterNotWhole", "paused, as before the stop. `primacy resume` ends the pause.")
+        message = "paused, as before the stop. `primacy resume` ends the pause."
+        raise Failure("ClusterNotWhole", hints.addressed(message, side.cluster.inventory))
 
 
 def _restore_monitors(side: Side) -> None:

@@ -13,7 +13,7 @@ from primacy.cli.cluster import operations, pair
 from primacy.cli.cluster.choose import STATUS_TIMEOUT_S, require_primary, status_on
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.description import describe
-from primacy.cli.console import consent
+from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable, progress, say
 from primacy.cli.playbook.run_ansible import play, playbook_argv
@@ -140,8 +140,9 @@ def _partner_of(cluster: Cluster, inventory: Sequence[str]) -> Cluster | None:
 
 
 def _require_serving(other: Cluster) -> None:
-    primary = require_primary(other, AGAIN, STATUS_TIMEOUT_S)
-    states = {member["name"]: member["state"] for member in status_on(other, primary)["members"]}
+    with hints.about(other.inventory):
+        primary = require_primary(other, AGAIN, STATUS_TIMEOUT_S)
+        states = {member["name"]: member["state"] for member in status_on(other, primary)["members"]}
     if states.get(primary.name) != "running":
         raise Failure("PrimaryMissing", f"{primary.name} of {other.name} does not serve clients", AGAIN)
 
@@ -159,8 +160,8 @@ def _states(cluster: Cluster, other: Cluster) -> _States:
         "PartnerRefused",
         f"{cluster.name} is {ours or unknown} and {other.name} is {theirs or unknown}, so the database might"
         " be lost",
-        "Nothing was changed. See `primacy status` in both. To delete a cluster that is not attached,"
-        " omit --partner.",
+        "Nothing was changed. See `primacy -i EACH_INVENTORY status`. To delete a cluster that is not"
+        " attached, omit --partner.",
     )
 
 

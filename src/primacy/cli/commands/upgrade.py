@@ -20,7 +20,7 @@ from primacy.cli.cluster.pair import SEE_STATUS
 from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.commands.ctl import AS_POSTGRES
 from primacy.cli.commands.procedure import finishing
-from primacy.cli.console import consent
+from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable, say
 from primacy.cli.playbook.run_ansible import play, playbook_argv
@@ -142,7 +142,8 @@ def _upgrade_pair(writer: Cluster, standby: Cluster, extra: Sequence[str], check
 
     try:
         run(writer)  # it detaches just before the version changes
-        status = _status_of_primary(writer)
+        with hints.about(writer.inventory):
+            status = _status_of_primary(writer)
         identifier = _identifier(status)
         is_detached = pair_state(status) == "detached"
 

@@ -1,16 +1,19 @@
 """Makes the commands that a message names fit to be copied: primacy's verbs, with this run's -i.
 
-Without -i, a command that is copied from a message would address Ansible's default: perhaps production.
+Without -i, a command that is copied from a message would address Ansible's default: perhaps production. A
+command that is marked for the partner (`primacy.common.typed_commands`) gets the partner's -i instead.
 """
 
 from __future__ import annotations
 
 import contextlib
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 
-from primacy.common.typed_commands import for_controller
+from primacy.common.errors import Failure
+from primacy.common.typed_commands import PARTNER, for_controller, options, with_partner
+
+__all__ = ["about", "addressed", "given", "name_partner", "options", "partner", "program"]
 
 # Those that read an inventory. Other words may follow `primacy`, which is also a cluster's usual name.
 COMMANDS = (
@@ -30,6 +33,7 @@ _PLAYBOOK = re.compile(
     rf"(\bansible-playbook (?:[\w./-]+\.yml|primacy\.[\w.]*\w))( {_PLACEHOLDER})?( -i | --inv)?"
 )
 _given: list[str] = []
+_named_partner: list[str] = []
 
 
 @contextlib.contextmanager
@@ -42,9 +46,31 @@ def given(sources: Sequence[str]) -> Iterator[None]:
         _given.clear()
 
 
-def options(sources: Sequence[str]) -> str:
-    """Return the options that name these sources, as they are typed."""
-    return " ".join(f"-i {shlex.quote(source)}" for source in sources)
+def name_partner(sources: Sequence[str]) -> None:
+    """Take these for the partner's inventory, whatever the files say."""
+    _named_partner[:] = sources
+
+
+def partner(sources: Sequence[str] = ()) -> tuple[str, ...]:
+    """Return the inventory of the partner of `sources`, or of the one given. Empty if it is not found."""
+    from primacy.inventory import partner_place  # imports YAML
+
+    if _named_partner and list(sources) in ([], _given):
+        return tuple(_named_partner)
+    if _named_partner and _given and list(sources) == _named_partner:
+        return tuple(_given)
+    return partner_place.find(sources or _given)
+
+
+@contextlib.contextmanager
+def about(sources: Sequence[str]) -> Iterator[None]:
+    """Make the commands that a failure names address this cluster, which may be the partner."""
+    try:
+        yield
+    except Failure as failure:
+        failure.message = addressed(failure.message, sources)
+        failure.hint = addressed(failure.hint, sources)
+        raise
 
 
 def program() -> str:
@@ -56,6 +82,10 @@ def addressed(text: str, sources: Sequence[str] = ()) -> str:
     """Return `text` with verbs of `primacy`, each with an inventory. By default that is the one given."""
     text = for_controller(text)
     own = options(sources or _given)
+    if "_INVENTORY" in text:
+        text = with_partner(text, partner(sources), f"primacy {own}".strip())
+    if list(sources) not in ([], _given):  # or the next call would fill in the given cluster's partner
+        text = text.replace(f" {PARTNER}", " OTHER_INVENTORY")
     if not own:
         return text
 

@@ -60,7 +60,7 @@ def small_volumes(own: Description, other: Description, state: str) -> str:
     return (
         f"{standby['cluster']} has a data volume of {smallest} GiB, and its writer {writer['cluster']} one of"
         f" {largest} GiB, so it may fill up first. Set primacy_data_volume_gib to {largest} in the inventory"
-        f" of {standby['cluster']}, and run `primacy -i ITS_INVENTORY apply`."
+        f" of {standby['cluster']}, and run `primacy {'-i PARTNER_INVENTORY ' * (state == 'writer')}apply`."
     )
 
 

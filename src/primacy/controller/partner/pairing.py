@@ -209,8 +209,8 @@ def _check_related(
         if ours_knows and theirs_knows:
             raise Refused(
                 f"a major upgrade has reached only one of {own['cluster']} and {name}",
-                "complete it with `primacy upgrade --partner INVENTORY --yes`. If the standby cluster is"
-                " lost, remove primacy_partner from the writer's inventory",
+                "complete it with `primacy upgrade --partner PARTNER_INVENTORY --yes`. If the standby"
+                " cluster is lost, remove primacy_partner from the writer's inventory",
             )
     raise Refused(
         f"{own['cluster']} and {name} were built separately, so each has its own database",

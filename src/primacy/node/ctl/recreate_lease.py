@@ -170,7 +170,7 @@ def paired(
     `seen` is `partner` of the status. Until it restarts, the agent remembers the deleted lease's pairing.
     """
     if term is None:
-        hint = f"Add --term with the term that `failoverctl status` shows in {partner}."
+        hint = f"Add --term with the term from `failoverctl status` in the partner, {partner}."
         raise _refused(f"without its term, {cluster} would write whatever {partner} does", hint)
     if seen and seen["term"] > term:
         hint = f"Use --term {seen['term']}: {partner} has yet to learn of it."

@@ -253,7 +253,7 @@ def _settings(path: Path, cluster: ClusterStatus, arguments: str) -> Settings:
             "in-place restore",
             value="this is a standby cluster",
             expected="the writer, whose restore this cluster follows",
-            hint=f"On the primary of {partner['cluster']}, as root, type: failoverctl restore {arguments}",
+            hint=f"Run `failoverctl restore {arguments}` in the partner, {partner['cluster']}.",
         )
     if cluster.get("holder") not in (me, "", None):
         raise BackupElsewhere.about(

@@ -46,6 +46,7 @@ def _instance_type(context: click.Context, parameter: click.Parameter, typed: st
     multiple=True,
     type=click.Path(exists=True),
     metavar="INVENTORY",
+    callback=pair.remember_partner,
     help="In a pair: also run `apply` for the partner, which admits the new node. Required with --all.",
 )
 @pair.extra_vars_option

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import click
 
+from primacy.cli.cluster import pair
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.commands.replace.survey import Settings, Survey
 from primacy.cli.console.errors import Failure
@@ -29,7 +30,7 @@ def named(settings: Settings, inventory: Sequence[str], *, is_required: bool) ->
     if not inventory:
         if is_required:
             message = f"the partner {name} would refuse all new nodes of {settings.name}"
-            raise Failure("NotInAPair", message, f"Add --partner with the inventory of {name}.")
+            raise Failure("NotInAPair", message, pair.add_partner(name))
         return None
 
     partner = Cluster(inventory)
@@ -67,4 +68,4 @@ def require_source(survey: Survey, node: str) -> None:
     if is_leader and not survey.primary:
         name = _name(survey.settings)
         message = f"the new {node} cannot stream until {name} admits it"
-        raise Failure("ClusterNotWhole", message, f"Add --partner with the inventory of {name}.")
+        raise Failure("ClusterNotWhole", message, pair.add_partner(name))
