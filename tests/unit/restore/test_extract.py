@@ -66,6 +66,8 @@ def test_an_ambiguous_or_unknown_name_is_never_guessed(typed):
         "-d app --to 3:00 --column a.b --replace",
         "--list --replace",
         "-d app --to 3:00 -t ''",
+        "-d app --diverged yesterday",
+        "-d app --diverged 20261224T164005Z --to 3:00",
         "-d app --to 3:00 -o -",
         "--list --since never",
     ],

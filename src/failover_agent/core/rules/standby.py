@@ -101,8 +101,8 @@ STANDBY = (
         when=(peer_facts.another_node_serves, peer_facts.my_wal_has_diverged),
         then=lambda s: (Rewind(details.holder(s)),),
         because="this node's WAL has diverged from the primary's timeline: saving it and running pg_rewind",
-        do="Afterwards read `diverged/TIME/diverged.json` next to the data directory: it lists the WAL that"
-        " only this node had. Inspect it with `pg_waldump --path=…/diverged/TIME --start=FORK`.",
+        do="Afterwards `failoverctl history` counts the commits that only this node had, and names the"
+        " command that gets them back from `diverged/TIME` next to the data directory.",
     ),
     Rule(
         "clone-damaged",

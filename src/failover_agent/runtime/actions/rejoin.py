@@ -29,6 +29,13 @@ FENCE_STOP_S = 5.0  # the gate is already closed; a clean shutdown makes the rew
 CLONE_AFTER_REFUSALS = 3  # consecutive refused rewinds, after which the WAL they need is considered gone
 NEW_OUTAGE_AFTER_S = 300.0  # without an attempt that met a failing archive
 ASK_ARCHIVE_S = 15.0  # between two requests for WAL that a standby waits for
+LOGGED_ITEMS = 20  # of each list in the report of a rewind: journald splits a long line
+
+
+def _brief(lost: object) -> str:
+    if isinstance(lost, dict):
+        lost = {name: one[:LOGGED_ITEMS] if isinstance(one, list) else one for name, one in lost.items()}
+    return json.dumps(lost)
 
 
 class RejoinJobs:
@@ -80,9 +87,7 @@ class RejoinJobs:
         try:
             kept = self._context.ports.postgres.rewind(upstream, progress)
             self._refused_rewinds = 0
-            self._context.journal.event(
-                "diverged-kept", at=kept.get("kept"), lost=json.dumps(kept.get("lost"))
-            )
+            self._context.journal.event("diverged-kept", at=kept.get("kept"), lost=_brief(kept.get("lost")))
         except ArchiveUnavailable as error:
             if self._waits_for_the_archive(error, began_at):
                 self._context.ports.state_files.forget(HALF_REWOUND)

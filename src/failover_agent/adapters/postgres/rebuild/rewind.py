@@ -52,6 +52,7 @@ from primacy.common.wait import poll
 
 RECOVERY_STALL_S = 300.0
 SOURCE_TIMEOUT_S = 10
+UNARCHIVED_BYTES_MAX = 128 << 20  # of the WAL before the fork that is kept too
 CHECKPOINT_S = 60.0  # then the rewind is postponed, and waits again
 # The source's timeline. A standby shows it to this role only in the names of its segments. Those that
 # its own rewind left behind have no history file.
@@ -334,7 +335,7 @@ def _keep_diverged(
     try:
         place.mkdir(mode=0o700, parents=True, exist_ok=True)
         names = []
-        for segment in on_disk.segments_from(plan.wal_dir, control, fork):
+        for segment in on_disk.segments_from(plan.wal_dir, control, _unarchived_from(plan, control, fork)):
             progress(f"rewind: keeping {segment.path.name}")
             shutil.copy2(segment.path, place / segment.path.stem)
             names.append(segment.path.stem)
@@ -359,6 +360,13 @@ def _keep_diverged(
             f"the diverged WAL could not be kept in {place}: {error}", hint="Free up space on that volume."
         ) from error
     return summary
+
+
+def _unarchived_from(plan: PostgresPlan, control: on_disk.ControlFile, fork: int) -> int:
+    """Return where the WAL to keep begins: before the fork if some is unarchived: no partner adds it."""
+    marks = (plan.wal_dir / "archive_status").glob(f"{'?' * 24}{archive_status.READY}")
+    starts = (on_disk.segment_at(mark, control.segment_bytes).start for mark in marks)
+    return min([fork, *(start for start in starts if start >= fork - UNARCHIVED_BYTES_MAX)])
 
 
 def _fork(plan: PostgresPlan, timeline: int, theirs: int, text: str) -> int:

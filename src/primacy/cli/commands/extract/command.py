@@ -14,17 +14,18 @@ from typing import Any
 
 import click
 
-from primacy.cli.cluster.choose import choose
+from primacy.cli.cluster.choose import choose, status_on
 from primacy.cli.cluster.connection import Cluster, Host, Result, close_channel
 from primacy.cli.cluster.remote import Json, answer_of
 from primacy.cli.cluster.terminal import SUPERVISOR
-from primacy.cli.commands.extract import download, report
+from primacy.cli.commands.extract import diverged, download, report
 from primacy.cli.commands.extract.instance import PROGRAM, Instance, launched
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Canceled, Failure, Interrupted
 from primacy.cli.console.text import note, progress
 from primacy.cli.playbook.screen import Screen
 from primacy.common import units
+from primacy.common.cluster_status import pair_state
 from primacy.common.typed_commands import for_controller
 from primacy.node.backup.extract import names
 from primacy.node.backup.extract.files import ARCHIVE, DEPENDENTS, SCRIPT
@@ -32,7 +33,11 @@ from primacy.node.backup.restore import times
 from primacy.node.backup.restore.plan import COPIED_BYTES_PER_S
 
 SINCE = "2h"
-NICENESS = {"plan": 0, "list": 5}  # with much more, a saturated primary would never finish
+NICENESS = {
+    "plan": 0,
+    "plan-diverged": 0,
+    "list": 5,
+}  # with much more, a saturated primary would never finish
 ID = re.compile(r"(?:(\d+):)?([0-9A-F]{1,8}/[0-9A-F]{1,8})", re.IGNORECASE | re.ASCII)
 LIST = "`primacy extract --list` shows the recent drops, with their IDs."
 
@@ -53,6 +58,7 @@ class Options:
     replaces: bool = False
     skips_rehearsal: bool = False
     dry_run: bool = False
+    diverged_id: str = ""
 
 
 @click.command(short_help="Get a table or a database back from the backups.")
@@ -64,6 +70,13 @@ class Options:
 @click.option("--to", default="", metavar="TIME", help="Target time, such as 16:40 or '2 hours ago', in UTC.")
 @click.option(
     "--before", default="", metavar="ID", help="Instead of --to: just before this commit of --list."
+)
+@click.option(
+    "--diverged",
+    "diverged_id",
+    default="",
+    metavar="ID",
+    help="Instead of --to: a former primary's last state. `primacy history` shows the ID.",
 )
 @click.option("--timeline", type=click.IntRange(1), metavar="N", help="One that the cluster has left.")
 @click.option("-d", "--database", "--dbname", default="", metavar="NAME", help="Its name at the target time.")
@@ -105,9 +118,9 @@ def extract(cluster: Cluster, /, lists: bool, **arguments: Any) -> None:
 
 
 def _list(cluster: Cluster, options: Options) -> None:
-    if options.to or options.before or options.output or options.schemas:
+    if options.to or options.before or options.diverged_id or options.output or options.schemas:
         hint = "Narrow the list with --since, --database and --table."
-        raise Failure("BadArgument", "--list takes no --to, --before, --schema or --output", hint)
+        raise Failure("BadArgument", "--list takes no --to, --before, --diverged, --schema or --output", hint)
     if options.columns or options.as_schema is not None or options.replaces or options.skips_rehearsal:
         message = "--list takes no --column, --as-schema, --replace or --no-rehearsal"
         raise Failure("BadArgument", message, "Omit them.")
@@ -142,10 +155,9 @@ def _extract(cluster: Cluster, options: Options) -> None:
     _check(options)
     download.require_new(_output(options, times.from_seconds(time.time())))  # before the slow steps
 
-    node = choose(cluster).node
     tables = [*options.tables, *(names.split_column(column)[0] for column in options.columns)]
     typed = {"database": options.database, "tables": tables, "schemas": options.schemas}
-    plan = _ask(cluster, node, "plan", {"target": target, "names": typed})
+    node, plan = _plan(cluster, target, typed)
     archive = _output(options, plan["time_us"])
     stem = archive.name.removesuffix(".dump")
     paths = {ARCHIVE: archive} | {name: archive.with_name(f"{stem}.{name}") for name in (SCRIPT, DEPENDENTS)}
@@ -175,8 +187,32 @@ def _extract(cluster: Cluster, options: Options) -> None:
         "target": plan["target"],
     }
     with launched(cluster, plan, node) as instance:
+        if options.diverged_id:
+            request["diverged"] = diverged.copy(cluster, node, plan, instance)
+            request["fork_target"] = plan["fork_target"]
         dumped, written = _dump_and_download(instance, request, paths)
-    report.extracted(request, dumped, until, written, node.postgres_port)
+    report.extracted(request, dumped, until, written, node.postgres_port, _is_standby_cluster(cluster, node))
+
+
+def _plan(cluster: Cluster, target: Json, typed: Json) -> tuple[Host, Json]:
+    """Return the node that has planned the restore, and its plan."""
+    if "diverged" not in target:
+        node = choose(cluster).node
+        return node, _ask(cluster, node, "plan", {"target": target, "names": typed})
+
+    node, directory = diverged.find(cluster, target["diverged"])
+    plan = _ask(cluster, node, "plan-diverged", {"directory": directory, "names": typed}, user="root")
+    if not plan["fork_target"]:
+        note("no backup leads to the fork itself, so only the last state is restored")
+    return node, plan
+
+
+def _is_standby_cluster(cluster: Cluster, node: Host) -> bool:
+    """True if the files must be loaded in the partner."""
+    try:
+        return pair_state(status_on(cluster, node)) == "standby"
+    except Failure:
+        return False
 
 
 def _dump_and_download(
@@ -224,7 +260,11 @@ def _check_undo(options: Options) -> None:
 
 
 def _target(options: Options) -> Json:
-    """Return the target as `targets.parse` reads it."""
+    """Return the target as `targets.parse` reads it, or the ID of --diverged."""
+    if options.diverged_id:
+        if options.to or options.before or options.timeline:
+            raise Failure("BadArgument", "--diverged takes no --to, --before or --timeline", "Omit them.")
+        return {"diverged": diverged.parse(options.diverged_id)}
     if bool(options.to) == bool(options.before):
         raise Failure("BadArgument", "exactly one of --to TIME and --before ID is needed", LIST)
     if options.to.strip().lower() in ("now", "latest"):
@@ -273,11 +313,11 @@ def _output(options: Options, time_us: int) -> Path:
     return path / f"{name}-{stamp}.dump"
 
 
-def _ask(cluster: Cluster, node: Host, step: str, request: Json) -> Json:
+def _ask(cluster: Cluster, node: Host, step: str, request: Json, user: str = "postgres") -> Json:
     """Run a search of the archive, which ends with the connection, and show its progress. Raises Failure."""
     progress(f"Searching the WAL archive from {node.name}")
     supervised = ("python3", "-Ic", SUPERVISOR, "plain", "nice", "-n", str(NICENESS[step]))
-    argv = (*supervised, "runuser", "-u", "postgres", "--", "env", "--chdir=/", *PROGRAM)
+    argv = (*supervised, "runuser", "-u", user, "--", "env", "--chdir=/", *PROGRAM)
     channel = cluster.link(node).start([*argv, step, json.dumps(request)])
     errors: list[str] = []
 

@@ -34,6 +34,7 @@ POSTPONE_EVERY_S = 60.0
 UNREACHABLE_S = 600.0
 POLL_S = 2.0
 SILENT_S = 60.0
+PUT_S = 600.0
 CHUNK_BYTES = 1 << 20
 RUN_TAG = "primacy:proof-run"
 # It may be repeated after a lost connection. The script has the request, in which systemd would expand `$`.
@@ -43,6 +44,7 @@ cat > "$0/run"
 systemd-run --quiet --unit=primacy-extract --collect --service-type=exec --uid=postgres \
     --property=StandardOutput="file:$0/result" --property=StandardError="file:$0/log" sh "$0/run"
 """
+PUT = 'mkdir -p "${0%/*}" && gunzip > "$0"'
 POSTPONE = f'said=$(shutdown --no-wall -P +{UNATTENDED_MIN} 2>&1) || echo "$said"'
 STATE = """
 systemctl is-active primacy-extract
@@ -95,6 +97,18 @@ class Instance(Cluster):
             raise Refused(answer)
         return answer
 
+    def path(self, name: str) -> str:
+        return f"{self._directory}/{name}"
+
+    def put(self, name: str, compressed: bytes) -> None:
+        """Write a file for the user postgres from its gzip. Raises Failure."""
+        self._postpone_shutdown()
+        self._output(
+            ["runuser", "-u", "postgres", "--", "env", "--chdir=/", "sh", "-c", PUT, self.path(name)],
+            compressed,
+            PUT_S,
+        )
+
     def read(self, name: str, offset: int) -> Iterator[bytes]:
         """Yield a result file from an offset on, until it or the connection ends. Raises Unreachable."""
         channel = self.link(self._host).start(["tail", f"--bytes=+{offset + 1}", f"{self._directory}/{name}"])
@@ -114,12 +128,12 @@ class Instance(Cluster):
                 note(f"could not schedule the temporary instance's shutdown: {why}")
             self._postponed_at = time.monotonic()
 
-    def _output(self, argv: Sequence[str], stdin: str = "") -> str:
+    def _output(self, argv: Sequence[str], stdin: bytes | str = "", timeout_s: float = SILENT_S) -> str:
         """Run a command that can be repeated. A tunnel lasts at most an hour."""
         why = ""
         for _ in wait.poll(UNREACHABLE_S, every_s=POLL_S):
             try:
-                done = self.run(self._host, argv, SILENT_S, stdin)
+                done = self.run(self._host, argv, timeout_s, stdin)
             except Unreachable as error:
                 if not why:
                     note(f"{error.message}; trying again for {units.duration(UNREACHABLE_S)}")
@@ -153,7 +167,7 @@ def _set_up(cluster: Cluster, plan: Json, beside: Host, run: str) -> Instance:
         file = Path(private, "instance.json")
         request = {
             "stanza": plan["stanza"],
-            "target": plan["target"],
+            "target": plan.get("archived_target", plan["target"]),
             "node": beside.name,
             "variables": [name for name in inventory.VARIABLES if name.startswith("ansible_")],
             "file": str(file),

@@ -11,14 +11,16 @@ from pathlib import Path
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.text import note, progress, say
 from primacy.common import units
+from primacy.common.typed_commands import PARTNER
 from primacy.common.units import quantity
 from primacy.node.backup.extract import files, names
 
 SHOWN = 10
 DEFAULT_PORT = 5432
-AS_SUPERUSER = "primacy ssh primary runuser -u postgres --"
+AS_SUPERUSER = "ssh primary runuser -u postgres --"
 BESIDE = ("--as-schema", "recovered")
 GUIDE = "docs/how-to/extract.md"
+RUNBOOK = "docs/how-to/runbook.md#commits-are-missing-after-a-failover"
 WARNINGS = {
     "unlogged": "unlogged tables are empty in every backup",
     "prepared": "prepared transactions had not committed, so their changes are left out",
@@ -68,7 +70,9 @@ def existing(tables: Sequence[str]) -> None:
         progress(f"To repair their rows, press Ctrl-C and add {shlex.join(BESIDE)}. See {GUIDE}.")
 
 
-def extracted(request: Json, dumped: Json, time: str, written: Mapping[str, Path], port: int) -> None:
+def extracted(
+    request: Json, dumped: Json, time: str, written: Mapping[str, Path], port: int, in_partner: bool = False
+) -> None:
     archive = written[files.ARCHIVE]
     say(f"Wrote {archive} ({units.size(archive.stat().st_size)}) from {dumped['database']} as of {time}.")
     for table, count in dumped["rows"].items():
@@ -88,20 +92,23 @@ def extracted(request: Json, dumped: Json, time: str, written: Mapping[str, Path
         if found.get(field):
             note(f"{text}: {_some(found[field])}")
 
+    on_primary = f"primacy -i {PARTNER} {AS_SUPERUSER}" if in_partner else f"primacy {AS_SUPERUSER}"
     at_port = [] if port == DEFAULT_PORT else ["-p", str(port)]
     if script:
         _rehearsal(undo)
         psql = shlex.join(["psql", *at_port, *files.SCRIPT_OPTIONS, "-d", _dbname(dumped["database"])])
         command = shlex.join(["bash", "-o", "pipefail", "-c", f"gunzip | {psql}"])
-        say(f"To {_purpose(request, time)}: {AS_SUPERUSER} {command} < {shlex.quote(str(script))}")
+        say(f"To {_purpose(request, time)}: {on_primary} {command} < {shlex.quote(str(script))}")
     elif dumped["is_whole"]:
         _rehearsal(undo)
         command = shlex.join(["pg_restore", *at_port, *files.create_options(dumped["database"])])
-        say(f"To undo DROP DATABASE: {AS_SUPERUSER} {command} < {shlex.quote(str(archive))}")
+        say(f"To undo DROP DATABASE: {on_primary} {command} < {shlex.quote(str(archive))}")
     else:
         note(f"no script could be written, so only the archive can be loaded: {undo['error']}")
 
-    if request["as_schema"]:
+    if request.get("diverged"):
+        say(f"To bring the lost rows back into the live tables, follow {RUNBOOK}.")
+    elif request["as_schema"]:
         say(f"Then repair the live tables from the copies, as {GUIDE} shows.")
     elif not request["replaces"]:
         say(f"After TRUNCATE, DELETE or UPDATE, or if the name exists again, see {GUIDE}.")

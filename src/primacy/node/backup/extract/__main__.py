@@ -13,6 +13,7 @@ from typing import Any
 from failover_agent.errors import AgentError
 from primacy.node.backup import settings
 from primacy.node.backup.extract import archive, dump, spelling
+from primacy.node.backup.extract.diverged import steps
 from primacy.node.backup.extract.request import Request
 
 
@@ -25,6 +26,12 @@ def answer(step: str, request: dict[str, Any]) -> dict[str, Any]:
         names = request["names"]
         existing = spelling.existing(own, names["database"], names["tables"])
         return plan | {"doubts": spelling.doubts(own, plan, **names), "existing": existing}
+    if step == "find-diverged":
+        return steps.find(steps.own_directories(), **request)
+    if step == "plan-diverged":
+        return steps.plan(**request)
+    if request.get("diverged"):
+        return steps.dump_with_fork(Request(**request))
     return dump.run(Request(**request))
 
 

@@ -19,6 +19,7 @@ from primacy.common import progress
 from primacy.common.database_names import IS_READABLE
 from primacy.common.errors import Failure
 from primacy.node.backup.extract import names, selection
+from primacy.node.backup.extract.diverged import last_state
 from primacy.node.backup.extract.files import ARCHIVE, DEPENDENTS, SCRIPT
 from primacy.node.backup.extract.request import Request, Restored
 from primacy.node.backup.extract.selection import WITH_DESCENDANTS, Selection
@@ -77,8 +78,8 @@ def write_files(request: Request, server: PrivateServer, activity: progress.Sign
     undo = rehearsal.prepare(restored, chosen)
 
     paths = map(restored.path, (ARCHIVE, SCRIPT, DEPENDENTS))
-    described = {path.name: _described(path) for path in paths if path.exists()}
-    return dumped | {"database": restored.name, "undo": undo, "files": described}
+    written = {path.name: described(path) for path in paths if path.exists()}
+    return dumped | {"database": restored.name, "undo": undo, "files": written}
 
 
 def _restore(request: Request, *options: str) -> dict[str, Any]:
@@ -100,7 +101,10 @@ def _restore(request: Request, *options: str) -> dict[str, Any]:
         return {}
 
     try:
-        new_cluster.NewCluster(restore, read).run()
+        if request.diverged:
+            last_state.Restore(restore, read, Path(request.diverged)).run()
+        else:
+            new_cluster.NewCluster(restore, read).run()
     except AgentError:
         if not result:  # a rehearsal that fills the volume crashes the server, but the archive is complete
             raise
@@ -199,6 +203,6 @@ class _Dump:
         return [f"{option}={os.fsdecode(pattern)}" for pattern in self._column(PATTERNS[option], oids)]
 
 
-def _described(path: Path) -> dict[str, Any]:
+def described(path: Path) -> dict[str, Any]:
     with path.open("rb") as file:
         return {"bytes": path.stat().st_size, "sha256": hashlib.file_digest(file, "sha256").hexdigest()}

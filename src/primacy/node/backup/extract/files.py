@@ -13,3 +13,8 @@ def create_options(database: str) -> list[str]:
     After a failed CREATE DATABASE, pg_restore would by default load the rows into the existing one.
     """
     return ["--create", "--exit-on-error", "-d", "template1" if database == "postgres" else "postgres"]
+
+
+def fork_schema(schema: str) -> str:
+    """Return the schema for the rows at the fork. A name has at most 63 bytes."""
+    return schema.encode()[:58].decode(errors="ignore") + "_fork"

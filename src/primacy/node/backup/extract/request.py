@@ -29,6 +29,9 @@ class Request:
     replaces: bool = False  # the script begins with the drop
     rehearses: bool = True
     user: str = "postgres"
+    diverged: str = ""  # a copy of a directory in diverged/, whose WAL continues the archive
+    fork_target: Mapping[str, str] | None = None  # with it, `as_schema` gets a twin with the rows at the fork
+    skips_missing: bool = False  # a table or schema that does not exist at the target is no error
 
 
 @dataclass(frozen=True, slots=True)

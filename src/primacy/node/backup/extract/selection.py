@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from primacy.node.backup.extract import names
@@ -50,6 +50,8 @@ def select(connection: Connection, request: Request) -> Selection:
     if not (request.tables or request.schemas or request.columns):
         return Selection([], [], [], sorted(relations.values()))
 
+    if request.skips_missing:
+        request = _without_missing(request, relations, schemas)
     tables = _oids("table", request.tables, relations)
     columns = []
     for table_name, column_name in map(names.split_column, request.columns):
@@ -61,6 +63,15 @@ def select(connection: Connection, request: Request) -> Selection:
     in_schemas = {oid for name, oid in relations.items() if schemas[name[:1]] in chosen}
     with_descendants = values(connection, WITH_DESCENDANTS, [*tables, *(table for table, _ in columns)])
     return Selection(tables, chosen, columns, sorted(in_schemas.union(with_descendants)))
+
+
+def _without_missing(
+    request: Request, relations: Collection[names.Name], schemas: Collection[names.Name]
+) -> Request:
+    """Leave out the names that match nothing, unless all do: no name would mean the whole database."""
+    tables = [one for one in request.tables if names.search(one, relations)[0]]
+    chosen = [one for one in request.schemas if names.search(one, schemas)[0]]
+    return replace(request, tables=tables, schemas=chosen) if tables or chosen else request
 
 
 def rows(connection: Connection, query: str, oids: Collection[int]) -> list[Any]:

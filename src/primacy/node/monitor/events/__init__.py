@@ -14,7 +14,7 @@ from prometheus_client.core import Metric
 
 from primacy.node.monitor.alerts import stops
 from primacy.node.monitor.context import Monitor, gauge
-from primacy.node.monitor.events.outbox import Outbox
+from primacy.node.monitor.events.outbox import RECORDED_WITHIN_S, Outbox
 from primacy.node.monitor.events.targets import Events, Rejected, Target, configured
 
 EVERY_S = 5.0
@@ -38,6 +38,7 @@ def start(monitor: Monitor) -> None:
     monitor.collectors.append(partial(_metrics, outbox, targets))
     monitor.every("events", EVERY_S, lambda: outbox.notice(monitor.get("/alerts"), None, time.time()))
     monitor.every("events of the history", EVERY_S, partial(notice_changes, monitor, outbox))
+    monitor.every("events of lost commits", EVERY_S, partial(notice_lost_commits, monitor, outbox))
     if monitor.get("/maintenance/record"):
         notice = outbox.notice_maintenance
         monitor.every(
@@ -61,6 +62,16 @@ def notice_changes(monitor: Monitor, outbox: Outbox) -> None:
     took_clients = has_clients and time.monotonic() - outbox.lacked_clients_at < SWITCH_RECORDED_S
     if status is None or status["epoch"] > outbox.epoch or took_clients:
         outbox.notice(None, monitor.get("/history"), time.time())
+
+
+def notice_lost_commits(monitor: Monitor, outbox: Outbox) -> None:
+    """Queue what this node has counted at its rewind. That begins no epoch, so no other monitor looks."""
+    counted_at = (monitor.get("/history/counted") or {}).get("at", 0.0)
+    if counted_at and counted_at != outbox.counted_at:
+        history = monitor.get("/history")
+        outbox.notice_lost_commits(history, monitor.config.node, time.time())
+        if not history["error"] and time.time() - counted_at > RECORDED_WITHIN_S:
+            outbox.counted_at = counted_at
 
 
 def deliver(monitor: Monitor, outbox: Outbox, target: Target, turn_s: float = TURN_S) -> None:

@@ -24,7 +24,11 @@ _OF_SOME_CHANGES = ("from_version", "to_version", "turn")
 def _is_incomplete(change: Json) -> bool:
     """True if a monitor may yet record the cause, or the end of a planned downtime."""
     is_untimed = change["kind"] in ("upgrade", "restore") and change["without_primary_s"] is None
-    return change["at"] is None or change["kind"] == "unknown" or is_untimed
+    return change["at"] is None or change["kind"] == "unknown" or is_untimed or not _has_served(change)
+
+
+def _has_served(change: Json) -> bool:
+    return change.get("has_served") is not False
 
 
 class Outbox:
@@ -36,6 +40,7 @@ class Outbox:
         self._absent_since: dict[str, float] = {}
         self._saved = ""
         self.lacked_clients_at = -math.inf  # when this generation was last seen without the clients
+        self.counted_at = 0.0  # of this node's last count of lost commits that needs no more looking
         self._state: dict[str, Any] = {"since": now, "epoch": 0, "firing": {}, "targets": {}}
         with contextlib.suppress(OSError, ValueError, TypeError):
             self._state |= json.loads(file.read_text())
@@ -88,6 +93,19 @@ class Outbox:
                     self._state["maintenance"] = at
             self._save()
 
+    def notice_lost_commits(self, history: Json, node: str, now: float) -> None:
+        """Queue the losses that this node has counted since the last one, or since this queue began."""
+        with self._lock:
+            for change in reversed(history["changes"]):
+                lost = change["lost"]
+                is_ours = lost.get("transactions") and lost["node"] == node
+                if is_ours and lost["counted_at"] > self._state.get("counted", self._state["since"]):
+                    key = f"lost/{change['epoch']}/{lost['transactions']}"
+                    fields = {name: change[name] for name in ("epoch", "kind", "lost")}
+                    self._enqueue(self._event(key, "commits-lost", lost["counted_at"], now, fields))
+                    self._state["counted"] = lost["counted_at"]
+            self._save()
+
     def _enqueue(self, *events: Json) -> None:
         for queue in self._state["targets"].values():
             queue["waiting"] = [*queue["waiting"], *events][-MOST:]
@@ -112,7 +130,8 @@ class Outbox:
 
     def _of_history(self, answer: Json | None, now: float) -> Iterator[Json]:
         is_first = not self.epoch
-        for change in reversed(answer["changes"] if answer else []):
+        changes = answer["changes"] if answer else []
+        for change in reversed(changes):
             counter = "turn" if "turn" in change else "epoch"
             if change[counter] <= self._state.get(counter, 0):
                 continue
@@ -123,7 +142,8 @@ class Outbox:
                 at = at or now
             self._absent_since.pop(key, None)
             self._state[counter] = change[counter]
-            if (at or 0) >= self._state["since"] and change["kind"] != "created":
+            is_void = not _has_served(change) and change["epoch"] < changes[0]["epoch"]
+            if (at or 0) >= self._state["since"] and change["kind"] != "created" and not is_void:
                 state = "leader-changed" if change.get("standby_leader") else "primary-changed"
                 names = (*_CHANGE, *(name for name in _OF_SOME_CHANGES if name in change))
                 yield self._event(key, state, at, now, {name: change[name] for name in names})

@@ -16,6 +16,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from failover_agent.adapters.aws import client as aws
 from failover_agent.config import Part
 from primacy.common.errors import Failure
+from primacy.node.monitor.history import lost_commits
 from primacy.node.monitor.pair import Json
 
 if TYPE_CHECKING:
@@ -74,6 +75,13 @@ def text(event: Json) -> str:
         return f"[{cluster}] {state.replace('-', ' ')}\n{event['summary']}"
     if state == "writer-changed":
         return f"[{cluster}] the writing region has changed: {event['writer']} writes in term {event['term']}"
+    if state == "commits-lost":
+        lines = [
+            f"[{cluster}] commits were lost in the {event['kind'].replace('-', ' ')}",
+            event["lost"]["text"],
+        ]
+        lines += [f"{label.capitalize()}: {detail}" for label, detail in lost_commits.details(event["lost"])]
+        return "\n".join([*lines, f"Use the inventory of {cluster}. See {lost_commits.RUNBOOK}"])[:MOST_TEXT]
     if role := {"primary-changed": "primary", "leader-changed": "standby leader"}.get(state):
         lines = [f"[{cluster}] {event['kind']}: {event['new']} is the {role}", event["cause"]]
         lines += [f"Ordered by {event['by']}: {event['reason'] or 'no reason given'}"] if event["by"] else []

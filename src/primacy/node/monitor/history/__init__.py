@@ -29,6 +29,7 @@ def start(monitor: Monitor) -> None:
     if config.node not in config.replicas:  # a replica has no part in a change of primary
         monitor.follow("failover-agent", lambda entry: recorder.read(entry.at, entry.message))
         monitor.every("history", STORE_EVERY_S, store)
+        monitor.route("/history/counted", lambda _: {"at": recorder.last_count_at()})
         _time_first_connections(monitor, recorder)
     monitor.route("/history", cached.answer)
 

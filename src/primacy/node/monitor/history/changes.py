@@ -13,6 +13,8 @@ from typing import Any, Protocol
 
 from failover_agent.core.model import Unknown
 from failover_agent.errors import StoreUnreachable
+from primacy.node.monitor.history import lost_commits
+from primacy.node.monitor.history.lost_commits import DIVERGED, NOT_ARRIVED, loss
 from primacy.node.monitor.history.records import ANNOUNCED, KEPT_CHANGES, PREFIX, TURN
 
 PROMOTIONS = "history#"  # the agents' own list: it names each epoch's primary even without a monitor
@@ -63,7 +65,6 @@ CLAIMS = {  # by the new primary's rule
     "restore-claims": ("restore", "an operator requested a point-in-time recovery"),
     "claim-with-loss": ("forced-failover", "an operator forced a failover and accepted the data loss"),
 }
-DIVERGED = "commits that only this cluster had are kept in diverged/ on its nodes"
 UNKNOWN_OUTAGE: dict[str, object] = {"outage_s": None, "outage_seen_from": None}
 
 Note = Mapping[str, str]
@@ -95,6 +96,7 @@ def read_changes(store: Notes) -> list[Change]:
         change = _change(epoch, new, primaries.get(epoch - 1, ""), by_node)
         changes += _turns(change, by_node.get(new, {}))
         changes.append(change | _announced(change, by_node.get(ANNOUNCED, {})))
+    lost_commits.add_takeovers([change for change in reversed(changes) if "turn" not in change], records)
     return changes
 
 
@@ -158,7 +160,7 @@ def _announced(change: Change, note: Note) -> Change:
             "old": note["old"] or None,
             "kind": "downgrade",
             "cause": f"an operator went back from {versions}, to the standby that was held back",
-            "lost": _loss(None, "everything since the upgrade was discarded, as requested"),
+            "lost": loss(None, "everything since the upgrade was discarded, as requested"),
         }
     if note.get("what") == "copy" and change["kind"] == "unknown":
         return {"kind": "created", "cause": "the writer changed its major version, and was copied again"}
@@ -187,10 +189,10 @@ def _turns(began: Change, note: Note) -> Iterator[Change]:
         at, generation, old = json.loads(note[f"{TURN}{turn}"])
         is_forced = abs(at - (_number(note, "forced_at") or 0.0)) <= FORCED_WITHIN_S
         cause = f"a blue/green upgrade moved the clients to generation {generation}"
-        lost = _loss(0, "the other generation stopped its clients first, and all rows had arrived")
+        lost = loss(0, "the other generation stopped its clients first, and all rows had arrived")
         if is_forced:
             cause = f"an operator gave the clients of a lost generation to generation {generation}"
-            lost = _loss(None, "whatever had not arrived from the lost generation")
+            lost = loss(None, "whatever had not arrived from the lost generation")
         yield {
             **{name: began[name] for name in ("epoch", "new", "mode")},
             **{name: (is_forced and note[f"forced_{name}"]) or None for name in ("by", "reason")},
@@ -218,29 +220,33 @@ def _in_pair(old: str, claim: Note, left: Note) -> Change:
         cause = f"the partner took over while no node held the lease of term {claim['term']}"
         lost_term = {
             "standby_leader": True,
+            "ended_term": int(claim["term"]),
             "kind": "region-change",
             "cause": cause,
-            "lost": _loss(None, DIVERGED),
+            "lost": loss(None, DIVERGED),
         }
         return lost_term | _without_primary([], "", "")
     found: Change = {"term": int(claim["term"]), "standby_leader": follows}
     if follows:
         found |= _without_primary([], "", "") | {
-            "lost": _loss(0, "a standby cluster has no commits of its own")
+            "lost": loss(0, "a standby cluster has no commits of its own")
         }
+    elif "at_opened" not in claim:  # after an outage, it learns only then whether the partner has taken over
+        found["has_served"] = False
     if "term_state" not in left or "to_version" in claim or claim.get("offered_to") != old:
         return found
     because = left["term_because"]
     found |= {name: left.get(f"region_{name}") or None for name in ("by", "reason")}
     if because == "a switchover":
-        lost = _loss(0, f"{left['term_writer']} had all WAL")
+        lost = loss(0, f"{left['term_writer']} had all WAL")
     elif follows:
-        lost = _loss(None, DIVERGED)
+        lost = loss(None, DIVERGED)
     else:
-        lost = _loss(None, "whatever had not arrived from the partner")
+        lost = loss(None, NOT_ARRIVED)
     role = (
         "" if left["term_state"] == "detaching" else f"{left['term_writer']} writes in term {claim['term']}: "
     )
+    found.pop("has_served", None)  # the term is this cluster's
     return found | {"kind": "region-change", "cause": role + because, "lost": lost}
 
 
@@ -354,23 +360,21 @@ def _lost(kind: str, old: str, new: str, claim: Note, left: Note) -> dict[str, o
     diverged = _number(left, "diverged_bytes")
     kept = f"kept in {left.get('diverged_path')} on {old}"
     if kind == "restore":
-        return _loss(None, "the recovery discarded everything after its target, as requested")
+        return loss(None, "the recovery discarded everything after its target, as requested")
     if proof := _proof_of_no_loss(kind, old, new, claim):
         more = f"; a rewind removed {diverged:.0f} bytes of unacknowledged WAL, {kept}" if diverged else ""
-        return _loss(0, proof + more)
+        return loss(0, proof + more)
     if diverged is not None:
-        commits = left.get("diverged_transactions")
-        counted = f" (committed transactions: {commits})" if commits else ""
-        return _loss(int(diverged), f"WAL that only {old} had{counted}, {kept}")
+        return lost_commits.counted(old, left)
     if left.get("rejoin") == "follow":
-        return _loss(0, f"{old} followed the new primary without a rewind")
+        return loss(0, f"{old} followed the new primary without a rewind")
     behind = _number(claim, "behind_bytes")
     lag = f"{new} was {behind:.0f} bytes behind the last position in the lease; " if behind else ""
     if "rejoin" in left:
-        return _loss(None, f"{lag}{old} rejoined without measuring the WAL that only it had")
+        return loss(None, f"{lag}{old} rejoined without measuring the WAL that only it had")
     if "claim_rule" not in claim:
-        return _loss(None, "not recorded")
-    return _loss(None, f"{lag}only {old} can tell, when it rejoins")
+        return loss(None, "not recorded")
+    return loss(None, f"{lag}only {old} can tell, when it rejoins")
 
 
 def _proof_of_no_loss(kind: str, old: str, new: str, claim: Note) -> str:
@@ -385,8 +389,3 @@ def _proof_of_no_loss(kind: str, old: str, new: str, claim: Note) -> str:
     if claim.get("mode") in ("quorum", "strict"):
         return f"{new} had every acknowledged commit ({claim['mode']} mode)"
     return f"{new} continued with its own WAL" if old == new and claim.get("behind_bytes") == "0" else ""
-
-
-def _loss(size: int | None, why: str) -> dict[str, object]:
-    state = "unknown" if size is None else "bytes" if size else "nothing"
-    return {"state": state, "bytes": size, "text": f"{f'{size} bytes' if size else state}: {why}"}

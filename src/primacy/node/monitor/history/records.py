@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from primacy.common import logfmt
+from primacy.node.monitor.history import lost_commits
 
 PREFIX = "change#"  # never `history#`: agents refuse to rejoin if they cannot parse a key there
 KEPT_CHANGES = 100  # nodes may not delete items, so keys are reused
@@ -52,6 +53,8 @@ class Records:
     by_epoch: dict[int, Record] = field(default_factory=dict)
     held: int = 0  # the last epoch that this node held, until it streams from a successor
     held_at: float = 0.0
+    seen: int = 0  # the epoch of the agent's last decision
+    seen_at: float = 0.0
     fenced: dict[str, float] = field(default_factory=dict)  # when Pacemaker had this node fence each node
 
     def read(self, logged_at: float, message: str) -> None:
@@ -62,6 +65,8 @@ class Records:
                 self._read_with_epoch(values, int(values["epoch"]), float(values.get("at") or logged_at))
             if values and self.held and logged_at > self.held_at:
                 self._read_as_last_holder(values, logged_at)
+            elif values.get("event") == "diverged-kept" and not self.held and logged_at >= self.seen_at:
+                self._read_divergence(values, self.seen, logged_at)  # a standby was ahead of its new primary
             if values.get("event") == "fenced" and values.get("by") == "Pacemaker":
                 self.fenced[values["node"]] = logged_at
         except (KeyError, ValueError):
@@ -103,6 +108,9 @@ class Records:
             self._read_turn(values, epoch, at)
         elif event == "order":
             self._read_order(values, epoch, at)
+        elif event == "decision" and epoch > self.seen:
+            self.seen = epoch
+            self.seen_at = at
         elif event == "revoked":
             self._set(following, {"revoked": True})
         elif event == "snapshot-saved":
@@ -171,14 +179,19 @@ class Records:
         elif event == "job" and values["name"] in REPLACING_JOBS and values["step"] == "begins":
             self._set(following, {"rejoin": values["name"]})
         elif event == "diverged-kept":
-            self._read_divergence(values, following)
+            self._read_divergence(values, following, logged_at)
         elif event == "decision" and values["rule"] == "following":
             self._read_rejoin(int(values["epoch"]))
 
-    def _read_divergence(self, values: Record, epoch: int) -> None:
+    def _read_divergence(self, values: Record, epoch: int, logged_at: float) -> None:
+        """Record a rewind, unless an earlier one has found commits: those were this epoch's loss."""
+        if self._get(epoch, "diverged_transactions") not in ("", "0"):
+            return
         lost = json.loads(values["lost"]) or {}
         amounts = {f"diverged_{name}": lost[name] for name in ("bytes", "transactions") if name in lost}
         self._set(epoch, {"rejoin": "rewind", "diverged_path": values["at"], **amounts})
+        if lost.get("transactions"):
+            self._set(epoch, {"diverged_at": logged_at, **lost_commits.facts(lost, TEXT_MAX)})
 
     def _read_rejoin(self, epoch: int) -> None:
         """Record that this node streams from the primary of that epoch."""

@@ -85,6 +85,11 @@ class Recorder:
             self._save()
         return bool(missing)
 
+    def last_count_at(self) -> float:
+        """Return when this node last counted lost commits, of the records that are in DynamoDB; else 0."""
+        with self._lock:
+            return max((float(one.get("diverged_at", 0)) for one in self._state.stored.values()), default=0.0)
+
     def _save(self) -> None:
         if self._state != self._on_disk:
             write_durably(self._file, json.dumps(json_values.encode(self._state)))

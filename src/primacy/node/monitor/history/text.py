@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
+from primacy.node.monitor.history import lost_commits
 from primacy.node.monitor.history.changes import PHASES, Change
 
 
@@ -36,6 +37,8 @@ def _lines(change: Change) -> Iterator[str]:
         yield _row("no primary", _without_primary(change))
         yield _row("outage", _outage(change))
     yield _row("lost", change["lost"]["text"])
+    for label, text in lost_commits.details(change["lost"]):
+        yield _row(label, text)
     for node in dict.fromkeys(phase["node"] for phase in change["phases"]):
         label = f"on {node}"
         for phase in (phase for phase in change["phases"] if phase["node"] == node):

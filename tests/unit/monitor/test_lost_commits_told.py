@@ -1,0 +1,173 @@
+"""The commits that a rewind has counted reach the history of both clusters of a pair, and an event."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from tests.support.memory import MemoryLeaseStore
+
+from primacy.common import logfmt
+from primacy.node.monitor.events import notice_lost_commits, targets
+from primacy.node.monitor.events.outbox import RECORDED_WITHIN_S, Outbox
+from primacy.node.monitor.history import lost_commits
+from primacy.node.monitor.history.changes import Change, read_changes
+from primacy.node.monitor.history.store import Recorder
+from primacy.node.monitor.history.text import as_text
+
+COMMAND = "primacy extract --diverged ID --database app --table public.orders --as-schema recovered"
+TRUNCATED = {"action": "truncated", "kind": "table", "database": "app", "name": "public.carts"}
+
+
+class Cluster:
+    """The monitors of a cluster, whose agents log what the test says."""
+
+    def __init__(self, directory: Path) -> None:
+        directory.mkdir(exist_ok=True)
+        self.store = MemoryLeaseStore()
+        self.recorders = {n: Recorder(n, directory / n, lambda: self.store) for n in ("db1", "db2")}
+        self.outbox = Outbox(directory / "events", "shop", ["t"], 0.0)
+        self.now = 1000.0
+        self.epoch = 0
+        self.holder = ""
+
+    def log(self, node: str, event: str, **values: object) -> None:
+        self.now += 1
+        self.recorders[node].read(self.now, logfmt.line(event, values))
+        self.recorders[node].store()
+
+    def claim(self, node: str, serves: bool = False, **facts: object) -> None:
+        usual = {"rule": "claim", "old": self.holder, "released": False, "mode": "async", "behind_bytes": 0}
+        self.log(node, "primary-change", step="claim", epoch=self.epoch, **usual | facts)
+        self.epoch += 1
+        self.holder = node
+        for phase in ("claimed", "opened")[: 1 + serves]:
+            self.log(node, "phase", name=phase, epoch=self.epoch)
+
+    def change_role(self, because: str, term: int, follows: bool, successor: str = "") -> None:
+        state = "standby" if follows else "writer"
+        self.log(self.holder, "term", term=term, state=state, writer="w", because=because)
+        facts = {"released": True, "offered_to": "" if successor else self.holder}
+        self.claim(successor or self.holder, not follows, term=term, follows=follows, **facts)
+
+    def rewind(self, node: str, transactions: int) -> None:
+        tables = [{"table": "app.public.orders", "rows": 5000}]
+        lost = {"bytes": 100 * transactions + 8, "transactions": transactions, "tables": tables}
+        lost |= {"ddl": [TRUNCATED], "commands": [COMMAND]}
+        self.log(node, "decision", rule="rewind", epoch=self.epoch)
+        self.log(node, "diverged-kept", at="/diverged/ID", lost=json.dumps(lost))
+
+    def history(self) -> list[Change]:
+        return read_changes(self.store)
+
+    def events(self) -> list[Any]:
+        """Let db1's monitor look twice, long enough apart for an incomplete change to be sent."""
+        answers = {
+            "/history": {"changes": self.history(), "error": None},
+            "/history/counted": {"at": self.recorders["db1"].last_count_at()},
+        }
+        monitor: Any = SimpleNamespace(get=answers.get, config=SimpleNamespace(node="db1"))
+        for _ in range(2):
+            self.now += RECORDED_WITHIN_S
+            self.outbox.notice(None, answers["/history"], self.now)
+            self.outbox.counted_at = 0.0  # as after a restart
+            notice_lost_commits(monitor, self.outbox)
+        return self.outbox.waiting("t")[1:]
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Cluster:
+    made = Cluster(tmp_path)
+    made.claim("db1", serves=True, rule="bootstrap")
+    made.events()
+    return made
+
+
+@pytest.mark.parametrize(
+    ("mode", "transactions", "is_told"), [("async", 3, 1), ("async", 0, 0), ("quorum", 3, 0)]
+)
+def test_lost_commits_are_one_event_unless_none_was_acknowledged(
+    cluster, mode, transactions, is_told
+) -> None:
+    cluster.claim("db2", serves=True, mode=mode)
+    cluster.events()
+    cluster.rewind("db1", transactions)
+
+    _changed, *told = cluster.events()
+
+    assert [(event["state"], event["lost"]["transactions"]) for event in told] == [
+        ("commits-lost", 3)
+    ] * is_told
+    for text in [*map(targets.text, told), as_text(cluster.history())] if is_told else ():
+        assert all(
+            part in text for part in (COMMAND, "5000 in app.public.orders", "truncated table public.carts")
+        )
+
+
+def returns_and_claims_again(cluster: Cluster) -> None:
+    cluster.claim("db1", term=1, follows=False)
+    cluster.events()
+    cluster.change_role("a takeover", 2, follows=True)
+
+
+def is_led_by_another_node(cluster: Cluster) -> None:
+    cluster.claim("db2", term=1, follows=False, mode="quorum")
+    cluster.change_role("a takeover", 2, follows=True)
+
+
+def hands_the_lease_on(cluster: Cluster) -> None:
+    cluster.change_role("a takeover", 2, follows=True, successor="db2")
+
+
+def finds_the_lease_expired(cluster: Cluster) -> None:
+    cluster.claim("db1", rule="claim-to-rebuild", term=1, follows=False)
+
+
+@pytest.mark.parametrize(
+    "loses_its_term",
+    [returns_and_claims_again, is_led_by_another_node, hands_the_lease_on, finds_the_lease_expired],
+)
+def test_both_clusters_have_a_takeovers_count_and_neither_claims_that_nothing_was_lost(
+    cluster: Cluster, tmp_path: Path, loses_its_term
+) -> None:
+    loses_its_term(cluster)
+    cluster.rewind("db2", 2)
+    cluster.rewind("db1", 1248)
+    cluster.rewind("db1", 1)  # after a later failover in the partner
+    partner = Cluster(tmp_path / "partner")
+    partner.claim("db1", rule="join-partner", term=1, follows=True)
+    partner.change_role("a takeover", 2, follows=False)
+
+    takeover = cluster.history()[0]
+    theirs = partner.history()
+    lost_commits.add_partners(theirs, cluster.history(), "shop")
+
+    assert (takeover["kind"], takeover["lost"]["transactions"]) == ("region-change", 1248)
+    assert (theirs[0]["lost"]["transactions"], theirs[0]["lost"]["cluster"]) == (1248, "shop")
+    assert theirs[0]["lost"]["commands"] == [COMMAND.replace("primacy", "primacy -i PARTNER_INVENTORY")]
+    events = cluster.events()
+    assert [event["lost"]["transactions"] for event in events if event["state"] == "commits-lost"] == [1248]
+    assert "nothing" not in [event["lost"]["state"] for event in events]
+
+
+def test_a_takeovers_count_stays_with_it_through_the_failback(cluster: Cluster) -> None:
+    cluster.change_role("a takeover", 2, follows=True)
+    cluster.rewind("db1", 7)
+    cluster.change_role("a switchover", 3, follows=False)
+    cluster.change_role("a switchover", 4, follows=True)
+
+    assert [change["lost"]["state"] for change in cluster.history()] == [
+        "nothing",
+        "nothing",
+        "bytes",
+        "nothing",
+    ]
+
+
+def test_a_command_is_never_cut_off() -> None:
+    facts = lost_commits.facts({"commands": [COMMAND, COMMAND]}, len(COMMAND) + 20)
+
+    assert facts["diverged_commands"] == COMMAND

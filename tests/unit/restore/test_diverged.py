@@ -1,0 +1,134 @@
+"""pg_waldump's lines amount to the same rows in every version, and `extract --diverged` finds its source."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from primacy.cli.cluster.connection import Cluster, Result
+from primacy.cli.commands.extract import diverged, instance, report
+from primacy.cli.console.errors import Failure, Unreachable
+from primacy.node.backup.extract import files
+from primacy.node.backup.extract.diverged import waldump
+
+TIME = "2026-11-21 09:00:00.000000 UTC"
+ID = "20261224T164005Z"
+# Up to PostgreSQL 15, and from 16 on.
+HEAP = [
+    ("INSERT+INIT off 1 flags 0x00", "INSERT+INIT off: 1, flags: 0x00", 1),
+    ("INSERT off 2 flags 0x0C", "INSERT off: 2, flags: 0x0C", 0),
+    ("INSERT off 2 flags 0x10", "INSERT off: 2, flags: 0x10", 0),
+    ("HEAP_CONFIRM off 2", "HEAP_CONFIRM off: 2", 1),
+    ("DELETE off 2 flags 0x08 ", "DELETE xmax: 7, off: 2, infobits: [], flags: 0x08", 0),
+    ("DELETE off 2 flags 0x01 KEYS_UPDATED ", "DELETE xmax: 7, off: 2, infobits: [], flags: 0x01", 1),
+    ("HOT_UPDATE off 1 xmax 7 flags 0x08 ; new off 2", "HOT_UPDATE old_xmax: 7, flags: 0x08, new_off: 2", 1),
+    ("LOCK off 1: xid 7: flags 0x00 LOCK_ONLY", "LOCK xmax: 7, off: 1, infobits: [], flags: 0x00", 0),
+    ("MULTI_INSERT+INIT 226 tuples flags 0x00", "MULTI_INSERT ntuples: 226, flags: 0x02, offsets: [9]", 226),
+]
+
+
+def line(manager: str, xid: int, description: str, position: str = "0/03000110") -> str:
+    reference = ", blkref #0: rel 1663/5/16384 blk 0" if manager.startswith("Heap") else ""
+    head = (
+        f"rmgr: {manager:<11} len (rec/tot):     59/    59, tx: {xid:>10}, lsn: {position}, prev 0/030000D8"
+    )
+    return f"{head}, desc: {description}{reference}\n"
+
+
+def tally(*lines: str) -> waldump.Tally:
+    result = waldump.Tally()
+    for add in (result.add_commit, result.add):
+        for record in waldump.records(lines):
+            add(record)
+    return result
+
+
+@pytest.mark.parametrize(("description", "rows"), [(one, rows) for *both, rows in HEAP for one in both])
+def test_a_heap_record_counts_as_the_rows_that_it_changes(description: str, rows: int) -> None:
+    manager = "Heap2" if "MULTI" in description else "Heap"
+
+    assert tally(line(manager, 7, description), line("Transaction", 7, f"COMMIT {TIME}")).rows.total() == rows
+
+
+@pytest.mark.parametrize(
+    ("xid", "end", "rows"),
+    [
+        (7, f"COMMIT {TIME}", 1),
+        (7, f"COMMIT {TIME}; rels: base/5/8; subxacts: 9; inval msgs: catcache 8", 2),
+        (0, f"COMMIT_PREPARED 7: {TIME}; subxacts: 8 9", 3),
+        (7, f"ABORT {TIME}; subxacts: 8 9", 0),
+        (7, f"PREPARE gid x: {TIME}; subxacts: 8 9", 0),
+    ],
+)
+def test_only_a_commit_and_the_subtransactions_that_it_lists_count(xid: int, end: str, rows: int) -> None:
+    inserts = [line("Heap", one, "INSERT off: 1, flags: 0x00") for one in (7, 8, 9)]
+
+    assert tally(*inserts, line("Transaction", xid, end)).rows.total() == rows
+
+
+@pytest.mark.parametrize(
+    ("xid", "next_xid", "is_before"), [(7, 7, True), (7, 8, False), (3, 2**32 - 1, True)]
+)
+def test_the_search_for_earlier_rows_ends_before_the_oldest_transaction(xid, next_xid, is_before) -> None:
+    running = line("Standby", 0, f"RUNNING_XACTS nextXid {next_xid} latestCompletedXid 6 oldestRunningXid 7")
+
+    assert tally(running, line("Transaction", xid, f"COMMIT {TIME}")).has_beginning is is_before
+
+
+class Nodes(Cluster):
+    """Each node's number of bytes in diverged/ID, or None if it does not answer."""
+
+    name = "shop"
+
+    def __init__(self, **sizes: int | None) -> None:
+        super().__init__()
+        self._sizes = sizes
+
+    @property
+    def nodes(self):
+        return [type("Node", (), {"name": name, "is_off": False})() for name in self._sizes]
+
+    def run(self, host, *_):
+        if (size := self._sizes[host.name]) is None:
+            raise Unreachable(host.name, "no answer")
+        kept = {ID: {"directory": f"/{host.name}", "bytes": size}} if size else {}
+        return Result(host.name, 0, json.dumps({"kept": kept}).encode(), "")
+
+
+def test_of_two_nodes_that_rewound_in_one_second_the_one_with_more_wal_is_read() -> None:
+    typed = diverged.parse(f"/srv/postgresql/17/diverged/{ID}/")
+
+    assert diverged.find(Nodes(db1=900, db2=5, db3=None, db4=0), typed)[1] == "/db1"
+
+
+def test_an_id_that_no_node_has_is_refused_with_those_that_exist() -> None:
+    with pytest.raises(Failure, match=f"{ID} on db2") as refusal:
+        diverged.find(Nodes(db1=None, db2=5), "20270101T000000Z")
+
+    assert refusal.value.name == "RestoreRefused"
+
+
+@pytest.mark.parametrize("is_cut", [False, True])
+def test_the_instance_accepts_only_a_whole_file(tmp_path: Path, is_cut: bool) -> None:
+    target = tmp_path / "diverged/segment"
+    compressed = gzip.compress(b"WAL")[: -1 if is_cut else None]
+
+    done = subprocess.run(("sh", "-c", instance.PUT, target), input=compressed, capture_output=True)
+
+    assert (done.returncode == 0 and target.read_bytes() == b"WAL") is not is_cut
+
+
+def test_the_files_of_a_standby_cluster_are_loaded_in_its_partner(tmp_path: Path, capsys) -> None:
+    written = {name: tmp_path / name for name in (files.ARCHIVE, files.SCRIPT)}
+    for path in written.values():
+        path.touch()
+    undo = {"notes": {}, "error": "", "is_compared": True, "differences": []}
+    dumped = {"database": "app", "rows": {}, "undo": undo}
+
+    report.extracted({"as_schema": "recovered", "diverged": "/d"}, dumped, "now", written, 5432, True)
+
+    assert "primacy -i PARTNER_INVENTORY ssh primary" in capsys.readouterr().out
