@@ -92,6 +92,23 @@ def test_both_clusters_are_healthy_before_and_after_a_switchover_which_their_his
     assert history(world, WEST) == [("created", True, "nothing"), ("region-change", False, "nothing")]
 
 
+def test_a_writer_that_returns_after_a_takeover_counts_its_loss_and_never_says_nothing(world: World):
+    attach(world)
+    nft_in_west(world, CUT)
+    until(lambda: not world.nodes[WEST].sql("SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'"))
+    world.nodes[EAST].sql("INSERT INTO t VALUES (2)")
+    world.lose_power(EAST)
+    order(world, WEST, "takeover", accept_loss=True)
+
+    nft_in_west(world, "delete table inet cut")
+    world.start(EAST)
+    until(lambda: streams(world, WEST))
+
+    _created, *never_served, takeover = history(world, EAST)
+    assert takeover == ("region-change", True, "bytes")
+    assert {lost for *_, lost in never_served} <= {"unknown"}
+
+
 def test_another_major_version_and_a_cut_peering_are_named(world: World):
     attach(world)
     assert "ConfigRefused" in diagnosed(world, WEST, version=world.nodes[WEST].plan.version + 1)

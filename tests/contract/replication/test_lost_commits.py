@@ -115,7 +115,7 @@ def write_what_is_lost(node: Node) -> None:
 
 @pytest.fixture(scope="module", params=["within a segment", "after a segment"])
 def failover(request: pytest.FixtureRequest) -> Iterator[Failover]:
-    """db1 wrote on after db2's promotion. Its backup is of timeline 1, and its archive ends before the fork."""
+    """db1 wrote on after db2's promotion. Its backup is of timeline 1, and its archive ends early."""
     with empty_nodes() as (db1, db2):
         for node in (db1, db2):
             with node.plan.config_file.open("a") as file:

@@ -8,8 +8,12 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from click.testing import CliRunner
 from tests.support.memory import MemoryLeaseStore
 
+from primacy.cli.commands import history
+from primacy.cli.console import hints
+from primacy.cli.console.errors import Failure
 from primacy.common import logfmt
 from primacy.node.monitor.events import notice_lost_commits, targets
 from primacy.node.monitor.events.outbox import RECORDED_WITHIN_S, Outbox
@@ -151,6 +155,37 @@ def test_both_clusters_have_a_takeovers_count_and_neither_claims_that_nothing_wa
     events = cluster.events()
     assert [event["lost"]["transactions"] for event in events if event["state"] == "commits-lost"] == [1248]
     assert "nothing" not in [event["lost"]["state"] for event in events]
+
+
+@pytest.mark.parametrize("partner_answers", [True, False])
+def test_the_new_writers_history_prints_the_command_with_the_partners_inventory(
+    cluster: Cluster, tmp_path: Path, monkeypatch, partner_answers: bool
+) -> None:
+    cluster.change_role("a takeover", 2, follows=True)
+    cluster.rewind("db1", 7)
+    writer = Cluster(tmp_path / "writer")
+    writer.claim("db1", rule="join-partner", term=1, follows=True)
+    writer.change_role("a takeover", 2, follows=False)
+    for name, other in (("shop", "dr"), ("dr", "shop")):
+        (tmp_path / name / "group_vars").mkdir(parents=True)
+        values = {"primacy_cluster": name, "primacy_region": name}
+        values["primacy_partner"] = {"cluster": other, "region": other}
+        (tmp_path / name / "group_vars/all.yml").write_text(json.dumps(values))
+
+    def read(name: str, *_: object, **__: object) -> list[Change]:
+        if name == "shop" and not partner_answers:
+            raise Failure("AwsCallFailed", "timed out")
+        return {"shop": cluster, "dr": writer}[name].history()
+
+    sources = (str(tmp_path / "dr"),)
+    nodes = [SimpleNamespace(generation=1)]
+    own = SimpleNamespace(name="dr", region="dr", store_table="t", nodes=nodes, inventory=sources)
+    monkeypatch.setattr(history, "_read", read)
+    monkeypatch.setattr(history, "Cluster", lambda _: own)
+    with hints.given(sources):
+        printed = CliRunner().invoke(history.history, obj=own, catch_exceptions=False).stdout
+
+    assert (COMMAND.replace("primacy", f"primacy -i {tmp_path}/shop") in printed) is partner_answers
 
 
 def test_a_takeovers_count_stays_with_it_through_the_failback(cluster: Cluster) -> None:

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import contextlib
 import gzip
 import json
 import subprocess
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
+from click.testing import CliRunner
 
 from primacy.cli.cluster.connection import Cluster, Result
-from primacy.cli.commands.extract import diverged, instance, report
+from primacy.cli.commands.extract import command, diverged, instance, report
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.node.backup.extract import files
 from primacy.node.backup.extract.diverged import waldump
+from primacy.node.backup.extract.request import Request
 
 TIME = "2026-11-21 09:00:00.000000 UTC"
 ID = "20261224T164005Z"
@@ -110,6 +114,27 @@ def test_an_id_that_no_node_has_is_refused_with_those_that_exist() -> None:
         diverged.find(Nodes(db1=None, db2=5), "20270101T000000Z")
 
     assert refusal.value.name == "RestoreRefused"
+
+
+def test_the_node_with_the_wal_plans_as_root_and_the_instance_gets_its_files(
+    tmp_path: Path, monkeypatch
+) -> None:
+    plan = {"stanza": "shop", "target": {"lsn": "0/9"}, "fork_target": {"lsn": "0/5"}, "doubts": []}
+    plan |= {"time_us": 0, "takes_s": 1, "directory": "/db2", "files": ["diverged.json", "segment"]}
+    ask = Mock(return_value=plan)
+    temporary = Mock(path=lambda name: f"/srv/{name}")
+    dump = Mock(side_effect=Failure("ExtractFailed", "the test ends here"))
+    monkeypatch.setattr(command, "_ask", ask)
+    monkeypatch.setattr(command, "launched", lambda *_: contextlib.nullcontext(temporary))
+    monkeypatch.setattr(command, "_dump_and_download", dump)
+
+    words = ["--diverged", ID, "-d", "app", "-o", str(tmp_path)]
+    CliRunner().invoke(command.extract, words, obj=Nodes(db1=0, db2=5), catch_exceptions=False)
+
+    assert (ask.call_args.args[1].name, ask.call_args.kwargs) == ("db2", {"user": "root"})
+    assert [call.args[0] for call in temporary.put.call_args_list] == [f"diverged/{f}" for f in plan["files"]]
+    request = Request("bin", "directory", "config", **dump.call_args.args[1])
+    assert (request.diverged, request.fork_target) == ("/srv/diverged", {"lsn": "0/5"})
 
 
 @pytest.mark.parametrize("is_cut", [False, True])

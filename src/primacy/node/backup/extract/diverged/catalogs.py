@@ -75,7 +75,7 @@ class Defined(NamedTuple):
 
 @dataclass
 class Catalogs:
-    """What could be read. A failure only leaves names out."""
+    """The names that could be read. A failure only leaves some out."""
 
     single_user: Sequence[str]  # the server's command line, without the database
     user: str
@@ -87,8 +87,8 @@ class Catalogs:
     def read(self, changed: Collection[Relation], oldest_xid: int) -> None:
         """Read the databases of these relations, beginning with the first."""
         self.databases = {row[0]: row[1] for row in self._query("template1", _DATABASES)[0]}
-        known = [oid for oid, _ in changed if oid in self.databases]
-        for oid in list(dict.fromkeys(known))[:MOST_DATABASES] or [0]:
+        existing = [oid for oid, _ in changed if oid in self.databases]
+        for oid in list(dict.fromkeys(existing))[:MOST_DATABASES] or [0]:
             has_ddl = any(of in (0, oid) and filenode < FIRST_USER_OID for of, filenode in changed)
             self._read_database(oid, _DEFINED.format(oldest_xid) if has_ddl else "SELECT WHERE false")
 

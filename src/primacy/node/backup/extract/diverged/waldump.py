@@ -46,7 +46,7 @@ def records(lines: Iterable[str]) -> Iterator[Record]:
 
 @dataclass
 class Tally:
-    """What some commits have changed. It is given the commits first, and then records in any order."""
+    """The rows that some commits have changed. It takes the commits first, then records in any order."""
 
     commits: dict[int, int] = field(default_factory=dict)  # the LSN of each (sub)transaction's commit
     oldest_xid: int = 0
