@@ -157,7 +157,7 @@ def _extract(cluster: Cluster, options: Options) -> None:
 
     tables = [*options.tables, *(names.split_column(column)[0] for column in options.columns)]
     typed = {"database": options.database, "tables": tables, "schemas": options.schemas}
-    node, plan = _plan(cluster, target, typed)
+    node, plan = _node_and_plan(cluster, target, typed)
     archive = _output(options, plan["time_us"])
     stem = archive.name.removesuffix(".dump")
     paths = {ARCHIVE: archive} | {name: archive.with_name(f"{stem}.{name}") for name in (SCRIPT, DEPENDENTS)}
@@ -194,7 +194,7 @@ def _extract(cluster: Cluster, options: Options) -> None:
     report.extracted(request, dumped, until, written, node.postgres_port, _is_standby_cluster(cluster, node))
 
 
-def _plan(cluster: Cluster, target: Json, typed: Json) -> tuple[Host, Json]:
+def _node_and_plan(cluster: Cluster, target: Json, typed: Json) -> tuple[Host, Json]:
     """Return the node that has planned the restore, and its plan."""
     if "diverged" not in target:
         node = choose(cluster).node

@@ -40,13 +40,16 @@ class WithKeptWal(Repository):
             catalog = Catalog(True)
 
         local = {name: str(path) for name, path in self.local.items()}
-        return replace(
-            catalog,
+        return Catalog(  # a new one, because all that describes the cluster's own history would refuse this
+            has_stanza=True,
+            backups=catalog.backups,
+            highest_timeline=max(catalog.highest_timeline, line.timeline),
+            system_identifier=catalog.system_identifier,
+            major_version=catalog.major_version,
             line=line,
             lines={line.timeline: line},
             archived={**catalog.archived, **local},
             segment_bytes=self._kept.segment_bytes(),
-            earlier=(),
         )
 
     def reader(self, catalog: Catalog, progress: Callable[[str], None] = lambda _: None) -> Reader:
