@@ -29,6 +29,7 @@ from primacy.node.backup.extract.diverged.catalogs import STALL, Catalogs, Table
 from primacy.node.backup.extract.diverged.kept import KeptWal
 from primacy.node.backup.extract.diverged.waldump import Tally
 
+NO_END = 1 << 64
 ROWS_S = 10.0  # for the WAL after the fork
 EARLIER_ROWS_S = 2.0  # for the beginnings of transactions that committed after it
 DROPS_S = 3.0
@@ -103,14 +104,14 @@ class _Wal:
         """Return what was committed after the fork, and whether all its records were read."""
         fork = self._kept.fork
         tally = Tally()
-        for record in self._records(fork, self._kept.end, "--rmgr=Transaction"):
+        for record in self._records(fork, NO_END, "--rmgr=Transaction"):
             tally.add_commit(record)
         if not tally.commits:
-            if not list(self._records(fork, self._kept.end, "--limit=1")):
+            if not list(self._records(fork, NO_END, "--limit=1")):
                 raise OSError(f"pg_waldump finds no record at {lsn.show(fork)} in {self._kept.path}")
             return tally, True
 
-        if not self._add(tally, fork, self._kept.end, time.monotonic() + ROWS_S):
+        if not self._add(tally, fork, NO_END, time.monotonic() + ROWS_S):
             return tally, False
 
         deadline = time.monotonic() + EARLIER_ROWS_S
