@@ -188,6 +188,7 @@ class PartnerStatus(TypedDict):
     permission_s: float | None
     ended: NotRequired[bool]
     wrote_last: NotRequired[bool]
+    first_copy: NotRequired[bool]  # the standby cluster is new, and has yet to copy the database
     lag_s: NotRequired[float | None]  # added by the monitor and by `failoverctl status`
 
 

@@ -176,6 +176,11 @@ def follows(base: Seen = HEALTHY, leader: str = "db1") -> Seen:
     return replace(led, partner=paired("standby").partner, backups={})
 
 
+def empty(*, first_copy: bool) -> Seen:
+    partner = pairs.partner("unattached") | {"first_copy": first_copy}
+    return but("status", member("db1", state="absent"), partner=partner)
+
+
 def probed(*, pooler: bool = False, **outcomes: float | str) -> Seen:
     """Each observer's probes of db1 took this long, or ended with this error."""
     connections = {}
@@ -197,6 +202,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("no-primary", but("agents", NOTHING_KNOWN, db1=False, db3=False), replace(HEALTHY, status=None)),
     ("no-primary", member("db1", follows(), leader=False), member("db1", follows(), state="not streaming")),
     ("no-primary", but("status", follows(), partner=pairs.partner("taking over")), follows()),
+    ("no-primary", empty(first_copy=False), empty(first_copy=True)),
     ("standby-not-streaming", *(member("db2", follows(leader=n), state="stopped") for n in ("db1", "db2"))),
     ("drill-overdue", drilled(99, 16), follows(drilled(99, 16))),
     ("no-write-permission", paired("writer", permission_s=0), paired("writer", permission_s=0.1)),
@@ -208,6 +214,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("partner-not-streaming", paired("writer", streaming=False), paired("unattached", streaming=False)),
     ("writer-dns-failing", replace(HEALTHY, writer_dns="throttled"), HEALTHY),
     ("partner-not-streaming", paired("writer", streaming=None), paired("writer")),
+    ("partner-not-streaming", *(paired("writer", streaming=False, first_copy=is_) for is_ in (False, True))),
     ("partner-lag", paired("standby", lag_s=31), paired("standby", lag_s=30)),
     ("events-not-delivered", replace(HEALTHY, failing_targets=["slack"]), HEALTHY),
     ("scheduled-switchover-failed", scheduled("failed"), scheduled("started")),

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Literal
 
-from failover_agent.core.model import LeaseItem, Mode, NodeReport, Pairing, Server, Unknown
+from failover_agent.core.model import LeaseItem, Mode, NodeReport, Pairing, Server, ServerState, Unknown
 from failover_agent.core.regions.partner import PartnerAnswer, PartnerLease, PartnerView, is_qualified
 from failover_agent.core.regions.problems import SILENT_S
 from failover_agent.core.regions.terms import wrote_last
@@ -89,7 +89,21 @@ def partner_status(
         "permission_s": round(left_s, 1) if writes else None,
         "ended": own is not None and view.shows_end(own.term),
         "wrote_last": own is not None and wrote_last(own, view),
+        "first_copy": _is_first_copy(item, reports, view),
     }
+
+
+def _is_first_copy(item: LeaseItem | None, reports: Sequence[NodeReport], view: PartnerView) -> bool:
+    """True while a standby cluster is being built. A lease has timeline 0 until a holder has had data."""
+    if item is None:
+        servers = [report.server for report in reports]
+        is_empty = all(isinstance(one, Server) and one.state is ServerState.ABSENT for one in servers)
+        return is_empty and (view.pairing is None or view.pairing.state == "writer")  # or we were the writer
+    if item.follows:
+        return item.timeline == 0
+    # The writer excuses only a copy that is running, so that one of the two reports a copy that is stuck.
+    is_cloning = view.holder is not None and view.holder.job == "clone"
+    return is_cloning and view.lease is not None and view.lease.timeline == 0
 
 
 def _state(pairing: Pairing | None) -> str:

@@ -14,6 +14,12 @@ def is_standby_cluster(status: ClusterStatus | None) -> bool:
     return pair_state(status) == "standby"
 
 
+def is_being_built(status: ClusterStatus | None) -> bool:
+    """True for a new standby cluster that has no data yet, and so no clients that could miss it."""
+    partner = status.get("partner") if status else None
+    return bool(partner and partner.get("first_copy") and partner["state"] in ("unattached", "standby"))
+
+
 def standby_leader(status: ClusterStatus | None) -> str:
     """Return the standby leader's name; empty if there is none, or if this is no standby cluster."""
     members = status["members"] if status and is_standby_cluster(status) else ()

@@ -59,6 +59,8 @@ def writers(status: ClusterStatus | None) -> list[Target]:
     """Return the endpoints of the primary; none unless the clients belong to this cluster and generation."""
     if status is None or not status.get("clients", True) or pair.is_standby_cluster(status):
         return []
+    if pair.is_being_built(status):
+        return []
     endpoints = (one for one in status["endpoints"] if one.get("leads_to", "primary") == "primary")
     return [Target(status["holder"], endpoint["vip"], endpoint["port"]) for endpoint in endpoints]
 

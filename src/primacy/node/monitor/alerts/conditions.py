@@ -105,6 +105,8 @@ def no_primary(seen: Seen, _: float) -> Findings:
     if seen.cluster is None:
         all_down = all(up is False or (not up and name in seen.replicas) for name, up in seen.agents.items())
         return [Finding("", "no node's agent is running")] if all_down else None
+    if pair.is_being_built(seen.cluster):
+        return []
     states = ", ".join(f"{m['name']}: {m['state']}" for m in seen.cluster["members"])
     lacks = "the standby cluster has no standby leader; " if pair.is_standby_cluster(seen.cluster) else ""
     return [] if pair.head(seen.cluster) else [Finding("", lacks + states)]
@@ -176,6 +178,8 @@ def standby_not_streaming(seen: Seen, status: ClusterStatus, _: float) -> Findin
     if state in ("running", "streaming", "delayed") or seen.me in seen.replicas:  # the autoscaler reports it
         return []
     if pair.standby_leader(status) == seen.me:  # `partner-not-streaming` reports it
+        return []
+    if pair.is_being_built(status):
         return []
     return [Finding(seen.me, f"its state is `{state}`")] if pair.head(status) else None
 

@@ -71,6 +71,8 @@ def _no_write_permission(seen: Seen, partner: Json, _: float) -> Findings:
 
 @_in_state("writer", "standby")
 def _not_streaming(_seen: Seen, partner: Json, _: float) -> Findings:
+    if partner.get("first_copy"):
+        return []
     if partner["streaming"] is None:  # a standby cluster reports its missing leader as `no-primary`
         is_leaderless = partner["state"] == "writer" and partner["reachable"]
         return [Finding("", f"{partner['cluster']} has no standby leader")] if is_leaderless else None
@@ -145,7 +147,7 @@ ALERTS = (
         "critical",
         "The standby cluster cannot reach the writer",
         "Check the writer's region and the peering. If the region is lost: `primacy region takeover`.",
-        "the-partner-or-the-witness-is-unreachable",
+        "a-region-is-lost",
         _in_state("standby")(_unreachable),
         for_s=30,
         shared=True,
