@@ -31,6 +31,8 @@
       nodes: "{{ primacy_node_count | int }}"
       mode: "{{ primacy_mode | default('', true) }}"
       backup: "{{ primacy_backup | default(false, true) | bool }}"
+      region: "{{ primacy_region }}"
+      copy_region: "{{ primacy_backup_copy_region | default('', true) }}"
       max_gib: "{{ primacy_data_volume_max_gib | int }}"
       deletion_protection: "{{ primacy_deletion_protection | bool }}"
       maintenance_window: "{{ primacy_maintenance_window | primacy.primacy.window_text }}"

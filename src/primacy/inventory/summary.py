@@ -64,6 +64,9 @@ def _gaps(facts: Facts) -> Iterator[tuple[str, str, str]]:
             "There are no backups.",
             "set primacy_backup: true, and run `primacy backup enable`.",
         )
+    elif facts["copy_region"] in ("", facts["region"]):  # a standby cluster has none of the writer's backups
+        risk = f"All backups of {facts['cluster']} are in {facts['region']}, and are unavailable with it."
+        yield "backup-region", risk, "set primacy_backup_copy_region to another region."
     yield from _of_alerts(facts)
     if not facts["stores_secrets"]:
         remedy = "set primacy_secrets: secrets-manager, and run `primacy move-secrets`."

@@ -84,7 +84,7 @@ def test_a_plan_changes_nothing(production: Built) -> None:
 def test_the_plan_of_a_production_cluster_lists_what_is_created(production: Built) -> None:
     assert (production.status, production.plan["state"]) == (3, "new")
     assert planned(production.plan) == created(production.before, production.after)
-    assert [gap["name"] for gap in production.plan["unprotected"]] == ["scheduler"]
+    assert [gap["name"] for gap in production.plan["unprotected"]] == ["backup-region", "scheduler"]
     assert production.plan["cost"]["unknown"] == []
 
 

@@ -93,7 +93,7 @@ def test_the_closing_message_has_a_connection_string_that_works(built: SimpleNam
     answer = built.lab.execute(Cluster(built.lab).successor(), "env", f"PGPASSWORD={password}", *query)
 
     assert answer.strip() == "app|f"
-    assert closing.count("UNPROTECTED") == 1, "only the scheduler is missing"
+    assert closing.count("UNPROTECTED") == 2, "only the scheduler and a copy of the backups are missing"
 
 
 def test_apply_fits_on_a_screen(built: SimpleNamespace) -> None:
