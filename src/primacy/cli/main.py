@@ -9,6 +9,7 @@ from typing import Any
 
 import click
 
+from primacy.cli.cluster import clients
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.arguments import MainGroup
 from primacy.cli.console.version import print_version
@@ -82,6 +83,9 @@ COMMANDS = {
     "wait": "on_node:wait",
 }
 
+# They work on both generations of a blue/green upgrade, or refuse a cluster that has two.
+OF_ALL_INSTANCES = ("bundle", "maintain", "migrate", "remove", "replace", "start", "stop", "teardown")
+
 
 @click.group(
     cls=MainGroup,
@@ -99,8 +103,9 @@ COMMANDS = {
 @click.option(
     "--next-generation",
     is_flag=True,
-    help="Address the new nodes of a blue/green upgrade, which join the inventory's group db at `finish`.",
+    help="Address the new nodes of a blue/green upgrade. Default: the generation that has the clients.",
 )
+@click.option("--old-generation", is_flag=True, help="Address the old nodes of a blue/green upgrade.")
 @click.option(
     "--vault-password-file",
     type=click.Path(exists=True, dir_okay=False, resolve_path=True),
@@ -120,7 +125,12 @@ COMMANDS = {
 )
 @click.pass_context
 def main(
-    context: click.Context, /, inventory: tuple[Path, ...], next_generation: bool, **of_vault: Any
+    context: click.Context,
+    /,
+    inventory: tuple[Path, ...],
+    next_generation: bool,
+    old_generation: bool,
+    **of_vault: Any,
 ) -> None:
     """Operate a cluster from the controller, over SSH with the inventory's settings and host keys.
 
@@ -129,5 +139,13 @@ def main(
     if isinstance(sys.stdout, io.TextIOWrapper):  # logs and names may not fit the locale's encoding
         sys.stdout.reconfigure(errors="backslashreplace")
     vault.use(of_vault["vault_password_file"], of_vault["vault_id"], asks=of_vault["ask_vault_pass"])
-    context.obj = cluster = Cluster([str(source) for source in inventory], next_generation=next_generation)
+    if next_generation and old_generation:
+        raise click.UsageError(f"Choose either {clients.NEXT} or {clients.OLD}.")
+
+    sources = [str(source) for source in inventory]
+    generation = clients.NEXT if next_generation else clients.OLD if old_generation else ""
+    if context.invoked_subcommand == "migrate":  # it works on both, and tells them apart by their tags
+        generation = ""
+    asks = context.invoked_subcommand not in OF_ALL_INSTANCES
+    context.obj = cluster = Cluster(sources, generation=generation, asks_for_clients=asks)
     context.call_on_close(cluster.close)

@@ -35,7 +35,10 @@ _COMMAND = re.compile(
 )
 _FOR_PARTNER = re.compile(r"`[^`]+` in the partner\b(?!')|\bIn the partner\b(?:`[^`]*`|[^`.]|\.(?=\S))*")
 _FOR_STANDBY = re.compile(r"`[^`]+` in the (?:former )?standby cluster\b(?!')")
-_WITHOUT_INVENTORY = re.compile(r"`primacy (?=--next-|--old-|[a-z])(?!init\b|list\b|completion\b|explain\b)")
+_WITHOUT_INVENTORY = re.compile(
+    r"`primacy(?P<generation> --(?:next|old)-generation)? (?=[a-z])(?!init\b|list\b|completion\b|explain\b)"
+)
+_GENERATION = re.compile(r" --(?:next|old)-generation$")
 _FOR_EACH = re.compile(r"`primacy -i EACH_INVENTORY ([^`]+)`")
 
 
@@ -73,7 +76,11 @@ def _with_program(text: str, program: str, node: str) -> str:
         runs_on = _node_of(found, node)
         return f"`{command} --node {runs_on}`" if runs_on else f"`{command}`"
 
-    return _COMMAND.sub(rewritten, _WITHOUT_INVENTORY.sub(lambda _: f"`{program} ", text))
+    def completed(found: re.Match[str]) -> str:
+        named = found["generation"]
+        return f"`{_GENERATION.sub('', program)}{named} " if named else f"`{program} "
+
+    return _COMMAND.sub(rewritten, _WITHOUT_INVENTORY.sub(completed, text))
 
 
 def _node_of(found: re.Match[str], author: str) -> str:

@@ -208,7 +208,7 @@ def test_readers_and_a_password_rotated_since_the_comparison_follow_the_clients(
     cluster = both.cluster
     both.migrate("verify")
     before = secret(cluster)["password"]
-    primacy(cluster, *["--next-generation"] * (to == BLUE), "rotate", "--yes")
+    primacy(cluster, "rotate", "--yes")
     assert secret(cluster)["password"] != before
 
     with long_read(cluster, READERS[0]) as at_reader, long_read(cluster, READERS[1]) as at_balancer:

@@ -9,10 +9,11 @@ import yaml
 from click.testing import CliRunner
 
 from failover_agent.errors import NoWritePermission, WitnessUnreachable
+from primacy.cli.cluster import inventory
 from primacy.cli.cluster.inventory import host_of
 from primacy.cli.commands import ctl
 from primacy.cli.console import hints
-from primacy.cli.console.errors import Failure
+from primacy.cli.console.errors import Failure, InventoryUnreadable
 from primacy.cli.console.text import printable
 from primacy.cli.main import main
 from primacy.common.typed_commands import for_operator
@@ -132,3 +133,20 @@ def test_a_typed_partner_is_repeated_and_its_failures_name_it(monkeypatch: pytes
 
     assert "`primacy -i all/namesake logs`" in output
     assert "`primacy -i all/shop status`" in output  # the partner's partner
+
+
+@pytest.mark.parametrize(
+    ("name", "is_silence"), [("ClusterUnreadable", True), ("InventoryUnreadable", False)]
+)
+def test_a_region_whose_api_is_silent_leads_to_the_partner(
+    name: str, is_silence: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object) -> None:
+        raise InventoryUnreadable(name, "no answer", "Check your credentials.")
+
+    monkeypatch.setenv("XDG_CACHE_HOME", str(Path.cwd()))
+    monkeypatch.setattr(inventory, "_render", fail)
+
+    output = CliRunner().invoke(main, "-i all/shop status").output
+
+    assert ("`primacy -i 'all/my dr' status`" in output, hints.LOST_REGION in output) == (is_silence,) * 2

@@ -10,14 +10,23 @@ from typing import cast
 
 from failover_agent.paths import CONTROL_SOCKET
 from primacy.cli.cluster import inventory
-from primacy.cli.cluster.connection import Cluster, Host, Result, none_answers
+from primacy.cli.cluster.connection import (
+    PATIENCE_S,
+    STATUS,
+    STATUS_TIMEOUT_S,
+    Cluster,
+    Host,
+    Result,
+    none_answers,
+)
 from primacy.cli.cluster.remote import answer_of
 from primacy.cli.console.errors import Failure
 from primacy.common.cluster_status import ClusterStatus
 
-STATUS = ("failoverctl", "status", "--json")
-STATUS_TIMEOUT_S = 30.0
-PATIENCE_S = 5.0  # how much later than the first node another may answer; tunnels open at different speeds
+__all__ = [
+    *("PATIENCE_S", "STATUS", "STATUS_TIMEOUT_S", "Choice"),
+    *("any_standby", "choose", "require_primary", "status_on"),
+]
 HEAD_START_S = 1.0  # of the last known primary, before connections to the other nodes are opened
 # Prints the agent's status without failoverctl's imports.
 READ_STATUS = """
@@ -88,7 +97,7 @@ def _ask_all(cluster: Cluster, patience_s: float) -> Choice:
         if holders[node] == node.name:
             return Choice(node, node.name)
     if not holders:
-        raise none_answers(cluster.name, list(silent.values()))
+        raise none_answers(cluster.name, list(silent.values()), cluster.inventory)
     node = min(holders, key=lambda one: (holders[one] is None, one.name))
     if not (primary := holders[node]):
         return Choice(node, "", "no agent answers" if primary is None else "there is no primary")

@@ -6,6 +6,7 @@ import contextlib
 import importlib.util
 import json
 import queue
+import re
 import sys
 import threading
 import time
@@ -15,9 +16,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 from urllib.parse import urlencode
 
+from primacy.cli.cluster import clients
 from primacy.cli.cluster import inventory as inventories
 from primacy.cli.cluster.inventory import Host, Inventory
+from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, Interrupted, NoMonitor, Unreachable
+from primacy.cli.console.text import note
 from primacy.common.wait import deadline
 
 if TYPE_CHECKING:
@@ -28,6 +32,9 @@ if TYPE_CHECKING:
 __all__ = ["Cluster", "Host", "Result"]
 T = TypeVar("T")
 
+STATUS = ("failoverctl", "status", "--json")
+STATUS_TIMEOUT_S = 30.0
+PATIENCE_S = 5.0  # how much later than the first node another may answer; tunnels open at different speeds
 MONITOR_SOCKET = "/run/failover-monitor/monitor.sock"
 # Runs on a node for as long as the connection lasts, so that a request costs no sudo and no new process.
 # It reads a path per line, and answers with a line "STATUS LENGTH" and the body. Status 0: no monitor.
@@ -75,9 +82,20 @@ class Result:
 class Cluster:
     """The hosts of an inventory, with one lasting SSH connection to each. Safe for use by many threads."""
 
-    def __init__(self, inventory: Sequence[str] = (), *, next_generation: bool = False) -> None:
+    def __init__(
+        self, inventory: Sequence[str] = (), *, generation: str = "", asks_for_clients: bool = False
+    ) -> None:
+        """`generation` is the option that names one during a blue/green upgrade. The default is the old one.
+
+        With `asks_for_clients`, it is the one that has the clients, and the first use of the nodes says so.
+        """
         self.inventory = tuple(inventory)
-        self._next_generation = next_generation
+        self._generation = generation
+        self._asks_for_clients = asks_for_clients
+        self._generations: clients.Generations | None = None
+        self._required = generation  # or a hint that was printed before `finish` would address the new one
+        self._chosen = generation
+        self._asking = threading.Lock()
         self._rendered: Inventory | None = None
         self._read_at = 0.0
         self._is_reloaded = False
@@ -113,7 +131,8 @@ class Cluster:
 
     @property
     def hosts(self) -> list[Host]:
-        return list(self._read().hosts)
+        self.generations()
+        return self._hosts()
 
     @property
     def nodes(self) -> list[Host]:
@@ -134,11 +153,30 @@ class Cluster:
 
     def host(self, name: str) -> Host:
         """Return the host of this name, or raise Failure."""
-        return _named(name, self.hosts, "host")
+        return _named(name, self._hosts(), "host")
 
     def node(self, name: str) -> Host:
-        """Return the database node of this name, or raise Failure."""
-        return _named(name, self.nodes + self.replicas, "database node")
+        """Return the database node of this name, or raise Failure. A name also names its generation."""
+        both = self.generations(named=name)
+        groups = ("db", "db_next", "db_previous") if both and not self._generation else ("db",)
+        return _named(name, [host for host in self._hosts() if host.group in groups], "database node")
+
+    def generations(self, named: str = "") -> clients.Generations | None:
+        """Return both generations of a blue/green upgrade. None if there is one, or nobody asks."""
+        if not self._asks_for_clients:
+            return None
+        with self._asking:
+            if self._generations is None and (both := self._ask_for_clients()):
+                self._generations = both
+                node = next((host for host in self._hosts() if host.name == named), None)
+                addressed = self._generation or (both.option_of(node) if node else both.with_clients)
+                self._chosen = addressed or clients.OLD
+                note(both.described(self._chosen))
+            return self._generations
+
+    def ignore_clients(self) -> None:
+        """Address the old generation by default, for a command that is about the one without clients."""
+        self._generation = self._generation or clients.OLD
 
     def link(self, host: Host | str, timeout_s: float = 60) -> Link:
         """Return the open connection to `host`, connecting if necessary, or raise Unreachable."""
@@ -213,7 +251,7 @@ class Cluster:
                 failed.append(outcome)
         if failed:
             return failed[0]
-        raise none_answers(self.name, silent)
+        raise none_answers(self.name, silent, self.inventory)
 
     def monitor(self, node: Host | str, path: str, /, timeout_s: float = 10, **query: object) -> Any:
         """Return the answer of the node's monitor: parsed if it is JSON, otherwise as bytes."""
@@ -286,12 +324,25 @@ class Cluster:
         inventory = inventories.read(self.inventory)
         if self._is_reloaded:  # the caller knows that what was listed earlier is wrong
             inventory.require_current()
-        if not self._next_generation:
-            return inventory
-        if not any(host.group == "db_next" for host in inventory.hosts):
-            hint = "Omit --next-generation. docs/how-to/blue-green.md explains how to create one."
+        if self._required and not inventory.has_next_generation:
+            hint = f"Omit {self._required}. docs/how-to/blue-green.md explains how to create one."
             raise Failure("NotConfigured", f"the cluster {inventory.name} has no next generation", hint)
-        return inventory.of_next_generation()
+        return inventory
+
+    def _hosts(self) -> list[Host]:
+        inventory = self._read()
+        is_next = self._chosen == clients.NEXT and inventory.has_next_generation
+        return list((inventory.of_next_generation() if is_next else inventory).hosts)
+
+    def _ask_for_clients(self) -> clients.Generations | None:
+        nodes = [host for host in self._read().hosts if not re.fullmatch(r"read\d+", host.name)]
+        old, new = ([node for node in nodes if node.group == group] for group in ("db", "db_next"))
+        if not new:
+            return None
+        running = [node for node in (*old, *new) if not node.is_off]
+        outcomes = self.on_each(running, lambda node: self.run(node, STATUS, STATUS_TIMEOUT_S), PATIENCE_S)
+        answers = ((node, done.stdout) for node, done in outcomes if not isinstance(done, Failure))
+        return clients.found(old, new, answers)
 
     def _refresh(self) -> None:
         """Read the inventory again in the background, because a lost host may have been replaced."""
@@ -306,10 +357,10 @@ class Cluster:
                 _thread(again)
 
 
-def none_answers(cluster: str, failures: Sequence[Failure]) -> Unreachable:
+def none_answers(cluster: str, failures: Sequence[Failure], sources: Sequence[str] = ()) -> Unreachable:
     """Return the error that says why each node was silent."""
     reasons = "".join(sorted(f"\n  {failure.message}" for failure in failures))
-    hint = f"{failures[0].hint} If a zone may be lost, see docs/how-to/lost-zone.md."
+    hint = f"{failures[0].hint} If a zone may be lost, see docs/how-to/lost-zone.md.{hints.if_lost(sources)}"
     return Unreachable(f"cluster {cluster}", f"no node answers{reasons}", hint)
 
 

@@ -19,10 +19,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, InventoryUnreadable
 from primacy.cli.console.text import note
 from primacy.cli.playbook.run_ansible import (
     NAME_IT,
+    NO_ANSWER,
     WITH_COLLECTION,
     inventory_options,
     names_inventory,
@@ -115,6 +117,10 @@ class Inventory:
         if self.outage:
             raise InventoryUnreadable.parse(self.outage)
 
+    @property
+    def has_next_generation(self) -> bool:
+        return any(host.group == "db_next" for host in self.hosts)
+
     def of_next_generation(self) -> Inventory:
         """Return the same inventory with the next generation's nodes as the database nodes."""
         groups = {"db": "db_previous", "db_next": "db"}
@@ -131,12 +137,18 @@ def read(sources: Sequence[str]) -> Inventory:
             return last_read
     try:
         variables = _render(sources, RENDER_AGAIN_TIMEOUT_S if last_read else RENDER_TIMEOUT_S)
-    except InventoryUnreadable:
+    except InventoryUnreadable as unreadable:
         if last_read is None:
+            is_silence = unreadable.name == "ClusterUnreadable" or NO_ANSWER in unreadable.message
+            unreadable.hint += hints.if_lost(sources) if is_silence else ""
             raise
         note("could not read the inventory; using the hosts last read")
         return last_read  # EC2's API may be down just when an operator needs the nodes
-    inventory = parse(variables)
+    try:
+        inventory = parse(variables)
+    except Failure as failure:
+        failure.hint += hints.if_lost(sources) if failure.name == "NoDatabaseNodes" else ""
+        raise
     if any(values.get("primacy_secrets") == "secrets-manager" for values in variables.values()):
         _fetch_secrets(inventory)
     if inventory.outage:
@@ -219,6 +231,7 @@ def _fetch_secrets(inventory: Inventory) -> None:
     except (Refused, *aws.ERRORS, OSError) as error:
         if not (inventory.secrets_dir / "ssh").is_dir():
             hint = "Check your AWS credentials: they need secretsmanager:GetSecretValue and kms:Decrypt."
+            hint += hints.if_lost(inventory.sources)
             raise Failure("AwsCallFailed", f"could not fetch the cluster's secrets: {error}", hint) from None
         note(f"could not fetch the secrets; using those last fetched: {error}")
 

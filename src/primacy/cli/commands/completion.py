@@ -27,7 +27,8 @@ def node_names(context: click.Context, _: click.Parameter | None, incomplete: st
     """Complete the name of a database node."""
     sources = [str(source) for source in context.find_root().params.get("inventory") or ()]
     hosts = last_read.hosts if (last_read := inventory.cached(sources)) else ()
-    return [host.name for host in hosts if host.group == "db" and host.name.startswith(incomplete)]
+    names = (host.name for host in hosts if host.group in ("db", "db_next"))
+    return [name for name in names if name.startswith(incomplete)]
 
 
 class NodeName(click.types.StringParamType):

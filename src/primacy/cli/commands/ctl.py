@@ -9,14 +9,15 @@ from collections.abc import Sequence
 import click
 from click.shell_completion import CompletionItem
 
-from primacy.cli.cluster.choose import STATUS_TIMEOUT_S, any_standby, choose, require_primary
+from primacy.cli.cluster import clients
+from primacy.cli.cluster.choose import STATUS_TIMEOUT_S, any_standby, choose, require_primary, status_on
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.lasting import LastingRun
 from primacy.cli.cluster.terminal import attach, operator
 from primacy.cli.cluster.transcript import Transcript
 from primacy.cli.commands.completion import failoverctl_args, failoverctl_command, node_names
 from primacy.cli.console import hints
-from primacy.cli.console.errors import SessionLost
+from primacy.cli.console.errors import Failure, SessionLost
 from primacy.cli.console.text import note
 from primacy.common.typed_commands import NODE_VARIABLE, PARTNER_VARIABLE, PROGRAM_VARIABLE
 
@@ -67,26 +68,36 @@ def run_verb(cluster: Cluster, node: str | None, args: Sequence[str]) -> int:
     return run(cluster, node, args, is_verb=True)
 
 
-def environment(host: Host, *, is_verb: bool) -> list[str]:
-    """Return the words that precede failoverctl in a command for `host`."""
+def environment(host: Host, *, is_verb: bool, generation: str = "") -> list[str]:
+    """Return the words that precede failoverctl in a command for `host`. `generation` is for its hints."""
     env = ["env", "LC_ALL=C.UTF-8", f"PRIMACY_OPERATOR={operator()}"]
     if is_verb:
-        env += [f"{PROGRAM_VARIABLE}={hints.program()}", f"{NODE_VARIABLE}={host.name}"]
+        env += [f"{PROGRAM_VARIABLE}={hints.program(generation)}", f"{NODE_VARIABLE}={host.name}"]
     if is_verb and (partner := hints.partner()):
         env.append(f"{PARTNER_VARIABLE}={shlex.join(partner)}")
     return env
+
+
+def _environment_on(cluster: Cluster, host: Host, *, is_verb: bool) -> list[str]:
+    return environment(host, is_verb=is_verb, generation=_without_clients(cluster, host))
+
+
+def _without_clients(cluster: Cluster, host: Host) -> str:
+    """Return the option that names the node's generation, unless that one is known to have the clients."""
+    both = cluster.generations()
+    return both.option_of(host) if both and both.option_of(host) != both.with_clients else ""
 
 
 def run(cluster: Cluster, node: str | None, args: Sequence[str], *, is_verb: bool = False) -> int:
     """Run failoverctl with this process's input and output, and return its exit status."""
     if args[0] in LONG_COMMANDS:
         host = node_for(cluster, node, args)
-        return run_long(cluster, host, environment(host, is_verb=is_verb), args)
+        return run_long(cluster, host, _environment_on(cluster, host, is_verb=is_verb), args)
 
     is_watch = args[0] == "status" and any(arg.partition("=")[0] in WATCH_OPTIONS for arg in args)
     while True:
         host = node_for(cluster, node, args)
-        argv = [*environment(host, is_verb=is_verb), "failoverctl", *args]
+        argv = [*_environment_on(cluster, host, is_verb=is_verb), "failoverctl", *args]
         try:
             return attach(cluster.link(host), argv, prompts=True)
         except SessionLost:
@@ -97,6 +108,8 @@ def run(cluster: Cluster, node: str | None, args: Sequence[str], *, is_verb: boo
 
 def node_for(cluster: Cluster, node: str | None, args: Sequence[str]) -> Host:
     """Return the node on which a command of failoverctl runs."""
+    if args[0] == "take-clients":
+        cluster.ignore_clients()
     if node is not None:
         return cluster.node(node)
 
@@ -156,12 +169,34 @@ def psql(cluster: Cluster, node: str | None, args: Sequence[str]) -> None:
     """Run psql on the primary, as the superuser postgres.
 
     File names refer to the node, so redirect local files: `primacy psql app < script.sql`. The node's sudo
-    log records the arguments, but not the input.
+    log records the arguments, but not the input. Where the clients do not write, the session is read-only.
     """
     host = cluster.node(node) if node is not None else require_primary(cluster, NO_PRIMARY, STATUS_TIMEOUT_S)
-    settings = ("LC_ALL=C.UTF-8", "PGHOST=/run/postgresql", f"PGPORT={host.postgres_port}")
+    settings = ["LC_ALL=C.UTF-8", "PGHOST=/run/postgresql", f"PGPORT={host.postgres_port}"]
+    if why := _why_read_only(cluster, host):
+        note(why)
+        settings.append("PGOPTIONS=-c default_transaction_read_only=on")
     try:
         sys.exit(attach(cluster.link(host), [*AS_POSTGRES, "env", "--chdir=/", *settings, "psql", *args]))
     except SessionLost as lost:
         lost.hint = "The last statement may or may not have been committed. Check before you repeat it."
         raise
+
+
+def _why_read_only(cluster: Cluster, host: Host) -> str:
+    """The socket admits the superuser also where the gate keeps the clients out."""
+    if _without_clients(cluster, host):
+        return "the session is read-only. To write on purpose: SET default_transaction_read_only = off"
+    if why := _why_not_writer(cluster, host):
+        return f"the session is read-only: {why}. `primacy -i PARTNER_INVENTORY psql` connects there"
+    return ""
+
+
+def _why_not_writer(cluster: Cluster, host: Host) -> str:
+    """Ask only in a pair. An agent that does not answer must not keep an operator from PostgreSQL."""
+    if not (cluster.secrets_dir / "pair.json").is_file():
+        return ""
+    try:
+        return clients.why_not_writable(status_on(cluster, host))
+    except Failure:
+        return ""

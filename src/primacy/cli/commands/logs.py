@@ -175,7 +175,7 @@ def logs(
     links = dict(cluster.on_each(hosts, cluster.link, PATIENCE_S))
     silent = [link for link in links.values() if isinstance(link, Failure)]
     if len(silent) == len(hosts):
-        raise none_answers(cluster.name, silent)
+        raise none_answers(cluster.name, silent, cluster.inventory)
     for host, journal in journals.items():
         if isinstance(link := links.get(host, Unreachable(host.name, "no answer yet")), Failure):
             journal.fail(link)

@@ -18,7 +18,13 @@ def passwords(cluster: Cluster, _extra: Sequence[str]) -> Procedure:
     Only PgBouncer on Debian 12 keeps a copy of them. For a newer one, this repairs its way to look them up.
     """
     effect = f"This updates the logins in the poolers of {cluster.name}. Sessions continue."
-    return Procedure("pool_passwords", effect, asks=False)
+    if not (cluster.generations() and any(host.group == "db_previous" for host in cluster.hosts)):
+        return Procedure("pool_passwords", effect, asks=False)
+
+    from primacy.cli.commands.migrate import generations  # slow to import
+
+    source, variables = generations.as_group_db(cluster.nodes[0].generation, generations.version_of(cluster))
+    return Procedure("pool_passwords", effect, variables, asks=False, more_sources=[source])
 
 
 @procedure.command("for-rds")

@@ -49,6 +49,7 @@ class Procedure:
     follows_an_edit: bool = False  # of the inventory, which `maintain` must then know to be applied
     needs_apply: bool = False  # to be complete
     needs_nodes: bool = True
+    more_sources: Sequence[str] = ()  # of the inventory
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,7 +194,8 @@ class _Run:
         tell(f"Would run: {shlex.join(argv)}")
 
     def _play(self, playbook: str, arguments: Sequence[str], tell: Tell) -> int:
-        sources = self.cluster.inventory
+        more = self.procedure.more_sources
+        sources = (*self.cluster.sources, *more) if more else self.cluster.inventory
         is_verbose = self.options.verbose
         return play(playbook, sources, *arguments, is_verbose=is_verbose, say=tell, tells_all=True).changes
 

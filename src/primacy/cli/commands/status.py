@@ -17,6 +17,7 @@ from primacy.cli.cluster.remote import Json
 from primacy.cli.cluster.terminal import attach
 from primacy.cli.commands import ctl, on_node
 from primacy.cli.commands.completion import NodeName
+from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import note, printable, utc
 
@@ -33,8 +34,11 @@ def status(
     `behind`, `cut_off` and `maintenance`. --watch and --node leave those out. --watch survives the loss of a
     node.
     """
+    if node:
+        cluster.node(node)  # first, because it names its generation
     if cluster.is_stopped:
         hint = "\n".join(["After `primacy stop`, run `primacy start`. Otherwise:", *_how_to_start(cluster)])
+        hint += hints.if_lost(cluster.inventory)
         raise Unreachable(f"cluster {cluster.name}", "all nodes are stopped", hint)
     if watch or interval_s or node:
         sys.exit(ctl.run_verb(cluster, node, on_node.typed_words(["status"])))

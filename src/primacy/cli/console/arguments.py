@@ -132,7 +132,9 @@ class MainGroup(SectionedGroup):
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
-        with hints.given([str(source) for source in ctx.params["inventory"]]), _answering_in_json(ctx):
+        sources = [str(source) for source in ctx.params["inventory"]]
+        named = (f"--{one}-generation" for one in ("next", "old") if ctx.params.get(f"{one}_generation"))
+        with hints.given(sources, next(named, "")), _answering_in_json(ctx):
             try:
                 return super().invoke(ctx)
             except Canceled as canceled:

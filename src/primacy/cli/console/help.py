@@ -9,7 +9,7 @@ import click
 # The arguments of each command's examples. The list of commands shows the first, and its own help all.
 SECTIONS: dict[str, dict[str, tuple[str, ...]]] = {
     "Create": {
-        "init": ("shop --region eu-central-1",),
+        "init": ("shop --region eu-central-1", "shop-dr --standby-of inventory/shop --region eu-west-1"),
         "verify-account": ("-i inventory/shop",),
         "iam-policy": ("--directory policies",),
         "plan": ("-i inventory/shop",),

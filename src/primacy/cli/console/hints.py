@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from primacy.common.errors import Failure
 from primacy.common.typed_commands import PARTNER, for_controller, options, with_partner
 
-__all__ = ["about", "addressed", "given", "name_partner", "options", "partner", "program"]
+__all__ = ["about", "addressed", "given", "if_lost", "name_partner", "options", "partner", "program"]
 
 # Those that read an inventory. Other words may follow `primacy`, which is also a cluster's usual name.
 COMMANDS = (
@@ -25,25 +25,30 @@ COMMANDS = (
     "|take-clients|teardown|token|top|undrain|unfence|update|upgrade|upgrade-agent|verify"
     "|verify-account|wait"
 )
+LOST_REGION = "docs/how-to/runbook.md#a-region-is-lost"
 _PLACEHOLDER = r"-i (?:INVENTORY|inventory/NAME)\b"
 _PRIMACY = re.compile(
-    rf"(?:(?<=`)|(?<=: ))primacy(?: {_PLACEHOLDER})? ({COMMANDS}|explain(?= --node))(?![\w-])"
+    rf"(?:(?<=`)|(?<=: ))primacy(?: {_PLACEHOLDER})?( --(?:next|old)-generation)?"
+    rf" ({COMMANDS}|explain(?= --node))(?![\w-])"
 )
 _PLAYBOOK = re.compile(
     rf"(\bansible-playbook (?:[\w./-]+\.yml|primacy\.[\w.]*\w))( {_PLACEHOLDER})?( -i | --inv)?"
 )
 _given: list[str] = []
+_generation: list[str] = []
 _named_partner: list[str] = []
 
 
 @contextlib.contextmanager
-def given(sources: Sequence[str]) -> Iterator[None]:
-    """Make these the default sources of `addressed`, in all threads."""
+def given(sources: Sequence[str], generation: str = "") -> Iterator[None]:
+    """Make these the default sources of `addressed`, in all threads. `generation` is an option, if typed."""
     _given[:] = sources
+    _generation[:] = filter(None, [generation])
     try:
         yield
     finally:
         _given.clear()
+        _generation.clear()
 
 
 def name_partner(sources: Sequence[str]) -> None:
@@ -73,9 +78,22 @@ def about(sources: Sequence[str]) -> Iterator[None]:
         raise
 
 
-def program() -> str:
-    """Return how this run's commands begin, such as `primacy -i shop`."""
-    return f"primacy {options(_given)}".strip()
+def if_lost(sources: Sequence[str]) -> str:
+    """Return a further line for the hint about a cluster that does not answer; empty without a partner."""
+    from primacy.inventory import partner_place  # imports YAML
+
+    if not (named := partner_place.named(sources or _given)):
+        return ""
+    line = (
+        f"\nIf its region may be lost, ask its partner {named['cluster']} in {named.get('region')} with"
+        f" `primacy -i {PARTNER} status`, and follow {LOST_REGION}"
+    )
+    return addressed(line, sources)
+
+
+def program(generation: str = "") -> str:
+    """Return how this run's commands begin, such as `primacy -i shop`. `generation` replaces a typed one."""
+    return " ".join(filter(None, ["primacy", options(_given), generation or "".join(_generation)]))
 
 
 def addressed(text: str, sources: Sequence[str] = ()) -> str:
@@ -86,15 +104,18 @@ def addressed(text: str, sources: Sequence[str] = ()) -> str:
         text = with_partner(text, partner(sources), f"primacy {own}".strip())
     if list(sources) not in ([], _given):  # or the next call would fill in the given cluster's partner
         text = text.replace(f" {PARTNER}", " OTHER_INVENTORY")
-    if not own:
+    typed = _generation if list(sources) in ([], _given) else []
+    if not (own or typed):
         return text
 
     def of_primacy(found: re.Match[str]) -> str:
-        means_source = found[1] in ("clone", "restore")  # also in the playbook of the new cluster
+        means_source = found[2] in ("clone", "restore")  # also in the playbook of the new cluster
         named = options(_given) if means_source else own
-        return f"primacy {named} {found[1]}" if named else found[0]
+        generation = [found[1].strip()] if found[1] else typed
+        words = [*filter(None, [named]), *generation]
+        return " ".join(["primacy", *words, found[2]]) if words else found[0]
 
     def of_playbook(found: re.Match[str]) -> str:
-        return found[0] if found[3] else f"{found[1]} {own}"
+        return found[0] if found[3] or not own else f"{found[1]} {own}"
 
     return _PLAYBOOK.sub(of_playbook, _PRIMACY.sub(of_primacy, text))

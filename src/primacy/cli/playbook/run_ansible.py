@@ -52,6 +52,7 @@ NO_VAULT_PASSWORD = re.compile("no vault secrets|Decryption failed|vault passwor
 NO_COLLECTION = re.compile(r"(unknown plugin|Could not load) 'primacy\.|playbook: primacy\.\S+ could not be")
 PREVIEWS = frozenset({"--check", "--tags=plan"})
 NO_HOSTS = "leaves us with no hosts to target"
+NO_ANSWER = "Ansible did not read the inventory"
 NAME_IT = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and check your AWS credentials."
 
 
@@ -76,7 +77,7 @@ def render(
         try:
             done = subprocess.run(argv, env=all_env, input=b"", capture_output=True, timeout=timeout_s)
         except subprocess.TimeoutExpired:
-            message = f"Ansible did not read the inventory in {timeout_s:g} s"
+            message = f"{NO_ANSWER} in {timeout_s:g} s"
             raise InventoryUnreadable("InventoryUnreadable", message, NAME_IT) from None
 
         output = (done.stderr + done.stdout).decode(errors="replace")

@@ -28,7 +28,7 @@ def serving_epoch(agent: str) -> object:
         raise NotPrimary(f"this node is not the serving primary: {why or 'it does not serve clients'}")
     if answer.get("clients") is False:
         why = "this node is not the serving primary: another generation has the clients, or is taking them"
-        raise NotPrimary(why, "`primacy --next-generation rotate` addresses the new generation.")
+        raise NotPrimary(why, "Without an option that names a generation, `rotate` addresses the right one.")
     return answer.get("epoch")
 
 

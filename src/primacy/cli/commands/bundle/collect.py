@@ -98,7 +98,7 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
     def read(name: str, kind: str, *patterns: str) -> Item:
         return Item(name, kind, ("python3", "-Ic", READ, *patterns))
 
-    if host.group == "db":
+    if host.group in ("db", "db_next", "db_previous"):
         for command in ("status", "doctor", "history"):
             yield Item(f"{command}.json", "json", ("failoverctl", command, "--json"))
         yield log(POSTGRES, "server log")
@@ -109,7 +109,7 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
     yield Item(
         "resources.txt", "text", ("sh", "-c", "date -u; cat /proc/loadavg; grep ^Mem /proc/meminfo; df -hl")
     )
-    if host.group == "db":
+    if host.group in ("db", "db_next", "db_previous"):
         yield Item("alerts.json", "json", route="/alerts")
         yield Item("agent.yml", "text", ("cat", "/etc/failover-agent/agent.yml"))
         yield read("decisions", "snapshots", "/var/lib/failover-agent/decisions/*.json")

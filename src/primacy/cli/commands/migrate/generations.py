@@ -14,7 +14,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from primacy.cli.cluster import safeguards
+from primacy.cli.cluster import clients, safeguards
 from primacy.cli.cluster.choose import STATUS, choose, require_primary
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.remote import PYTHON
@@ -59,7 +59,7 @@ def has_next(cluster: Cluster) -> bool:
 
 def serving(cluster: Cluster) -> Cluster:
     """Return the nodes that run the migration: the new generation if there is one, otherwise the cluster."""
-    return Cluster(cluster.inventory, next_generation=True) if has_next(cluster) else cluster
+    return Cluster(cluster.inventory, generation=clients.NEXT) if has_next(cluster) else cluster
 
 
 def check(cluster: Cluster, version: int, tries_launch: bool) -> None:
@@ -335,10 +335,20 @@ def _play_current(cluster: Cluster, name: str, version: int, more: Mapping[str, 
 
 def _play_next(cluster: Cluster, name: str, number: int, version: int, *options: str) -> None:
     """Run a playbook that sees the generation `number` as the group db."""
+    source, variables = as_group_db(number, version)
+    play(f"internal/{name}", (*cluster.sources, source), _extra_vars(variables), *options)
+
+
+def as_group_db(number: int, version: int) -> tuple[str, dict[str, object]]:
+    """Return the inventory source and the variables that make the next generation a playbook's group db."""
     variables = {"check_allows_two_generations": True, "postgresql_version": version}
     own = {"generation_number": number, "postgresql_adopt_host": "", "restore_cluster": ""}
-    sources = (*cluster.sources, f"generation={number},")
-    play(f"internal/{name}", sources, _extra_vars({**variables, **own}), *options)
+    return f"generation={number},", {**variables, **own}
+
+
+def version_of(cluster: Cluster) -> int:
+    """Return the major version of the nodes that the cluster addresses."""
+    return int(_postgres(cluster, cluster.nodes)["version"])
 
 
 def _extra_vars(variables: Mapping[str, object]) -> str:
