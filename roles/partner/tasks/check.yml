@@ -4,7 +4,7 @@
   ansible.builtin.import_tasks: step.yml
   vars:
     partner__step: "{{ 'record' if partner__writes | default(false) else 'check' }}"
-    partner__more: {own: "{{ partner__own }}"}
+    partner__more: {own: "{{ partner__own }}", is_verified: "{{ partner__is_verified | default(false) }}"}
 
 - name: Record whether the partner answers
   ansible.builtin.set_fact:

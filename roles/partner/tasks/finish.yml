@@ -5,6 +5,10 @@
   block:
     - name: Record the secrets that this run has generated
       ansible.builtin.include_tasks: record.yml
+      vars:
+        partner__is_verified: >-
+          {{ partner_is_standby | default(false) and not partner_is_awaited | default(false)
+          and not partner_is_cut_off | default(false) }}
 
     - name: Report data volumes that are smaller than the writer's
       ansible.builtin.debug:

@@ -8,7 +8,8 @@
   failed_when: partner__read.rc != 0
   until: >-
     partner__read.attempts | default(0) >= 20 or partner__read.rc == 0 and (partner__status.partner is none
-    or partner__request.silence != '' or partner__status.partner.reachable
+    or partner__request.silence != '' or hostvars[primacy_controller].partner_found.is_unknown | default(false)
+    or partner__status.partner.reachable
     and [partner__status.partner.state, partner__status.partner.partner_state] != ['unattached', 'writer'])
   retries: 20
   delay: 1

@@ -427,6 +427,7 @@ argument_specs:
           The other cluster of a [pair](../how-to/second-region.md): its `cluster` name, its `region`, and its `secrets_dir`, unless its
           secrets are in Secrets Manager. `via` (`peering` or `gateway`) is needed where a wider route covers the partner's network.
           `inventory` is its inventory's directory, relative to this one. By default, `primacy` looks beside this one.
+          `first` names the cluster that creates the database; until the pair is built, `primacy apply` then builds both.
       primacy_witness_region:
         type: str
         default: empty

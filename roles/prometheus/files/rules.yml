@@ -799,7 +799,7 @@ groups:
     annotations:
       summary: The standby cluster cannot reach the writer
       description: 'Check the writer''s region and the peering. If the region is lost: `primacy region takeover`.'
-      runbook: docs/how-to/runbook.md#the-partner-or-the-witness-is-unreachable
+      runbook: docs/how-to/runbook.md#a-region-is-lost
   - alert: PrimacyPartnerUnreachable
     expr: max by (cluster) (primacy_alert{name="partner-unreachable"}) == 1
     labels:

@@ -17,6 +17,7 @@ KEYS = {
     "region": REGION,
     "secrets_dir": r"[/~].*",
     "inventory": r".+",
+    "first": r"[a-z0-9][a-z0-9-]{0,39}",
     "via": "peering|gateway",
 }
 EXAMPLE = "write {cluster: NAME, region: REGION}; secrets_dir: ABSOLUTE_PATH and via: gateway are optional"
@@ -35,6 +36,9 @@ def check(values: Values) -> None:
     if named["cluster"] == values.get("primacy_cluster"):
         what = f"both clusters are called '{named['cluster']}'"
         raise _refused(what, "give the new one another primacy_cluster")
+    if named.get("first", named["cluster"]) not in (named["cluster"], values.get("primacy_cluster")):
+        what = f"primacy_partner has first: '{named['first']}', which is neither of the two clusters"
+        raise _refused(what, "name the one that has the data")
     _check_room(values)
     witness = values.get("primacy_witness_region") or ""
     if witness == "none":

@@ -10,10 +10,11 @@ import click
 
 from primacy.cli.cluster import inventory, pair
 from primacy.cli.cluster.connection import Cluster
+from primacy.cli.commands import apply_pair
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, say
-from primacy.cli.playbook.run_ansible import play
+from primacy.cli.playbook.run_ansible import Outcome, play
 
 PARTS = ("settings", "roles")
 BEHIND = re.compile(r"^HostsBehind: .*", re.MULTILINE)
@@ -49,6 +50,14 @@ def ansible_options(extra: Sequence[str], verbose: int, passed_on: Mapping[str, 
 
 @click.command(short_help="Build the cluster, or update it to match the inventory.")
 @apply_options
+@click.option(
+    "--partner",
+    multiple=True,
+    type=click.Path(exists=True),
+    metavar="INVENTORY",
+    callback=pair.remember_partner,
+    help="Apply the partner's inventory too, in the order that the pair needs.",
+)
 @consent.dry_run_option
 @consent.needless_yes_option
 @click.pass_obj
@@ -58,6 +67,7 @@ def apply(
     *,
     dry_run: bool,
     only: str | None,
+    partner: Sequence[str],
     extra: Sequence[str],
     verbose: int,
     **passed_on: str | None,
@@ -69,22 +79,38 @@ def apply(
 
     --only takes seconds, and restarts nothing. It passes over the hosts that do not answer, and then exits
     with 3. `primacy status` lists them as behind until a later run reaches them.
+
+    After `primacy init --standby-of`, it builds both clusters, until the pair is complete.
     """
+    is_partial = bool(only) or any(value is not None for value in passed_on.values())
+    if partner and is_partial:
+        raise click.UsageError("--partner applies only to a whole run. Run this for each cluster instead.")
+    both = None if is_partial else apply_pair.find(cluster, partner, extra)
     if dry_run:
         from primacy.cli.commands.plan.command import plan  # which imports this module
 
-        click.get_current_context().invoke(plan, only=only, extra=extra, verbose=verbose, **passed_on)
+        context = click.get_current_context()
+        for one in [side.cluster for side in both] if both else [cluster]:
+            context.obj = one
+            context.invoke(plan, only=only, extra=extra, verbose=verbose, **passed_on)
+        return
+
+    options = ansible_options(extra, verbose, passed_on)
+
+    def run(playbook: str, one: Cluster, tell: Callable[[str], None]) -> Outcome:
+        try:
+            return play(playbook, one.inventory, *options, is_verbose=verbose > 0, say=tell)
+        except Failure as failure:
+            raise _as_behind(failure) or failure from None
+        finally:
+            inventory.forget(one.inventory)  # instances may have been launched or tagged
+
+    if both:
+        apply_pair.apply(both, run)
         return
 
     playbook = f"apply_{only}" if only else "site"
-    options = ansible_options(extra, verbose, passed_on)
-    try:
-        outcome = play(playbook, cluster.inventory, *options, is_verbose=verbose > 0, say=say)
-    except Failure as failure:
-        raise _as_behind(failure) or failure from None
-    finally:
-        inventory.forget(cluster.inventory)  # instances may have been launched or tagged
-
+    outcome = run(playbook, cluster, say)
     first_task = passed_on["start_at_task"]
     if first_task and not outcome.tasks:  # Ansible exits with 0
         hint = (

@@ -32,6 +32,7 @@ def record(request: Request, root: Path, *, writes: bool) -> dict[str, Any]:
     _check_surroundings(request, shared_secrets.record(ours), shared_secrets.record(partner.files))
     changed = writes and shared_secrets.write(root, plan.files)
     found = {"changed": changed, "silence": partner.silence, "is_behind": plan.is_behind}
+    found["is_unknown"] = plan.is_unknown
     return found | {"volume_gib": plan.volume_gib, "small_volumes": plan.small_volumes}
 
 

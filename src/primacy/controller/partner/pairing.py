@@ -5,6 +5,7 @@ partner     the partner's description as it was last read, or null. The roles co
             so they keep their partner while its region is unreachable
 passwords   see `shared_secrets`
 roles       the database roles of poolers and exporters that either cluster has created as the writer
+is_built    only with `primacy_partner.first`: this cluster has been verified as the standby cluster
 """
 
 from __future__ import annotations
@@ -45,6 +46,7 @@ class Partner:
 class Plan:
     files: Files  # to write, in this order
     is_behind: bool  # the partner has yet to apply something of this cluster
+    is_unknown: bool  # the partner has never recorded this cluster, so none of its agents will answer
     volume_gib: int  # the least size of a new data volume here; 0: any
     small_volumes: str  # what to do about a standby cluster's volumes; empty if they are large enough
 
@@ -104,7 +106,7 @@ def plan(own: Description, request: Request, ours: Files, partner: Partner) -> P
         other = other | (partner.nodes if partner.nodes["members"] else _nodes_of(recorded or other))
         if found := list(description.problems(own, other, "standby" if is_new else state, upgrade)):
             raise ExceptionGroup("refused", found)
-    first = _first_files(own, other, named["cluster"], partner) if is_new else {}
+    first = _first_files(own, other, request, partner) if is_new else {}
     if not is_new and "ca.crt" in partner.files and (other or not recorded):
         _check_related(own, other, named["cluster"], ours, partner.files, is_upgrade=bool(upgrade))
     theirs = partner.files if other else {}
@@ -120,13 +122,16 @@ def plan(own: Description, request: Request, ours: Files, partner: Partner) -> P
         "passwords": serials,
         "roles": sorted({*roles, *own["service_roles"]}),
     }
+    if named.get("first") and (before.get("is_built") or request.get("is_verified")):
+        record["is_built"] = True
     agreed = {name: one[1] for name, one in their_record.get("passwords", {}).items()}
     differs = description.as_configured(their_record.get("partner") or {}) != description.as_configured(own)
     is_behind = differs or any(agreed.get(n) != one[1] for n, one in serials.items())
     # A writer that is built again returns as the standby cluster.
     volume_gib = kept.get("largest_volume_gib", 0) if kept and state not in ("writer", "detached") else 0
     small = description.small_volumes(own, kept, state) if kept else ""
-    return Plan(taken | {RECORD: _json(record)} | first, is_behind, volume_gib, small)
+    is_unknown = bool(their_record) and not their_record.get("partner")
+    return Plan(taken | {RECORD: _json(record)} | first, is_behind, is_unknown, volume_gib, small)
 
 
 def _nodes_of(one: Description) -> dict[str, Any]:
@@ -162,10 +167,17 @@ def _require_no_database(name: str, partner: Partner, *, is_recorded: bool) -> N
 
 
 def _first_files(
-    own: Description, other: Description | None, name: str, partner: Partner
+    own: Description, other: Description | None, request: Request, partner: Partner
 ) -> dict[str, bytes]:
     """Return what a new cluster inherits. It creates a database only if the partner is known to have none."""
+    name = request["partner"]["cluster"]
     _require_answer(name, partner)
+    is_second = request["partner"].get("first") == name and not own["brings_data"]
+    if is_second and not (other and partner.nodes["members"]):
+        if request["check_mode"]:  # `primacy apply` builds or prepares the partner first
+            return {}
+        hint = "run `primacy apply --partner PARTNER_INVENTORY`, which builds both clusters"
+        raise Refused(f"{name} is not ready to be copied", hint)
     if "ca.crt" not in partner.files:
         if partner.nodes["members"]:
             raise Refused(

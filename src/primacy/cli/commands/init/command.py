@@ -14,14 +14,17 @@ from typing import Any, TypeVar
 
 import click
 import yaml
+from click.core import ParameterSource
 
 from primacy.cli.commands.init import files, speed
-from primacy.cli.console import arguments, consent
+from primacy.cli.console import arguments, consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note
-from primacy.inventory import Refused, events, storage
+from primacy.inventory import storage
+from primacy.inventory.partner import REGION
 
-BUCKET_NAME_MAX = 63
+INSTANCE_TYPE = r"[a-z][\w-]*\.[\w-]+"
+LISTS = ("zones", "subnets", "client_subnets", "alerts")
 FC = TypeVar("FC", bound=Callable[..., Any])
 GIB = arguments.gib(8, storage.MAX_GIB - 1)
 POOLER = arguments.Spelled({"none": "no|off", "pgbouncer": "", "pgpool": "pgpool[- ]?(ii|2)"})
@@ -39,6 +42,13 @@ def _list_option(name: str, metavar: str, text: str) -> Callable[[FC], FC]:
 
 @click.command(short_help="Write the inventory of a new cluster.")
 @click.argument("name")
+@click.option(
+    "--standby-of",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    metavar="INVENTORY",
+    help="Write a standby cluster of this one in another region, and name each in the other's inventory.",
+)
+@click.option("--witness-region", metavar="REGION|none", help="With --standby-of. Default: one nearby.")
 @click.option("--production/--development", default=True, help="Three protected nodes (default), or one.")
 @click.option("--region", help="The AWS region. Default: AWS_REGION or AWS_DEFAULT_REGION.")
 @click.option("--instance-type", metavar="TYPE", help="Of the nodes. Default: m7i.large, or t3.small.")
@@ -60,12 +70,23 @@ def _list_option(name: str, metavar: str, text: str) -> Callable[[FC], FC]:
 @click.option("--directory", type=click.Path(path_type=Path), help="Where to write. Default: inventory/NAME.")
 @click.option("--dry-run", is_flag=True, help="Only print the settings.")
 @click.option("-y", "--yes", is_flag=True, help="Ask nothing, and take the defaults.")
-def init(name: str, directory: Path | None, dry_run: bool, **given: Any) -> None:
+def init(name: str, directory: Path | None, standby_of: Path | None, dry_run: bool, **given: Any) -> None:
     """Write the inventory of a new cluster NAME. It reads the account's networks, and changes nothing in AWS.
 
-    On a terminal, it asks for what the options leave open.
+    On a terminal, it asks for what the options leave open. With --standby-of, the defaults are that cluster's
+    settings, and the new inventory is beside it.
     """
     _require(r"[a-z0-9][a-z0-9-]{0,39}", name, "NAME", "up to 40 lowercase letters, digits and hyphens")
+    if standby_of:
+        from primacy.cli.commands.init import standby  # imports boto3
+
+        options = _for_standby(given)
+        with hints.about([str(standby_of)]):
+            standby.init(name, standby_of, directory, options, is_dry_run=dry_run)
+        return
+    if given["witness_region"]:
+        raise click.UsageError("--witness-region applies only to --standby-of.")
+
     directory = directory or Path("inventory", name)
     if directory.exists() and (not directory.is_dir() or any(directory.iterdir())):
         raise Failure("CannotWrite", f"{directory} already exists", "Name a new directory with --directory.")
@@ -97,6 +118,32 @@ def _is_terminal() -> bool:
     return sys.stdin.isatty()
 
 
+def _for_standby(given: dict[str, Any]) -> SimpleNamespace:
+    """Return the options. What they leave open is copied, so only the region is asked for."""
+    context = click.get_current_context()
+    for name in ("production", "storage_gib", "pooler", "ha_stack"):
+        if context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            option = next(one.opts[0] for one in context.command.params if one.name == name)
+            raise click.UsageError(f"With --standby-of, what {option} sets is copied from that inventory.")
+
+    if given["region"] is None and _is_terminal() and not given["yes"]:
+        given["region"] = click.prompt("Region of the standby cluster", err=True)
+    for name in ("region", "witness_region", "instance_type", "vpc"):  # AWS has them in lower case
+        given[name] = given[name] and given[name].strip().lower()
+    options = _with_lists(given | {"vpc": given["vpc"] or "new"})
+    _require(REGION, options.region, "--region", "a region such as eu-west-1")
+    if options.instance_type is not None:
+        _require(INSTANCE_TYPE, options.instance_type, "--instance-type", "a type such as m7i.large")
+    _check_network(options)
+    return options
+
+
+def _with_lists(given: dict[str, Any]) -> SimpleNamespace:
+    lists = {key: (given[key] or "").replace(",", " ").split() for key in LISTS}
+    lists["zones"] = list(dict.fromkeys(map(str.lower, lists["zones"])))
+    return SimpleNamespace(**given | lists)
+
+
 def _completed(given: dict[str, Any]) -> SimpleNamespace:
     """Return the options, with an answer or the default for each open one."""
 
@@ -121,28 +168,23 @@ def _completed(given: dict[str, Any]) -> SimpleNamespace:
     ask("pooler", "Connection pooler: none, pgbouncer or pgpool (pgpool-II)", "none", POOLER)
     if given["production"]:
         ask("ha_stack", "Failover controlled by: agents or pacemaker", "agents", STACK)
-    lists = ("zones", "subnets", "client_subnets", "alerts")
-    return SimpleNamespace(**given | {key: (given[key] or "").replace(",", " ").split() for key in lists})
+    return _with_lists(given)
 
 
 def _settings(name: str, options: SimpleNamespace) -> dict[str, Any]:
     """Raises Failure for options that site.yml would refuse."""
     region, is_production = options.region, options.production
-    _require(r"[a-z]+(-[a-z]+)+-\d+", region, "--region", "a region such as eu-central-1")
-    _require(r"[a-z][\w-]*\.[\w-]+", options.instance_type, "--instance-type", "a type such as m7i.large")
-    if is_production and len(name) > (most := BUCKET_NAME_MAX - len(f"primacy--123456789012-{region}")):
-        raise Failure("BadArgument", f"'{name}' is too long for a bucket", f"Use at most {most} characters.")
+    _require(REGION, region, "--region", "a region such as eu-central-1")
+    _require(INSTANCE_TYPE, options.instance_type, "--instance-type", "a type such as m7i.large")
+    if is_production:
+        files.require_bucket_name(name, region)
     if options.ha_stack == "pacemaker" and not is_production:
         message = (
             "--ha-stack pacemaker cannot be used with --development: one node has no peer to fail over to"
         )
         raise Failure("BadArgument", message, "Omit --ha-stack, or use --production.")
-    targets = [] if [one.lower() for one in options.alerts] in (["none"], ["no"], ["off"]) else options.alerts
-    alerts = files.of_alerts(targets) if is_production or targets else {}
-    try:
-        events.check({**alerts, "primacy_region": region})
-    except Refused as refused:
-        raise Failure(refused.name, refused.message, f"For --alerts, {refused.hint}") from None
+    targets = files.alert_targets(options.alerts)
+    alerts = files.of_alerts(targets, region) if is_production or targets else {}
     types = {"db": options.instance_type, "nat": "t3.micro" if is_production else "t3.nano"}
     network = _network(name, options, [types["db"]] if options.subnets else list(types.values()))
     database = files.of_database(types, options.storage_gib, is_production=is_production)
@@ -154,10 +196,8 @@ def _settings(name: str, options: SimpleNamespace) -> dict[str, Any]:
     return identity | network | database | alerts | {"primacy_strict_inventory": True}
 
 
-def _network(name: str, options: SimpleNamespace, types: list[str]) -> dict[str, Any]:
-    from primacy.cli.commands.init import network  # imports boto3
-
-    vpc, region, zones = options.vpc, options.region, list(dict.fromkeys(map(str.lower, options.zones)))
+def _check_network(options: SimpleNamespace) -> None:
+    vpc, region, zones = options.vpc, options.region, options.zones
     _require(r"new|vpc-[0-9a-f]+", vpc, "--vpc", "new, or a VPC's ID")
     if (options.subnets or options.client_subnets) if vpc == "new" else (options.cidr or zones):
         hint = "Use --cidr and --zones for a new VPC, and --subnets and --client-subnets with --vpc ID."
@@ -165,11 +205,13 @@ def _network(name: str, options: SimpleNamespace, types: list[str]) -> dict[str,
     for zone in zones:
         _require(f"{region}[a-z]", zone, "--zones", f"zones such as {region}a,{region}b,{region}c")
     _require(r"|.*/(1[6-9]|2[0-5])", str(options.cidr or ""), "--cidr", "a block from /16 to /25")
-    there = network.Region(zones) if zones else network.read(region, name, types)
-    if vpc == "new":
-        found = network.in_new_vpc(there, options.cidr)
-    else:
-        found = network.in_existing_vpc(there, vpc, options.subnets, options.client_subnets)
+
+
+def _network(name: str, options: SimpleNamespace, types: list[str]) -> dict[str, Any]:
+    from primacy.cli.commands.init import network  # imports boto3
+
+    _check_network(options)
+    there, found = network.choose(name, options, types)
     if options.production and len(found["primacy_azs"]) < 2:
         hint = "Name zones or subnets in three zones, or choose another --instance-type."
         raise Failure("BadArgument", f"all three nodes would be in {found['primacy_azs'][0]}", hint)

@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import yaml
-
+from primacy.cli.commands.init.editing import line_of
 from primacy.cli.console.errors import Failure, not_written
+from primacy.inventory import Refused, events
 from primacy.inventory.storage import MAX_GIB
 
 EXAMPLE = Path(__file__).with_name("example")  # links to the files of inventory/example that need no editing
@@ -20,6 +20,7 @@ COPIED = {
     "00-defaults.yml": "group_vars/all",
     "connection.yml": "group_vars/all",
 }
+BUCKET_NAME_MAX = 63
 SLACK = "https://hooks.slack.com/"
 HEAD = "---\n# All settings: docs/reference/settings.md. After a change, run `primacy plan` and `apply`.\n"
 # A comment, after an empty line, for the setting that it precedes.
@@ -77,7 +78,16 @@ def of_software(pooler: str, stack: str | None) -> dict[str, Any]:
     return {"primacy_pooler": pooler} | ({"primacy_ha_stack": stack} if stack == "pacemaker" else {})
 
 
-def of_alerts(targets: Sequence[str]) -> dict[str, Any]:
+def require_bucket_name(name: str, region: str) -> None:
+    if len(name) > (most := BUCKET_NAME_MAX - len(f"primacy--123456789012-{region}")):
+        raise Failure("BadArgument", f"'{name}' is too long for a bucket", f"Use at most {most} characters.")
+
+
+def alert_targets(typed: Sequence[str]) -> list[str]:
+    return [] if [one.lower() for one in typed] in (["none"], ["no"], ["off"]) else list(typed)
+
+
+def of_alerts(targets: Sequence[str], region: str) -> dict[str, Any]:
     """`targets` are subscribers of a new topic, or an existing topic, and at most one Slack webhook."""
     slack = [one for one in targets if one.startswith(SLACK)]  # it would never confirm a subscription
     if len(slack) > 1:
@@ -86,7 +96,12 @@ def of_alerts(targets: Sequence[str]) -> dict[str, Any]:
     topic: dict[str, Any] = {"primacy_sns_topic": "create", "primacy_sns_subscriptions": others}
     if len(others) == 1 and others[0].split(":")[2:3] == ["sns"]:
         topic = {"primacy_sns_topic": others[0]}
-    return topic | ({"primacy_slack_url": slack[0]} if slack else {}) | {"primacy_monitoring": ["cloudwatch"]}
+    alerts = topic | ({"primacy_slack_url": slack[0]} if slack else {})
+    try:
+        events.check({**alerts, "primacy_region": region})
+    except Refused as refused:
+        raise Failure(refused.name, refused.message, f"For --alerts, {refused.hint}") from None
+    return alerts | {"primacy_monitoring": ["cloudwatch"]}
 
 
 def text(settings: Mapping[str, Any]) -> str:
@@ -94,9 +109,7 @@ def text(settings: Mapping[str, Any]) -> str:
     lines = [HEAD]
     for name, value in settings.items():
         lines += [f"\n# {COMMENTS[name]}\n"] if name in COMMENTS else []
-        # One line, and quoted where YAML needs it.
-        inline = yaml.safe_dump([value], default_flow_style=True, width=10**6, sort_keys=False).strip()[1:-1]
-        lines.append(f"{name}: {inline}\n")
+        lines.append(f"{line_of(name, value)}\n")
     if "primacy_vpc_id" not in settings:
         lines.append(OTHER_VPCS.format_map(settings))
     return "".join(lines)

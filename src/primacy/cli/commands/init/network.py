@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from ipaddress import IPv4Network
 from itertools import islice
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note
+from primacy.common.ownership import ROLE, tag_of
 from primacy.controller import aws, read_cluster
 
 if TYPE_CHECKING:
@@ -18,7 +20,10 @@ if TYPE_CHECKING:
 Json = dict[str, Any]
 ZONES = 3
 VIP_BLOCKS = [IPv4Network(f"{start}.52.0/24") for start in ("172.16", "192.168", "100.64", "198.18")]
-VPC_BLOCKS = tuple(IPv4Network(f"10.{number}.0.0/16") for number in range(256))
+VPC_BLOCKS = (
+    *(IPv4Network(f"10.{number}.0.0/16") for number in range(256)),
+    *(IPv4Network(f"172.{number}.0.0/16") for number in range(20, 31)),  # if all of 10.0.0.0/8 is routed
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,17 +34,29 @@ class Region:
     vpcs: Sequence[VpcTypeDef] = ()
     subnets: Sequence[SubnetTypeDef] = ()
     tables: Sequence[RouteTableTypeDef] = ()
+    reserved: Sequence[IPv4Network] = ()  # by a partner, and by its region
 
     def taken(self) -> list[IPv4Network]:
         """Return the networks of the VPCs, and all that they have routes to."""
         routed = (route.get("DestinationCidrBlock") for table in self.tables for route in table["Routes"])
         reached = [network for network in map(IPv4Network, filter(None, routed)) if network.prefixlen >= 8]
-        return [*(block for vpc in self.vpcs for block in _blocks(vpc)), *reached]
+        return [*(block for vpc in self.vpcs for block in _blocks(vpc)), *reached, *self.reserved]
 
     def table_of(self, subnet: SubnetTypeDef) -> RouteTableTypeDef:
         links = [(a, t) for t in self.tables if t["VpcId"] == subnet["VpcId"] for a in t["Associations"]]
         own = [table for link, table in links if link.get("SubnetId") == subnet["SubnetId"]]
         return (own or [table for link, table in links if link.get("Main")])[0]
+
+
+def choose(
+    cluster: str, options: SimpleNamespace, types: Sequence[str], reserved: Sequence[IPv4Network] = ()
+) -> tuple[Region, Json]:
+    """Return the region, and the settings for the VPC that the options of `init` ask for."""
+    region = Region(options.zones) if options.zones else read(options.region, cluster, types)
+    region = replace(region, reserved=reserved)
+    if options.vpc == "new":
+        return region, in_new_vpc(region, options.cidr)
+    return region, in_existing_vpc(region, options.vpc, options.subnets, options.client_subnets)
 
 
 def read(region: str, cluster: str, types: Sequence[str]) -> Region:
@@ -63,6 +80,21 @@ def read(region: str, cluster: str, types: Sequence[str]) -> Region:
     if not (usable := sorted(zone for zone in zones if zone[:-1] == region)):  # no Local Zones
         raise Failure("BadArgument", f"no zone offers {' and '.join(types)}", "Choose another instance type.")
     return Region(usable, vpcs, subnets, tables)
+
+
+def around_partner(region: str, cluster: str) -> list[IPv4Network]:
+    """Return the networks that a future partner's region knows. Raises Failure, also during an upgrade."""
+    try:
+        ec2 = aws.client("ec2", region, aws.BRIEF)
+        roles = {tag_of(one, ROLE) for one in read_cluster.instances(ec2, cluster)}
+        taken = Region(vpcs=aws.vpcs(ec2), tables=aws.route_tables(ec2)).taken()
+    except aws.ERRORS as error:
+        hint = "Check your credentials. For a new VPC, --zones does without AWS."
+        raise Failure("AwsCallFailed", f"cannot read the networks of {region}: {error}", hint) from None
+    if "db_next" in roles:
+        hint = "Run `primacy migrate finish` or `primacy migrate abort` first."
+        raise Failure("TwoGenerations", f"a blue/green upgrade of {cluster} has not ended", hint)
+    return taken
 
 
 def in_new_vpc(region: Region, cidr: IPv4Network | None) -> Json:
@@ -102,12 +134,12 @@ def in_existing_vpc(region: Region, vpc_id: str, subnet_ids: list[str], client_i
     return found
 
 
-def virtual_ips(region: Region, vpc_cidr: str) -> list[str]:
-    """Return three addresses that the region neither uses nor routes, or some that preflight warns of."""
+def virtual_ips(region: Region, vpc_cidr: str, count: int = 3) -> list[str]:
+    """Return addresses that the region neither uses nor routes, or some that preflight warns of."""
     own = IPv4Network(vpc_cidr)
     addresses = [IPv4Network(one) for block in VIP_BLOCKS if not block.overlaps(own) for one in block.hosts()]
-    free = [*islice(_free(addresses, region.taken()), 3), *addresses[-3:]]
-    return [str(one.network_address) for one in free[:3]]
+    free = [*islice(_free(addresses, region.taken()), count), *addresses[-count:]]
+    return [str(one.network_address) for one in free[:count]]
 
 
 def _new_subnets(zones: Sequence[str], cidr: IPv4Network, taken: Sequence[IPv4Network]) -> Json:
