@@ -42,6 +42,7 @@ DECIDING = (
     "src/primacy/cli/commands/migrate/steps.py",
     "src/primacy/cli/commands/plan/secrecy.py",
     "src/primacy/cli/commands/power.py",
+    "src/primacy/cli/commands/power_side.py",
     "src/primacy/cli/commands/procedure.py",
     "src/primacy/cli/commands/replace/*.py",
     "src/primacy/cli/commands/restore.py",

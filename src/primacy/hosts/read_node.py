@@ -61,7 +61,8 @@ def _pair() -> dict[str, Any]:
         state = pair_state(status)
     except (OSError, ValueError, KeyError, TypeError):
         return {"pair_state": ""}
-    wrote_last = ((status or {}).get("partner") or {}).get("wrote_last")
+    partner = status.get("partner") if status else None
+    wrote_last = partner.get("wrote_last") if partner else None
     return {"pair_state": state, "was_standby": state == "detached" and wrote_last is False}
 
 

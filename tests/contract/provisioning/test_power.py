@@ -18,7 +18,7 @@ from click.testing import CliRunner
 
 from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
-from primacy.cli.commands import last_commits
+from primacy.cli.commands import last_commits, power_side
 from primacy.cli.commands import power as commands
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.common.ownership import tag_list, tag_of
@@ -181,8 +181,9 @@ def shop(account: Account, clients: dict[str, Any], tmp_path: Path, monkeypatch:
     monkeypatch.setattr(aws, "clients", lambda _session: clients.__getitem__)
     monkeypatch.setattr(aws, "client", lambda service, *_: clients[service])
     monkeypatch.setattr(lock_keeper, "keep", lambda *_: None)
-    monkeypatch.setattr(commands, "progress", made.on_progress)
-    monkeypatch.setattr(commands, "ORDER_S", 0)
+    for module in (commands, power_side):
+        monkeypatch.setattr(module, "progress", made.on_progress)
+        monkeypatch.setattr(module, "ORDER_S", 0)
     monkeypatch.setattr(commands, "RESTORE_S", 0)
     monkeypatch.setattr(last_commits, "POLL_S", 0.01)
     monkeypatch.setattr(last_commits, "STALLED_S", 3)
@@ -364,7 +365,8 @@ def test_an_alarm_that_lasts_is_named_and_keeps_no_other_muted(shop: Shop, monke
             loud_meanwhile.append(shop.loud())
             set_state(lasting, "OK")
 
-    monkeypatch.setattr(commands, "progress", end_it)
+    for module in (commands, power_side):
+        monkeypatch.setattr(module, "progress", end_it)
     monkeypatch.setattr(power, "ALARMS_S", 60)
 
     assert (shop.primacy("start"), loud_meanwhile, is_as_before(shop)) == ("", [3], True)
@@ -378,7 +380,8 @@ def test_a_replica_that_starts_after_the_checks_is_stopped_too(shop: Shop, monke
             shop.account.ec2.start_instances(InstanceIds=[replica])
             shop.account.lab.until_state(replica, "running")
 
-    monkeypatch.setattr(commands, "progress", scale_out)
+    for module in (commands, power_side):
+        monkeypatch.setattr(module, "progress", scale_out)
 
     assert (shop.primacy("stop", "--yes"), shop.running()) == ("", set())
 

@@ -7,8 +7,6 @@ import json
 import shlex
 import sys
 from collections.abc import Iterator
-from dataclasses import dataclass, field
-from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -16,19 +14,21 @@ from typing import Any
 import click
 import pytest
 import yaml
-from click.testing import CliRunner, Result
+from click.testing import CliRunner
+from tests.unit.operator.shop import Shop, shop
 
-from primacy.cli.cluster import connection, inventory, safeguards
-from primacy.cli.commands import config, ctl, dsn, iam_policy, procedure, remove, restore, rolling, upgrade
+from primacy.cli.cluster import inventory
+from primacy.cli.commands import config, ctl, dsn, procedure, rolling
 from primacy.cli.commands.completion import failoverctl_command
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.help import EXAMPLES
 from primacy.cli.main import main
 from primacy.cli.playbook import run_ansible
-from primacy.cli.playbook.run_ansible import PLAYBOOKS, Outcome
+from primacy.cli.playbook.run_ansible import PLAYBOOKS
 from primacy.hosts.update import host as update_host
-from primacy.node.ctl.topics import all_topics
+
+__all__ = ["shop"]
 
 REPORTS = {
     *("list", "status", "top", "doctor", "logs", "history", "plan", "dsn", "wait", "follow", "explain"),
@@ -68,7 +68,6 @@ def spellings(command: click.Command) -> set[str]:
     return {spelling for parameter in command.params for spelling in parameter.opts}
 
 
-DOCUMENTED = {topic.name for topic in all_topics()}
 COMMANDS = dict(commands(main))
 CHANGES = sorted(COMMANDS.keys() - REPORTS - NEITHER)
 WITH_JSON = [name for name, command in COMMANDS.items() if "--json" in spellings(command)]
@@ -79,72 +78,6 @@ THIN = [
     if Path(inspect.unwrap(COMMANDS[name].callback).__code__.co_filename).stem
     in ("on_node", "rolling", "backup", "account", "halves", "pooler", "remove", "restore")
 ]
-
-
-@dataclass
-class Shop:
-    """A cluster of three nodes that records what reaches it."""
-
-    settings: dict[str, Any] = field(
-        default_factory=lambda: {"primacy_cluster": "shop", "primacy_backup": True}
-    )
-    sent: list[tuple[str, list[str]]] = field(default_factory=list)  # the node, and failoverctl's arguments
-    played: list[SimpleNamespace] = field(default_factory=list)
-    failing: str = ""  # a playbook
-
-    def run(self, typed: str, answer: str | None = None) -> Result:
-        return CliRunner().invoke(main, typed, input=answer, catch_exceptions=False)
-
-    def read(self, _sources: object) -> inventory.Inventory:
-        return inventory.parse(
-            {name: self.settings | {"group_names": ["db"]} for name in ("db1", "db2", "db3")}
-        )
-
-    def attach(self, link: inventory.Host, argv: list[str], **_: object) -> int:
-        self.sent.append((link.name, argv[argv.index("failoverctl") + 1 :]))
-        return 0
-
-    def play(self, name: str, sources: tuple[str, ...], *options: str, **_: object) -> Outcome:
-        assert (PLAYBOOKS / f"{name}.yml").is_file()
-        if name == self.failing:
-            raise Failure("PlaybookFailed", f"{name}.yml failed", "Repeat the command.")
-        variables: dict[str, object] = {}
-        for option, text in pairwise(options):
-            if option == "-e":
-                variables |= json.loads(text) if text.startswith("{") else dict([text.split("=")])
-        assert variables.keys() <= DOCUMENTED
-        is_preview = bool({"--check", "--tags=plan"} & set(options))
-        self.played.append(
-            SimpleNamespace(name=name, sources=sources, variables=variables, is_preview=is_preview)
-        )
-        return Outcome(1, "0:01", 1)
-
-    def changes(self) -> list[object]:
-        orders = [words for _, words in self.sent if "--dry-run" not in words]
-        return [*orders, *(one.name for one in self.played if not one.is_preview)]
-
-
-@pytest.fixture
-def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Shop:
-    shop = Shop()
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    for directory in ("new", "inventory/shop", "inventory/new"):
-        Path(directory).mkdir(parents=True)
-
-    described = {"surplus": ["db3"], "instance_types": {"db": "b"}, "instances": [["db1", "db", "a"]]}
-    monkeypatch.setattr(inventory, "read", shop.read)
-    monkeypatch.setattr(connection.Cluster, "link", lambda _, host: host)
-    monkeypatch.setattr(ctl, "_any_node", lambda cluster: cluster.node("db1"))
-    monkeypatch.setattr(ctl, "any_standby", lambda cluster: cluster.node("db2"))
-    monkeypatch.setattr(ctl, "attach", shop.attach)
-    for module in (procedure, restore, upgrade):
-        monkeypatch.setattr(module, "play", shop.play)
-    for module in (rolling, remove):
-        monkeypatch.setattr(module, "describe", lambda *_: described)
-    monkeypatch.setattr(safeguards, "after_playbooks", lambda *_: [])
-    monkeypatch.setattr(iam_policy, "variables", lambda *_: shop.settings)
-    return shop
 
 
 def test_every_change_takes_dry_run_and_yes_and_every_report_takes_json() -> None:

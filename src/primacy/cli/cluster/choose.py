@@ -24,8 +24,14 @@ from primacy.cli.console.errors import Failure
 from primacy.common.cluster_status import ClusterStatus
 
 __all__ = [
-    *("PATIENCE_S", "STATUS", "STATUS_TIMEOUT_S", "Choice"),
-    *("any_standby", "choose", "require_primary", "status_on"),
+    "PATIENCE_S",
+    "STATUS",
+    "STATUS_TIMEOUT_S",
+    "Choice",
+    "any_standby",
+    "choose",
+    "require_primary",
+    "status_on",
 ]
 HEAD_START_S = 1.0  # of the last known primary, before connections to the other nodes are opened
 # Prints the agent's status without failoverctl's imports.

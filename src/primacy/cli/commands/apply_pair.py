@@ -37,7 +37,7 @@ class Side:
         from primacy.controller.partner import shared_secrets  # slow to import
 
         place = {"cluster": self.name, "region": self.region, "secrets_dir": self.secrets_dir}
-        return dict(self._asked(lambda: shared_secrets.of_partner(place)))
+        return dict(self._read(lambda: shared_secrets.of_partner(place)))
 
     def record(self) -> dict[str, Any]:
         return dict(json.loads(self.secrets().get("pair.json", b"{}")))
@@ -46,10 +46,10 @@ class Side:
         from primacy.controller import aws  # slow to import
         from primacy.controller.partner import network
 
-        found = self._asked(lambda: network.nodes(aws.client("ec2", self.region, aws.BRIEF), self.name))
+        found = self._read(lambda: network.nodes(aws.client("ec2", self.region, aws.BRIEF), self.name))
         return bool(found["members"])
 
-    def _asked(self, ask: Callable[[], Mapping[str, Any]]) -> Mapping[str, Any]:
+    def _read(self, ask: Callable[[], Mapping[str, Any]]) -> Mapping[str, Any]:
         from primacy.controller import aws  # slow to import
 
         try:

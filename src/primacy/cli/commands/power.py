@@ -15,9 +15,9 @@ import contextlib
 import shlex
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -25,26 +25,33 @@ from primacy.cli.cluster import operations, pair, safeguards
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.commands import last_commits
+from primacy.cli.commands.power_side import (
+    AGAIN,
+    ORDER_S,
+    Side,
+    Waiting,
+    await_healthy,
+    is_failure,
+    primary_node,
+    run_on_each,
+    run_once,
+    running_nodes,
+)
 from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, printable, progress
 from primacy.common import errors
 from primacy.common.ownership import Owner
-from primacy.common.progress import poll as progress_poll
 from primacy.common.wait import call_with_retry
 from primacy.hosts import healthy
 from primacy.node.monitor.alerts.stops import FILE as STOPS
 
 if TYPE_CHECKING:
-    from primacy.controller.power import Power, Stop
+    from primacy.controller.power import Power
 
 HEALTHY_S = 900.0
-ORDER_S = 120.0
 RESTORE_S = 30.0  # in place of ORDER_S, once the command has failed
-REPEAT_S = 15.0
 TABLES_SHOWN = 50
-COMMAND_S = 240.0  # longer than the monitor's TimeoutStartSec
-AGAIN = "Remove the cause, then run `primacy stop --yes` or `primacy start`; in a pair, with --partner."
 TIMER = "/etc/systemd/system/failover-monitor.timer"
 # The timer starts the monitor if a node runs on without `primacy start`, which would otherwise go unnoticed.
 MUTE = f"""set -e; test -e /etc/systemd/system/failover-monitor.service || exit 0
@@ -57,49 +64,6 @@ then echo "$0 $(date +%s)" >>{STOPS}; chmod 644 {STOPS}; fi
 systemctl enable -q --now failover-monitor.service
 if test -e {TIMER}; then systemctl disable -q --now failover-monitor.timer; rm {TIMER}; fi"""
 MIGRATES = ("systemctl", "is-enabled", "-q", "failover-migration.service")
-
-
-@dataclass(slots=True)
-class Side:
-    """The cluster, or one of a pair, with the record of its stop."""
-
-    cluster: Cluster
-    power: Power
-    record: Stop
-    is_going_down: bool = False  # `stop` may have had EC2 stop the primary
-    why_not_archived: str = ""
-    not_started: list[errors.Failure] = field(default_factory=list)  # of hosts that `start` does without
-
-    @property
-    def nodes(self) -> list[str]:
-        """The instance IDs of the database nodes, without the read replicas."""
-        instances = self.record.instances
-        return [one for one in self.record.ids("db") if not instances[one][0].startswith("read")]
-
-    def save(self, **changes: Any) -> None:
-        self.record = replace(self.record, **changes)
-        self.power.record(self.record)
-
-    def switch(self, ids: Sequence[str], *, on: bool) -> None:
-        if ids:
-            names = ", ".join(self.record.instances[one][0] for one in ids)
-            progress(f"{'Starting' if on else 'Stopping'} {names} of {self.cluster.name}")
-            self.power.switch(ids, on=on)
-
-
-class Waiting:
-    """Says what a loop waits for whenever that changes, but at most every REPEAT_S."""
-
-    def __init__(self, heading: str, quiet_s: float = 0) -> None:
-        self._heading = heading
-        self._printed: list[str] = []
-        self._next_at = time.monotonic() + quiet_s
-
-    def tell(self, awaited: list[str]) -> None:
-        if awaited != self._printed and time.monotonic() >= self._next_at:
-            progress(f"{self._heading}: {', '.join(awaited)}")
-            self._printed = awaited
-            self._next_at = time.monotonic() + REPEAT_S
 
 
 @click.command(short_help="Stop all of the cluster's instances, without alerts.")
@@ -196,7 +160,7 @@ def _stop_all(serving: list[Side], quiet: list[Side]) -> None:
 
     for side in quiet:
         with contextlib.suppress(Failure):  # a failed `start` may have started their monitors
-            _run(side, _running_nodes, "sh", "-c", MUTE, timeout_s=0)
+            run_on_each(side, running_nodes, "sh", "-c", MUTE, timeout_s=0)
     if serving:
         _quiesce(serving)
         _archive_last_commits(serving)
@@ -266,7 +230,7 @@ def _checked(cluster: Cluster, power: Power) -> Side:
     from primacy.controller.power import Stop
 
     with hints.about(cluster.inventory):
-        status = _await_healthy(cluster, 15, "Nothing was stopped. See `primacy status`.")
+        status = await_healthy(cluster, 15, "Nothing was stopped. See `primacy status`.")
     has_migration_service = cluster.run(status["holder"], MIGRATES).ok
     if has_migration_service or any(host.group == "db_next" for host in cluster.hosts):
         operations.require(cluster, "stop", {"migration": "see `primacy migrate status`"})
@@ -282,11 +246,11 @@ def _quiesce(sides: Sequence[Side]) -> None:
     """Stop the monitors, which also start and stop replicas, and pause failover."""
     progress("Stopping the monitors, and pausing failover")
     for side in sides:
-        _run(side, _running_nodes, "sh", "-c", MUTE)
+        run_on_each(side, running_nodes, "sh", "-c", MUTE)
 
     for side in sides:
-        _run(side, _primary, "failoverctl", "pause")
-        primary = _await_healthy(side.cluster, ORDER_S, AGAIN)["holder"]
+        run_on_each(side, primary_node, "failoverctl", "pause")
+        primary = await_healthy(side.cluster, ORDER_S, AGAIN)["holder"]
         instances = side.record.instances | side.power.running()
         side.save(primary=primary, instances=instances, is_quiet=True)
 
@@ -324,7 +288,7 @@ def _say_stopped(side: Side, start_again: str) -> None:
 
 def _admit_clients(side: Side) -> None:
     """Undo `_archive_last_commits`, on a primary that may not have been powered off."""
-    if side.record.is_quiet and side.record.primary in _running_nodes(side):
+    if side.record.is_quiet and side.record.primary in running_nodes(side):
         try:
             last_commits.reopen(side.cluster, side.record.primary)
         except Failure as failure:
@@ -368,7 +332,7 @@ def _power_on(side: Side) -> None:
     try:
         side.switch(side.nodes, on=True)
     except errors.Failure as failure:
-        if side.record.primary not in _running_nodes(side):
+        if side.record.primary not in running_nodes(side):
             raise
         note(failure.message)
         side.not_started.append(failure)
@@ -379,8 +343,8 @@ def _power_on(side: Side) -> None:
 
 def _resume_failover(side: Side) -> None:
     progress(f"Waiting until {side.cluster.name} is healthy")
-    awaited = _running_nodes(side) if side.not_started else None
-    primary = _await_healthy(side.cluster, HEALTHY_S, AGAIN, awaited)["holder"]
+    awaited = running_nodes(side) if side.not_started else None
+    primary = await_healthy(side.cluster, HEALTHY_S, AGAIN, awaited)["holder"]
     side.save(primary=primary)
     _end_pause(side, ORDER_S)
 
@@ -394,7 +358,7 @@ def _end_pause(side: Side, timeout_s: float) -> None:
     running = side.power.running()
     side.save(is_quiet=False)
     if not side.record.was_paused:
-        call_with_retry(partial(_resume_on_any_node, side), _is_failure, timeout_s, 2)
+        call_with_retry(partial(_resume_on_any_node, side), is_failure, timeout_s, 2)
 
     not_started = {one: host for one, host in side.record.instances.items() if one not in running}
     side.save(is_resumed=True, instances=not_started)
@@ -402,9 +366,9 @@ def _end_pause(side: Side, timeout_s: float) -> None:
 
 def _resume_on_any_node(side: Side) -> None:
     reasons = []
-    for node in sorted(_running_nodes(side), key=lambda name: name != side.record.primary):
+    for node in sorted(running_nodes(side), key=lambda name: name != side.record.primary):
         try:
-            _run_once(side, node, ("failoverctl", "resume"))
+            run_once(side, node, ("failoverctl", "resume"))
         except Failure as failure:
             reasons.append(failure.message)
         else:
@@ -418,7 +382,7 @@ def _start_monitors(side: Side) -> None:
 
 
 def _unmute_monitors(side: Side, timeout_s: float) -> None:
-    _run(side, _running_nodes, "sh", "-c", UNMUTE, f"{side.record.at:.0f}", timeout_s=timeout_s)
+    run_on_each(side, running_nodes, "sh", "-c", UNMUTE, f"{side.record.at:.0f}", timeout_s=timeout_s)
 
 
 def _finish_start(side: Side) -> None:
@@ -482,7 +446,7 @@ def _restore_alarms(side: Side) -> None:
 def _restore_failover(side: Side, *, needs_primary: bool) -> None:
     """After a start without a primary, the operator decides whether a standby replaces it."""
     if needs_primary and not side.record.is_resumed:
-        status = pair.status_of(side.cluster) if _running_nodes(side) else None
+        status = pair.status_of(side.cluster) if running_nodes(side) else None
         if status is None or any(healthy.problems(status, (), routed=False)):
             remedy = f"If {side.record.primary} cannot start, `primacy resume` lets a standby take over."
             message = f"paused, because no primary serves. {remedy}"
@@ -512,66 +476,6 @@ def _require_started(side: Side, ids: Sequence[str]) -> None:
     down = ", ".join(side.record.instances[one][0] for one in ids if one not in running)
     if down:
         raise Failure("ClusterNotWhole", f"not running: {down}")
-
-
-def _await_healthy(cluster: Cluster, timeout_s: float, hint: str, nodes: Sequence[str] | None = None) -> Any:
-    """Return the status, once one primary is routed and all standbys, or `nodes`, stream.
-
-    Progress extends the wait.
-    """
-    waiting = Waiting("  still waiting", quiet_s=REPEAT_S)
-    read = healthy.Progress(lambda _timeout_s: pair.status_of(cluster), nodes, {})
-    for _ in progress_poll(lambda: read.record["at"], stalled_s=timeout_s, every_s=2):
-        try:
-            status = read(timeout_s)
-            problems = list(healthy.problems(status, nodes, True)) if status else [healthy.NO_ANSWER]
-        except Failure as failure:
-            problems = [failure.message]
-        if not problems:
-            return status
-        waiting.tell(problems)
-    raise Failure("ClusterNotWhole", f"{cluster.name} is not healthy: {', '.join(problems)}", hint)
-
-
-def _running_nodes(side: Side) -> list[str]:
-    side.cluster.reload()  # the autoscaler may have started a replica
-    return [name for name, role in side.power.running().values() if role == "db"]
-
-
-def _primary(side: Side) -> list[str]:
-    return [side.record.primary]
-
-
-def _run(side: Side, hosts: Callable[[Side], list[str]], *argv: str, timeout_s: float | None = None) -> None:
-    """Run a command that does no harm twice. It is repeated while a host boots or an agent is busy.
-
-    A host that fails holds up no other.
-    """
-    done: set[str] = set()
-
-    def attempt() -> None:
-        failures = []
-        remaining = [host for host in hosts(side) if host not in done]
-        for host in remaining:
-            try:
-                _run_once(side, host, argv)
-                done.add(host)
-            except Failure as failure:
-                failures.append(failure)
-        if failures:
-            raise Failure(failures[0].name, "; ".join(one.message for one in failures), failures[0].hint)
-
-    call_with_retry(attempt, _is_failure, ORDER_S if timeout_s is None else timeout_s, 2)
-
-
-def _run_once(side: Side, host: str, argv: Sequence[str]) -> None:
-    done = side.cluster.run(host, argv, COMMAND_S)
-    if not done.ok:
-        raise Failure("RemoteCommandFailed", f"{host}: {done.stderr.strip()}", AGAIN)
-
-
-def _is_failure(error: Exception) -> bool:
-    return isinstance(error, Failure)
 
 
 def _aws_failures() -> contextlib.AbstractContextManager[None]:

@@ -219,8 +219,8 @@ def _settings(
 
 def _addresses(first: First, name: str, options: SimpleNamespace, types: list[str]) -> dict[str, Any]:
     theirs = standby.own_networks(first.values)
-    known = [] if options.zones else network.around_partner(first.region, first.name)
-    region, found = network.choose(name, options, types, [*theirs, *known])
+    in_their_region = [] if options.zones else network.around_partner(first.region, first.name)
+    region, found = network.choose(name, options, types, [*theirs, *in_their_region])
 
     cidr = found["primacy_vpc_cidr"]
     if used := next(filter(IPv4Network(cidr).overlaps, theirs), None):
