@@ -43,6 +43,7 @@ class Shop:
     """A `Cluster` whose agents are healthy while both nodes run. db2 is the primary."""
 
     name, region, store_table = "shop", REGION, "primacy"
+    inventory = ()
 
     def __init__(self, account: Account, secrets_dir: Path) -> None:
         self.account, self.secrets_dir = account, secrets_dir

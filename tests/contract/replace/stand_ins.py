@@ -104,8 +104,7 @@ class Shop(Cluster):
     def reload(self):
         self.listed = self.instances()
 
-    @property
-    def hosts(self):
+    def _hosts(self):
         return [Host(name, "db", one["InstanceId"], "", "", (), 1) for name, one in self.listed.items()]
 
     def run(self, host, argv, _timeout_s=0):
