@@ -18,10 +18,10 @@ import pytest
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.lab import Lab
-from rehearsal.waiting import wait_for
 from tests.contract.provisioning.account import Account
 from tests.contract.provisioning.newcomer import created, planned
 from tests.lab.labs import LAB, fresh_lab
+from tests.lab.pager import Pager
 from tests.lab.provisioning.laptop import Laptop
 from tests.support.installed import ROOT
 
@@ -33,23 +33,6 @@ APPLY_LINES_MAX = 46
 
 def plan(laptop: Laptop, status: int) -> dict[str, Any]:
     return dict(json.loads(laptop.primacy("plan", "--json", "--exit-code", status=status)))
-
-
-class Pager:
-    def __init__(self, lab: Lab) -> None:
-        self._sqs, self._pages = client(lab, "sqs"), list[dict[str, Any]]()
-        self._queue = {"QueueUrl": self._sqs.create_queue(QueueName="pager")["QueueUrl"]}
-        found = self._sqs.get_queue_attributes(**self._queue, AttributeNames=["QueueArn"])
-        self.arn = found["Attributes"]["QueueArn"]
-
-    def wait_for(self, **fields: object) -> None:
-        def has_arrived() -> bool:
-            for one in self._sqs.receive_message(**self._queue, MaxNumberOfMessages=10).get("Messages", []):
-                self._pages.append(json.loads(json.loads(one["Body"])["Message"]))
-                self._sqs.delete_message(**self._queue, ReceiptHandle=one["ReceiptHandle"])
-            return any(fields.items() <= page.items() for page in self._pages)
-
-        wait_for(f"a page with {fields}", has_arrived, SOON_S, every_s=2)
 
 
 @pytest.fixture(scope="module")
