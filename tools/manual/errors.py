@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from manual.table import table
+from manual.entries import entry
 from primacy.common.typed_commands import for_controller
 from primacy.node.ctl.topics import all_topics
 
@@ -25,5 +25,5 @@ whose condition cannot hold. It needs no running agent and finishes within 30 s.
 
 def page() -> str:
     errors = sorted((topic for topic in all_topics() if topic.kind == "error"), key=lambda topic: topic.name)
-    rows = ((f"`{error.name}`", error.meaning, error.remedy or "Nothing.") for error in errors)
-    return PAGE + for_controller(table(("name", "meaning", "what to do"), rows))
+    entries = (entry(one.name, one.meaning, {"What to do": one.remedy}, level=2) for one in errors)
+    return PAGE + for_controller("\n".join(entries))

@@ -36,10 +36,12 @@ def pages() -> dict[Path, str]:
     made = {
         "agent-states.md": for_controller(agent_states.page()),
         "alerts.md": alerts.page(),
-        "commands.md": commands.page(),
+        "commands.md": commands.controller_page(),
         "compatibility.md": compatibility.page(),
         "errors.md": errors.page(),
+        "lab-commands.md": commands.lab_page(),
         "metrics.md": metrics.page(),
+        "node-commands.md": commands.node_page(),
         "playbooks.md": playbooks.page(),
         "safety-rule-index.md": safety_rules.page(),
         "settings.md": settings.page(),

@@ -19,7 +19,7 @@ import yaml
 from failover_agent.config import LivenessPart, TimingsPart
 from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES
-from manual.table import table
+from manual.entries import entry
 from primacy.inventory import aliases, changes, overrides
 from primacy.inventory.defaults import data_dir, literals
 from primacy.node.monitor.alerts.table import ALERTS
@@ -58,16 +58,14 @@ PostgreSQL's version, roles and connection limit, the ports, the adoption, and e
 {may_differ}.
 
 A change marked *Refused* stops the playbook with `ChangeRefused` before anything is touched.
-
 """
 
 PROFILES_HEAD = """\
 ## Profiles
 
-`primacy_profile` chooses a column. `failover_agent_timings` replaces single timings, for example
-`failover_agent_timings: {poll_s: 0.5}`, and `failover_agent_liveness` the last two. Inconsistent values
-are refused.
-
+`primacy_profile` chooses the defaults of these limits. `failover_agent_timings` replaces single timings,
+for example `failover_agent_timings: {poll_s: 0.5}`, and `failover_agent_liveness` the last two. Inconsistent
+values are refused.
 """
 
 
@@ -80,14 +78,19 @@ class Setting:
 
 
 def page() -> str:
-    heads = ("name", "default", "meaning", "after a change")
     may_differ = ", ".join(f"`{name}`" for name in overrides.MAY_DIFFER)
     parts = [PAGE.format(may_differ=textwrap.fill(may_differ, 110))]
     for title, settings in sections().items():
-        rows = ((f"`{s.name}`", s.default or "must be set", s.meaning, s.change) for s in settings)
-        parts.append(f"## {title}\n\n{table(heads, rows)}\n")
-    limits = ((f"`{name}`", meaning, *values) for name, meaning, values in _limits())
-    return "".join((*parts, PROFILES_HEAD, table(("name", "meaning", *PROFILES), limits)))
+        parts.append(f"## {title}\n")
+        parts += map(_entry, settings)
+    parts.append(PROFILES_HEAD)
+    parts += (entry(one.name, one.meaning, {"Default": one.default}) for one in _limit_settings())
+    return "\n".join(parts)
+
+
+def _entry(setting: Setting) -> str:
+    facts = {"Default": setting.default or "none; it must be set", "After a change": setting.change}
+    return entry(setting.name, setting.meaning, facts)
 
 
 def thresholds() -> str:
@@ -98,13 +101,8 @@ def thresholds() -> str:
 
 def data() -> list[dict[str, str]]:
     """Return the settings as the agent's package ships them."""
-    found = [asdict(setting) for settings in sections().values() for setting in settings]
-    for name, meaning, values in _limits():
-        default = ", ".join(
-            f"{value} with `{profile}`" for profile, value in zip(PROFILES, values, strict=True)
-        )
-        found.append(asdict(Setting(name, default, meaning, AGENTS)))
-    return found
+    of_roles = (setting for settings in sections().values() for setting in settings)
+    return [asdict(setting) for setting in (*of_roles, *_limit_settings())]
 
 
 @cache
@@ -172,9 +170,10 @@ def _shown(value: object) -> str:
     return f"`{value}`"
 
 
-def _limits() -> Iterator[tuple[str, str, list[str]]]:
-    """Yield each limit's name, meaning and value in each profile."""
+def _limit_settings() -> Iterator[Setting]:
+    """Yield each limit of the profiles, with its value in each."""
     for part, profiles in ((TimingsPart, PROFILES), (LivenessPart, LIMITS)):
         for name, field in part.model_fields.items():
             if field.description:
-                yield name, field.description, [f"{getattr(profiles[p], name):g}" for p in PROFILES]
+                values = (f"{getattr(profiles[one], name):g} with `{one}`" for one in PROFILES)
+                yield Setting(name, ", ".join(values), field.description, AGENTS)

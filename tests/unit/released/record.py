@@ -115,10 +115,8 @@ def known_variables(release: Path) -> set[str]:
 
 
 def reference(release: Path, page: str) -> set[str]:
-    """Return the first column of a page of the reference, which the first release lacks."""
-    path = release / f"docs/reference/{page}.md"
-    text = path.read_text() if path.exists() else ""
-    return set(re.findall(r"^\| \[?`([\w-]+)`", text, re.MULTILINE))
+    """Return the names on a page of the reference, which the first release lacks."""
+    return {row for row in rows_of(release, page) if re.fullmatch(r"[\w-]+", row)}
 
 
 def error_names(release: Path) -> set[str]:
@@ -181,9 +179,9 @@ def record(release: Path) -> dict[str, list[Any]]:
 
 
 def rows_of(release: Path, page: str) -> list[str]:
-    """Return the first column of a page of the reference, with the commands' arguments."""
-    text = (release / f"docs/reference/{page}.md").read_text()
-    return re.findall(r"^\| \[?`([^`]+)`", text, re.MULTILINE)
+    """Return the names in the headings and first columns of a page. The commands have several pages."""
+    text = "".join(path.read_text() for path in release.glob(f"docs/reference/*{page}.md"))
+    return re.findall(r"^(?:\||#+) \[?`([^`-][^`]*)`", text, re.MULTILINE)
 
 
 def without_arguments(row: str) -> str:

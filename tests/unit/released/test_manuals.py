@@ -210,7 +210,7 @@ def status_fields() -> set[str]:
 @pytest.mark.parametrize(("kind", "page"), [("metrics", metrics.page), ("alerts", alerts.page)])
 def test_every_metric_and_alert_is_still_reported(kind: str, page: Any) -> None:
     """The pages are built from the running code."""
-    reported = set(re.findall(r"^\| \[?`([\w-]+)`", page(), re.MULTILINE))
+    reported = set(re.findall(r"^(?:\||###) `([\w-]+)`", page(), re.MULTILINE))
 
     assert {name for record in RECORDS.values() for name in record[kind]} - reported == set()
 
@@ -224,7 +224,7 @@ def test_explain_knows_every_error() -> None:
 
 def test_the_reference_has_every_setting() -> None:
     documented = set(
-        re.findall(r"^\| `(\w+)`", (ROOT / "docs/reference/settings.md").read_text(), re.MULTILINE)
+        re.findall(r"^### `(\w+)`", (ROOT / "docs/reference/settings.md").read_text(), re.MULTILINE)
     )
 
     assert {name for record in RECORDS.values() for name in record["settings"]} - documented == set()
