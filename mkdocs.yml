@@ -1,16 +1,19 @@
 ---
+# The manual as a site: `zensical build`, or `zensical serve`.
 site_name: Primacy
 site_description: Self-managed high availability for PostgreSQL on EC2
 site_dir: build/site
-theme: readthedocs
-validation: {anchors: warn, omitted_files: warn, unrecognized_links: warn}
+theme:
+  font: false # no request to Google
+  features: [content.code.copy, navigation.footer, navigation.top, search.highlight, toc.follow]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate}
+extra_css: [site.css]
 markdown_extensions:
-  - pymdownx.superfences:
-      custom_fences:
-        - name: mermaid
-          class: mermaid
-          format: !!python/name:pymdownx.superfences.fence_div_format
-extra_javascript: ["https://cdn.jsdelivr.net/npm/mermaid@11/dist/mermaid.min.js"]
+  - toc: {permalink: true}
+  - pymdownx.highlight
+  - pymdownx.superfences: {custom_fences: [{name: mermaid, class: mermaid}]}
 nav:
   - index.md
   - Getting started:
@@ -79,6 +82,7 @@ nav:
       - concepts/backups.md
   - Reference:
       - reference/commands.md
+      - reference/node-commands.md
       - reference/playbooks.md
       - reference/settings.md
       - reference/compatibility.md
@@ -89,6 +93,7 @@ nav:
       - reference/iam-ports-costs.md
       - reference/ownership.md
       - reference/benchmarks.md
+      - reference/lab-commands.md
       - reference/simulated-aws.md
       - reference/safety-rule-index.md
   - Development:

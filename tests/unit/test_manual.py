@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
-import sys
+import shlex
 from itertools import pairwise
 from pathlib import Path
 
 import click
 import pytest
+from tests.support.site import built_in
 
+from ec2_lab.cli import main as ec2_lab
 from manual import alerts, metrics
+from manual.commands import tree
+from manual.examples import examples_of
 from primacy.cli.main import main as primacy
 from primacy.node.ctl.main import main as failoverctl
 
@@ -114,19 +117,27 @@ def test_every_alert_links_to_a_section_of_the_runbook_that_names_it() -> None:
     _, *parts = re.split(r"^#+ (.+)$", (ROOT / "docs/how-to/runbook.md").read_text(), flags=re.MULTILINE)
     sections = dict(zip(map(anchor_of, parts[::2]), parts[1::2], strict=True))
 
-    links = re.findall(r"\[(`[\w-]+`)\]\(\.\./how-to/runbook\.md#([\w-]+)\)", alerts.page())
+    links = re.findall(r"### (`[\w-]+`)\n\n.*runbook\.md#([\w-]+)\)", alerts.page())
 
     assert links
     assert [alert for alert, anchor in links if alert not in sections[anchor]] == []
 
 
 def test_the_site_builds_without_a_warning(tmp_path: Path) -> None:
-    build = (sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", tmp_path)
+    site = built_in(tmp_path)
 
-    done = subprocess.run(build, cwd=ROOT, capture_output=True, text=True)
+    assert sum(page.read_text().count('class="mermaid"') for page in site.rglob("*.html")) >= 3
 
-    assert done.returncode == 0, done.stderr
-    assert sum(page.read_text().count('<div class="mermaid">') for page in tmp_path.rglob("*.html")) >= 3
+
+@pytest.mark.parametrize("program", PROGRAMS | {"ec2-lab": ec2_lab})
+def test_every_command_has_an_example_that_it_accepts(program: str) -> None:
+    found = tree(program, (PROGRAMS | {"ec2-lab": ec2_lab})[program])
+
+    for typed, command in ((typed, one) for typed, one in found if not isinstance(one, click.Group)):
+        examples = examples_of(typed, command)
+        assert examples, typed
+        if program != "primacy":  # whose examples have tests of their own
+            command.make_context(typed, shlex.split(examples[0].removeprefix(typed)))
 
 
 def test_the_index_links_to_every_page() -> None:
