@@ -33,6 +33,7 @@ from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit,
 from failover_agent.adapters.pacemaker.attributes import PacemakerTools
 from failover_agent.adapters.postgres import LocalPostgres
 from failover_agent.adapters.postgres.access import passwords
+from failover_agent.adapters.postgres.replication.partner_archive import PgBackRestPartner
 from failover_agent.adapters.postgres.upgrade import LocalUpgrade
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.adapters.probes.monitor import NodeProbes
@@ -187,6 +188,7 @@ def make_ports(
         cluster_store=store(1) if config.generation > 1 else None,
         other_generation=make_other_generation(config, clock, peers.identities, store),
         partner=make_partner(config, far, credentials),
+        partner_archive=PgBackRestPartner(postgres_plan(config)) if config.partner else None,
         gate=NftGate(gate_plan(config), clock),
         addresses=DummyAddresses(),
         routes=Ec2RouteTables(

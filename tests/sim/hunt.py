@@ -11,6 +11,7 @@ from tests.sim import replicas, upgrades
 from tests.sim.checkers import UnusableHistory
 from tests.sim.mutants import Catch, load, mutated
 from tests.sim.regions import run as regions
+from tests.sim.regions.pair import ARCHIVE_SEED
 from tests.sim.run import Result, run_seed, threaded_modules
 from tests.sim.seeds import FIRST_PARTIAL_SEED, FIRST_REPLACEMENT_SEED, FIRST_SLOW_SEED
 from tests.sim.values import unlock_values
@@ -19,6 +20,7 @@ from tests.sim.values import unlock_values
 FIRST_SEEDS = {"U1": upgrades.FIRST_SEED, "S11": replicas.FIRST_SEED, "slow work": FIRST_SLOW_SEED}
 FIRST_SEEDS |= dict.fromkeys(("X1", "X2", "X3", "X4", "X5"), regions.FIRST_SEED)
 FIRST_SEEDS["X6"] = FIRST_SEEDS["X7"] = regions.ANY_COMMAND_SEED
+FIRST_SEEDS["X9"] = ARCHIVE_SEED
 FIRST_SEEDS["L9"] = FIRST_SEEDS["s5_lost_data_stays_listed"] = FIRST_REPLACEMENT_SEED
 FIRST_SEEDS |= dict.fromkeys(("L10", "P6", "S13"), FIRST_PARTIAL_SEED)
 # These are met once in thousands of seeds, so their search begins near a known one.

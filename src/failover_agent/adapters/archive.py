@@ -90,12 +90,32 @@ def restore(agent: str, name: str, command: str, wal_dir: str = "pg_wal") -> int
     if os.environ.get(FOR_REWIND):
         return _restore_from_any(command)
     question = f"/restore?file={quote(name)}&segment_bytes={_segment_bytes(wal_dir)}"
-    if why := _why_not(agent, question):
+    why, answer = ask(agent, question)
+    if why:
         return _refuse("failover-restore", f"{name} is not taken from the archive: {why}")
+    if downloaded := answer.get("downloaded"):
+        return _take(str(downloaded), wal_dir)
     status = run(command, lambda: _why_not(agent, question))
     if isinstance(status, str):
         return _refuse("failover-restore", f"{name}: the command was killed: {status}")
     return status
+
+
+def _take(downloaded: str, wal_dir: str) -> int:
+    """Restore a file that the agent has downloaded from the partner's archive (X9).
+
+    PostgreSQL's %p has only these two values. It asks for a history file several times.
+    """
+    import shutil  # only a takeover needs it
+
+    try:
+        if downloaded.endswith(".history"):
+            shutil.copyfile(downloaded, f"{wal_dir}/RECOVERYHISTORY")
+        else:
+            shutil.move(downloaded, f"{wal_dir}/RECOVERYXLOG")
+    except OSError as error:
+        return _refuse("failover-restore", f"{downloaded} cannot be restored: {error}")
+    return 0
 
 
 def _restore_from_any(command: str) -> int:

@@ -26,6 +26,8 @@ def may_archive(context: AgentContext, name: str) -> dict[str, object]:
 
 
 def may_restore(context: AgentContext, name: str, segment_bytes: int) -> dict[str, object]:
+    if path := context.archive_replay.offered_path(name):  # X9
+        return _answer("") | {"downloaded": path}
     if context.regions and name.endswith(".history"):  # an archive may have a stand-in for the partner's (X4)
         return _answer("in a pair, timeline histories are only streamed")
 

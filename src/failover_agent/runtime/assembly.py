@@ -34,6 +34,7 @@ from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
 from failover_agent.runtime.regions import Regions
+from failover_agent.runtime.regions.archive_replay import ArchiveReplay
 from failover_agent.runtime.reinit import Reinit
 from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.retirements import PeersWithoutRetired, Retirements
@@ -123,6 +124,7 @@ def build_context(
         relay=relay,
         egress_watch=_egress(ports, settings, journal, repairs_egress),
         generations=generations,
+        archive_replay=_archive_replay(ports, keeper, workers, journal, wake=waker.set),
         regions=_regions(ports, settings, keeper, workers, journal, wake=waker.set),
         pacemaker=pacemaker,
         pacemaker_fence=pacemaker_fence,
@@ -176,6 +178,20 @@ def _regions(
     )
     keeper.set_permission_source(regions.permitted_until)
     return regions
+
+
+def _archive_replay(
+    ports: Ports, keeper: LeaseKeeper, workers: Workers, journal: Journal, *, wake: Callable[[], None]
+) -> ArchiveReplay:
+    return ArchiveReplay(
+        ports.partner_archive,
+        postgres=ports.postgres,
+        keeper=keeper,
+        clock=ports.clock,
+        workers=workers,
+        journal=journal,
+        wake=wake,
+    )
 
 
 def _connection_reset(ports: Ports, settings: Settings, journal: Journal) -> ConnectionReset:

@@ -39,6 +39,7 @@ from failover_agent.ports import (
     StateFiles,
     Supervisor,
 )
+from failover_agent.ports.partner_archive import PartnerArchive
 from failover_agent.runtime.actions.promotions import Promotions
 from failover_agent.runtime.archived import LastArchived
 from failover_agent.runtime.commands.pending import Pending
@@ -62,6 +63,7 @@ from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
 from failover_agent.runtime.regions import Partner, Regions
+from failover_agent.runtime.regions.archive_replay import ArchiveReplay
 from failover_agent.runtime.reinit import Reinit
 from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.retirements import Retirements
@@ -112,6 +114,7 @@ class Ports:
     replicas: Peers | None = None  # the replicas' agents, which `peers` does not include (S11)
     other_generation: OtherGeneration | None = None
     partner: Partner | None = None
+    partner_archive: PartnerArchive | None = None
     # the store of the records that all generations share; None: `store`
     cluster_store: LeaseStore | None = None
     store_delay: StoreDelay = field(default_factory=StoreDelay)  # `store` records its late answers here
@@ -202,6 +205,7 @@ class AgentContext:
     pacemaker: PacemakerRequests
     pacemaker_fence: FenceForPacemaker
     generations: Generations
+    archive_replay: ArchiveReplay
     regions: Regions | None = None  # None: no partner is configured
     # wakes the router of the reader and pooler endpoints
     endpoints_waker: threading.Event = field(default_factory=threading.Event)

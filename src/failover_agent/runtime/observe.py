@@ -145,6 +145,7 @@ class Observer:
         ticket = self._context.pending.open("region")
         if self._context.regions:
             seen = self._context.regions.add_to(seen, ticket.request if ticket else None)
+            seen = self._context.archive_replay.add_to(seen)
 
         return seen.but(
             may_claim_early=isinstance(lease, LeaseSeen) and self._context.sealer.may_claim_early(lease),

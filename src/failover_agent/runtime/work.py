@@ -23,7 +23,9 @@ class LongWork:
     def current(self, server: Server | Unknown) -> Work | None:
         """Return the running job with the figures of the server's work, or either alone."""
         replay = self._replay(server)
-        in_server = self._context.ports.postgres.current_work() or replay
+        in_server = (
+            self._context.ports.postgres.current_work() or self._context.archive_replay.work() or replay
+        )
         job = self._context.jobs.work()
         if job is None or in_server is None:
             return job or in_server

@@ -76,6 +76,10 @@ class PrimaryChange:
                 return self._await_primary(progress["result"])
 
             words["since_epoch"] = progress["epoch"]
+            if progress["step"] == "archive":
+                words["since_term"] = progress["term"]
+                self.show(refusal.args[0])
+                continue
             if progress["step"] == "replay":
                 least_bytes = min(least_bytes, progress["left_bytes"] or math.inf)
                 replay = replay or Watch(least_backlog, stalled_s=STALLED_S, now=self.now)

@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="X2",
     wrong="a takeover reports its position at the order, although more WAL arrived",
     function=switching.take_over,
-    text='result | {"loss": _as_promoted(step, loss, highest)}',
+    text='result | {"loss": as_promoted(step, loss, highest)}',
     instead='result | {"loss": loss}',
 )

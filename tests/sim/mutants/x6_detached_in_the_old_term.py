@@ -5,6 +5,7 @@ MUTANT = Mutant(
     rule="X6",
     wrong="a standby cluster whose partner is gone detaches in the partner's term",
     function=membership._leave_partner,
-    text="_outwait_writer(step, term, change)",
-    instead="term = own.term",
+    text="if not continues:",
+    instead="if not (term := own.term):",
+    also=Mutant("X6", "", membership._outwait_writer, "    clock = step", "    return\n    clock = step"),
 )

@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="X6",
     wrong="a standby cluster whose partner is gone is promoted without the wait",
     function=membership._outwait_writer,
-    text="    tells_witness()\n    clock.wait(threading.Event(), terms.TAKEOVER_WAIT_S)\n",
-    instead="    tells_witness()\n",
+    text="if _tells_witness(step, term) or not _has_waited(step, term):",
+    instead="if _tells_witness(step, term) and False:",
 )

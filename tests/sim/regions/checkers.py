@@ -116,6 +116,15 @@ def _is_right(h: PairHistory, order: Order, loss: Mapping[str, Any], crossing: C
     return Fork(loss["timeline"], lsn.parse(loss["lsn"])) == crossing.fork and (loss["bytes"] or 0) <= most
 
 
+def a_takeover_keeps_what_was_archived(h: PairHistory) -> list[str]:
+    """Unless S3 failed, or a local failover came between the replay and the promotion (X9)."""
+    return [f"{r}" for r in h.replays if r.left and r.is_due and r.crossing.is_leader]
+
+
+def no_abandoned_timeline_is_replayed(h: PairHistory) -> list[str]:
+    return [f"{r}" for r in h.replays if r.abandoned]
+
+
 def timelines_are_not_shared(h: PairHistory) -> list[str]:
     """No timeline ID is used in both clusters (X4)."""
     first, second = ({p.timeline: p for p in own.promotions} for own in h.clusters.values())
@@ -155,6 +164,8 @@ CHECKS: tuple[Callable[[PairHistory], list[str]], ...] = (
     a_region_switchover_leaves_a_writer,
     only_an_operator_accepts_a_loss,
     the_reported_loss_is_right,
+    a_takeover_keeps_what_was_archived,
+    no_abandoned_timeline_is_replayed,
     timelines_are_not_shared,
     one_loss_makes_no_gap,
     orders_succeed_without_faults,

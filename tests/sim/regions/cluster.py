@@ -19,6 +19,7 @@ from tests.sim.host import Host, Session
 from tests.sim.life import Life
 from tests.sim.network import Network, Way
 from tests.sim.postgres import SimPostgres
+from tests.sim.regions import archive
 from tests.sim.regions.history import Replaced
 from tests.sim.regions.peering import PartnerPeers, SimWitness
 from tests.sim.regions.postgres import PairedPostgres, PairedReceiver
@@ -33,12 +34,19 @@ if TYPE_CHECKING:
 class PairedLife(Life):
     world: Cluster
 
+    def __init__(self, world: Cluster, host: Host) -> None:
+        super().__init__(world, host)
+        if world.pair.has_archives:
+            self.spawn("archiver", lambda: self.run_thread(lambda: archive.archiver(self)))
+            self.spawn("restorer", lambda: self.run_thread(lambda: archive.restorer(self)))
+
     def _ports(self) -> Ports:
         cluster, host, partner = self.world, self.host, self.world.partner
         witness = cast("LeaseStore", SimWitness(cluster, host)) if cluster.pair.history.has_witness else None
         peers = cast("Peers", PartnerPeers(cluster, host))
         far = Partner(partner.name, f"region of {partner.name}", partner.seen_from_afar(), peers, witness)
-        return replace(super()._ports(), partner=far)
+        theirs = archive.SimPartnerArchive(host, partner.archive) if cluster.pair.has_archives else None
+        return replace(super()._ports(), partner=far, partner_archive=theirs)
 
 
 class Cluster(World):
@@ -49,6 +57,8 @@ class Cluster(World):
         self.known: dict[str, Host] = {}  # the nodes of both clusters, by the names that they have here
         self.witness_ways: dict[str, list[Way]] = {"": [Way(slow_s=0.05)]}
         self.destroyed_lsn = 0  # how far its WAL went when all volumes were lost
+        self.archive = archive.Archive()
+        self.restored: list[tuple[int, int]] = []  # line and LSN of what its nodes took from the partner's
         self._follows_since = 0.0
         super().__init__(pair.seed, 0, pair.shared)
 

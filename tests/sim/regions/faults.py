@@ -12,6 +12,7 @@ from tests.sim.faults import Faults
 from tests.sim.faults_network import Undo
 from tests.sim.host import Host
 from tests.sim.network import Way
+from tests.sim.regions.archive import S3_FAULTS
 from tests.sim.regions.cluster import Cluster
 from tests.sim.regions.pair import Pair
 from tests.sim.regions.postgres import postgres_of
@@ -127,6 +128,12 @@ class RegionFaults:
 
     def dies_at(self, cluster: Cluster) -> Undo:
         return self.local[cluster.name].dies_at(self._dice.choice(sorted(IN_A_PAIR)))
+
+    # The archive
+
+    def s3_fails(self, cluster: Cluster, how: str = "") -> Undo:
+        """The partner cannot read this cluster's archive, or only slowly."""
+        return cluster.archive.fail(how or self._dice.choice(S3_FAULTS), self._pair.scheduler)
 
     # The witness
 

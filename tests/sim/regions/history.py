@@ -27,6 +27,16 @@ class Crossing:
     missing: tuple[int, ...]  # numbers of acknowledged writes that it lacks
 
 
+@dataclass(frozen=True, slots=True)
+class Replayed:
+    """What a crossing has made of the partner's archive."""
+
+    crossing: Crossing
+    is_due: bool  # S3 answered throughout, and no operator skipped it
+    left: tuple[int, ...]  # numbers of writes that it lacks, although the archive continues its WAL with them
+    abandoned: tuple[int, ...]  # LSNs that it took from the archive, and that the partner had abandoned
+
+
 @dataclass(slots=True)
 class Order:
     """An operator's `failoverctl region STEP` on a node of `cluster`. No `answer`: its agent died."""
@@ -82,6 +92,7 @@ class PairHistory:
     has_witness: bool
     clusters: dict[str, History] = field(default_factory=dict)
     crossings: list[Crossing] = field(default_factory=list)
+    replays: list[Replayed] = field(default_factory=list)
     orders: list[Order] = field(default_factory=list)
     replaced: list[Replaced] = field(default_factory=list)
     quiet: list[Quiet] = field(default_factory=list)

@@ -7,6 +7,7 @@ import random
 from failover_agent.core.model import LeaseItem, Pairing
 from tests.sim import wal as w
 from tests.sim.host import Host
+from tests.sim.regions.archive import judge_replay
 from tests.sim.regions.cluster import Cluster
 from tests.sim.regions.history import Crossing, PairHistory
 from tests.sim.regions.peering import Peering
@@ -14,6 +15,7 @@ from tests.sim.world import Shared
 from tests.support.memory import MemoryLeaseStore
 
 WITH_WITNESS = 0.88  # share of the runs
+ARCHIVE_SEED = 3_700_000  # from here on, both clusters archive their WAL
 
 
 class Pair:
@@ -22,6 +24,7 @@ class Pair:
     def __init__(self, seed: int) -> None:
         self.seed, self.shared = seed, Shared()
         self.scheduler = self.shared.scheduler
+        self.has_archives = seed >= ARCHIVE_SEED
         dice = self.dice_for("pair")
         self.history = PairHistory(has_witness=dice.random() < WITH_WITNESS)
         self.peering = Peering(self.scheduler, self.dice_for("peering"))
@@ -106,6 +109,9 @@ class Pair:
                 tuple(sorted(partner.acked.keys() - partner.lost - has)),
             )
         )
+        if self.has_archives and how != "switchover":
+            self.history.replays.append(judge_replay(cluster, wal, self.history.crossings[-1]))
+        cluster.restored.clear()
         cluster.acked = {n: ack for n, ack in (cluster.acked | partner.acked).items() if n in has}
         cluster.lost = set()
 

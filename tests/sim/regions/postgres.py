@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from tests.sim.regions.cluster import Cluster
 
 SEGMENT_BYTES = 1 << 24
+BULK_BYTES = 1 << 12
 
 
 class PairedPostgres(PostgresWithSlots):
@@ -37,6 +38,10 @@ class PairedPostgres(PostgresWithSlots):
         super().__init__(host, world)
         self._far: set[Sender] = set()  # those of its walsenders that feed the partner
         self.refused_until = 0.0  # a far upstream has just refused to send it WAL
+
+    def write_much(self, size: int) -> None:
+        """Simulated segments are small, and each costs time."""
+        super().write_much(min(size, BULK_BYTES) if self.world.pair.has_archives else size)
 
     def _look(self) -> Server:
         """A receiver says that it streams once it has connected, and a far refusal takes two round trips."""

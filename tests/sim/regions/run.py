@@ -19,6 +19,7 @@ from tests.sim.life import VIP
 from tests.sim.regions.cluster import Cluster
 from tests.sim.regions.faults import RegionFaults
 from tests.sim.regions.history import Order, Quiet
+from tests.sim.regions.long_cut import LongCut
 from tests.sim.regions.operators import order, take_over
 from tests.sim.regions.outages import Outages
 from tests.sim.regions.pair import Pair
@@ -52,7 +53,11 @@ def phases(pair: Pair) -> None:
 
 def _under_faults(pair: Pair, dice: random.Random) -> None:
     faults = RegionFaults(pair, dice)
-    seconds = (Outages if pair.seed >= ANY_COMMAND_SEED else Stories)(pair, dice, faults).begin()
+    stories = Outages if pair.seed >= ANY_COMMAND_SEED else Stories
+    if pair.has_archives and dice.random() < 0.75:
+        seconds = LongCut(pair, dice, faults).begin()
+    else:
+        seconds = stories(pair, dice, faults).begin()
     if dice.random() < 0.4:
         faults.unleash(seconds)
     for cluster in pair.clusters:

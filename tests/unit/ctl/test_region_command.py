@@ -6,6 +6,7 @@ import json
 from typing import Any
 
 import pytest
+from tests.sim.regions.long_cut import SKIPS
 from tests.sim.regions.outages import AND_AGAIN, RARER
 from tests.support.one_agent import OneAgent
 from tests.support.pair_status import partner
@@ -80,7 +81,7 @@ def test_status_warns_until_the_witness_has_the_end(ended: bool, warns: bool) ->
 def test_the_simulated_operator_types_every_command_and_flag() -> None:
     for name, command in region.commands.items():
         flags = {p.name for p in command.params if getattr(p, "is_flag", False)} - {"yes", "as_json"}
-        typed = [{w for w in flags if args.get(w)} for step, args in (*RARER, *AND_AGAIN) if step == name]
+        typed = [{w for w in flags if args.get(w)} for step, args in (*RARER, *AND_AGAIN, *SKIPS) if step == name]
         assert set() in typed
         assert all({flag} in typed for flag in flags)
 

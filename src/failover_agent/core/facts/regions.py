@@ -109,6 +109,10 @@ def our_term_may_begin(s: Snapshot) -> bool:
     return term_to_begin(s) > 0
 
 
+def i_replay_the_partners_archive(s: Snapshot) -> bool:
+    return s.partner is not None and s.partner.replays_archive
+
+
 def better_leader(s: Snapshot) -> str:
     """Return the standby that should lead instead of this node, or "".
 

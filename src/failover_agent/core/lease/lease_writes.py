@@ -38,7 +38,7 @@ def renewal(
         system_identifier=old.system_identifier or server.system_identifier,
         timeline=max(old.timeline, server.timeline),
         history=_history(old, server),
-        lsn=server.received_lsn or old.lsn,
+        lsn=_position(old, server),
         agent=agent,
         early_claimants=(),
     )
@@ -228,6 +228,13 @@ def _as_it_follows(old: LeaseItem, server: Server) -> LeaseItem:
     if not 0 < server.timeline < old.timeline:
         return old
     return old.but(timeline=server.timeline, history=(), reserved_timeline=old.highest_timeline)
+
+
+def _position(old: LeaseItem, server: Server) -> int:
+    """Leave out what a takeover replays from the archive (X9): any standby can, however far it lags."""
+    is_taking_over = old.pairing is not None and old.pairing.state == "taking over"
+    position = server.received_lsn or old.lsn
+    return min(position, old.lsn) if is_taking_over and not server.streaming else position
 
 
 def _unless_outdated(old: LeaseItem, server: Server) -> Server:

@@ -97,6 +97,7 @@ class PartnerView:
     # the end of the permission to write, in a term that is at least `highest_term` (X1)
     permitted_until: float = -math.inf
     waited_s: float = 0.0  # how long this holder's lease has been in the state "taking over" (X2)
+    replays_archive: bool = False  # this standby leader is replaying the partner's archive (X9)
     # the step of an operator's `region` command that waits for the loop
     requested_step: str = field(default="", metadata={"alias": "order"})
 

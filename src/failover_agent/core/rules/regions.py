@@ -93,6 +93,18 @@ HOLDING = (
         detail=region_facts.better_leader,
     ),
     Rule(
+        "replay-archive",
+        when=(
+            node_facts.i_am_the_standby_leader,
+            region_facts.i_could_be_promoted,
+            region_facts.i_replay_the_partners_archive,
+        ),
+        # The next start raises a setting that is lower than the partner's, and so holds replay.
+        then=lambda s: (StopPostgres(),) if node_facts.my_replay_is_held(s) else (),
+        because="the partner no longer writes: replaying its WAL archive before the promotion",
+        do="Nothing. To serve sooner and lose the rest, repeat the command with `--skip-archive`.",
+    ),
+    Rule(
         "term-begins",
         when=(
             node_facts.i_am_the_standby_leader,

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 from functools import partial
 
-from failover_agent.core.model import Fork, Server, ServerState, Unknown
+from failover_agent.core.model import Fork, LeaseItem, Server, ServerState, Unknown
 from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import PartnerAnswer
 from failover_agent.core.replication.lsn import show
@@ -61,7 +61,13 @@ def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> No
         else:
             _release(context, seen, action, change)
     elif action.step == "write":
-        _release(context, seen, action, lambda item: terms.leading_ended(item, "writer", action.term, view))
+        end = seen.server.received_lsn if isinstance(seen.server, Server) else 0
+
+        def begin_term(item: LeaseItem) -> LeaseItem:
+            replayed = item.but(lsn=max(item.lsn, end))  # from now on, the lag limit protects that too (X9)
+            return terms.leading_ended(replayed, "writer", action.term, view)
+
+        _release(context, seen, action, begin_term)
     else:
         term = held_lease.item.pairing.term
         _release(context, seen, action, lambda item: terms.leading_ended(item, "detaching", term, view))

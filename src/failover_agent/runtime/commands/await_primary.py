@@ -9,6 +9,7 @@ from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, Command,
 from failover_agent.runtime.commands.long_waits import LongWaits, Sighting, work_of_holder, work_of_own_holder
 from failover_agent.runtime.commands.switchover import TARGET_SERVES_S, gets_a_sync_set
 from failover_agent.runtime.context import AgentContext
+from failover_agent.runtime.regions.switching import TAKEOVER_S
 
 POLL_S = 0.1
 
@@ -40,10 +41,13 @@ class AwaitPrimary(Command):
             primary = _primary(context)
             return bool(primary), work_of_own_holder(context)
 
-        if not LongWaits(call).for_promotion(name, sight, dict, stalled_s=TARGET_SERVES_S, every_s=POLL_S):
+        item = context.keeper.latest()
+        is_taking_over = item is not None and item.pairing is not None and item.pairing.state == "taking over"
+        stalled_s = TAKEOVER_S if is_taking_over else TARGET_SERVES_S
+        if not LongWaits(call).for_promotion(name, sight, dict, stalled_s=stalled_s, every_s=POLL_S):
             raise self.refused(
                 call.request,
-                f"no node serves, and none has worked on its promotion for {TARGET_SERVES_S:g} s",
+                f"no node serves, and none has worked on its promotion for {stalled_s:g} s",
                 expected="a running primary",
                 hint=CHECK_STATUS_FIRST,
             )

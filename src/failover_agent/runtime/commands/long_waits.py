@@ -25,6 +25,7 @@ from primacy.common.units import duration, size
 BEFORE_HANDOVER_S = 50.0
 IN_ALL_S = 95.0
 RETRY_S = 2.0
+ARCHIVE_POLL_S = 0.2
 SHORT_CHECKPOINT_S = 10.0  # after a longer one, too many buffers are dirty again
 SHORTER = 0.75  # checkpoints are repeated while each takes at most this share of the one before
 CHECKPOINT_LASTS_S = 60.0  # for the client to come back, and for the target to replay again
@@ -137,6 +138,20 @@ class LongWaits:
         if run.error is not None:
             context.pending.checkpoint = None
             raise run.error
+
+    def for_archive(self, is_over: Callable[[], bool], work: Callable[[], Work | None], term: int) -> None:
+        """Return once the replay of the partner's archive is over. That ends by itself if it stalls."""
+        while not is_over():
+            busy = work()
+            answer_at = self._began + (min(self._within_s, IN_ALL_S) if busy else BEFORE_HANDOVER_S)
+            if self._clock.now() >= answer_at:
+                left = f", {size(busy.left_bytes)} of WAL left" if busy and busy.left_bytes else ""
+                raise StillWaiting.of(
+                    f"{self._context.me} is detaching: replay of the partner's archive{left}",
+                    "No node is promoted yet. Run the command again.",
+                    {"step": "archive", "epoch": self._epoch, "term": term},
+                )
+            self._clock.wait(threading.Event(), ARCHIVE_POLL_S)
 
     def for_promotion(
         self,

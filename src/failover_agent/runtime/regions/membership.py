@@ -9,12 +9,13 @@ from failover_agent.core.model import LeaseItem, Pairing, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness
 from failover_agent.core.requests import OperatorRequest
-from failover_agent.errors import DetachIncomplete, PartnerDetached, StillWaiting
+from failover_agent.errors import DetachIncomplete, PartnerDetached, RegionRefused, StillWaiting
 from failover_agent.ports import witness
 from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, log_request
 from failover_agent.runtime.commands.long_waits import LongWaits, Sighting, work_of_own_holder
 from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.lease.state import Change
+from failover_agent.runtime.regions.loss import replay_outcome
 from failover_agent.runtime.regions.steps import AGAIN, POLL_S, Step
 
 WRITE_S = 15.0  # allows for a brief DynamoDB outage
@@ -262,17 +263,27 @@ def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, obje
 
     found = regions.read_witness() if regions.partner.witness else None
     view = regions.view()
-    term = terms.last_term(own, view)
+    waits = LongWaits(step.call)
+    continues = is_repeated and _has_waited(step, own.term)
+    term = own.term if continues else terms.last_term(own, view)
     change = if_paired_as(own, lambda item: terms.left_alone(item, term))
 
     def details() -> dict[str, object]:
-        return {"term": term, "witnessed": regions.view().witness == Witness(term, ended=True)}
+        witnessed = regions.view().witness == Witness(term, ended=True)
+        return {"term": term, "witnessed": witnessed, **(replay_outcome(step) if follows else {})}
 
     if follows:
         if not is_repeated or terms.partner_has_left(view):
             step.refuse_ended(own)
-        waits = LongWaits(step.call)
-        _outwait_writer(step, term, change)
+        if step.call.request.words.get("skip_archive") is True:
+            step.context.archive_replay.skipped_term = term
+        if not continues:
+            _begin_last_term(step, change)
+        try:
+            _outwait_writer(step, waits, term)
+        except RegionRefused:
+            step.context.archive_replay.cancel("the detach has failed")
+            raise
         _promote(step, waits, term, details)
     else:
         _refuse_overtaken(step, own)
@@ -281,32 +292,61 @@ def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, obje
     return details()
 
 
-def _outwait_writer(step: Step, term: int, change: Change) -> None:
-    """Write the term to the lease, and to the witness if that answers; then wait as a takeover does (X2)."""
-    regions = step.regions
-    clock = step.context.ports.clock
+def _has_waited(step: Step, term: int) -> bool:
+    """True if this request continues a command that has outwaited the writer here, in this term."""
+    words = step.call.request.words
+    return (words.get("since_epoch"), words.get("since_term")) == (step.held_lease().epoch, term)
+
+
+def _begin_last_term(step: Step, change: Change) -> None:
     step.running_standby()
     log_request(step.context, step.call.request, step.held_lease().epoch)
     step.context.keeper.write_change(step.held_lease().epoch, change)
 
-    def check_term() -> None:
-        if step.attached().term != term:
-            raise step.refused(
-                f"the lease does not name term {term}", "this cluster's last term", CHECK_STATUS_FIRST
-            )
-        if terms.partner_has_left(regions.view()):  # it follows no term any more
-            raise step.refused(f"{step.partner} has detached too", "one writer", PartnerDetached.remedy)
 
-    def tells_witness() -> bool:
-        found = regions.read_witness() if regions.partner.witness else Unknown("there is none")
-        check_term()
-        if isinstance(found, Unknown) or (found is not None and found.term >= term):
-            return False
-        step.write_witness(Witness(term, ended=True), found)
-        return True
+def _outwait_writer(step: Step, waits: LongWaits, term: int) -> None:
+    """Write the term to the witness if that answers; then wait and replay as a takeover does (X2, X9).
 
-    tells_witness()
-    clock.wait(threading.Event(), terms.TAKEOVER_WAIT_S)
-    if tells_witness():  # it has returned meanwhile, and may have permitted the writer once more
+    A witness that returns meanwhile may have permitted the writer once more, so both begin again. Raises
+    StillWaiting during a long replay, and the client repeats the command.
+    """
+    clock = step.context.ports.clock
+    archive_replay = step.context.archive_replay
+
+    def wait() -> None:
+        archive_replay.cancel("the partner may have written more")
+        archive_replay.begin(step.held_lease().epoch, term)
         clock.wait(threading.Event(), terms.TAKEOVER_WAIT_S)
-    check_term()
+
+    def has_replayed() -> bool:
+        _check_last_term(step, term)
+        if archive_replay.current is None and step.context.jobs.doing():  # PostgreSQL is starting again
+            return False
+        return archive_replay.finish(step.held_lease().epoch, term)
+
+    if _tells_witness(step, term) or not _has_waited(step, term):
+        wait()
+    if archive_replay.is_pending() and _tells_witness(step, term):  # before a replay that cannot be undone
+        wait()
+    waits.for_archive(has_replayed, archive_replay.work, term)
+    if _tells_witness(step, term):
+        wait()
+        waits.for_archive(has_replayed, archive_replay.work, term)
+
+
+def _check_last_term(step: Step, term: int) -> None:
+    if step.attached().term != term:
+        why = f"the lease does not name term {term}"
+        raise step.refused(why, "this cluster's last term", CHECK_STATUS_FIRST)
+    if terms.partner_has_left(step.regions.view()):  # it follows no term any more
+        raise step.refused(f"{step.partner} has detached too", "one writer", PartnerDetached.remedy)
+
+
+def _tells_witness(step: Step, term: int) -> bool:
+    """Write the last term to a witness that answers with an earlier one. True if it did."""
+    found = step.regions.read_witness() if step.regions.partner.witness else Unknown("there is none")
+    _check_last_term(step, term)
+    if isinstance(found, Unknown) or (found is not None and found.term >= term):
+        return False
+    step.write_witness(Witness(term, ended=True), found)
+    return True

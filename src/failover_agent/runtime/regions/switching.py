@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
 
 from failover_agent.core.failover.foresight import Backlog
 from failover_agent.core.model import NodeReport, Pairing, Server, Unknown
 from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
-from failover_agent.core.replication.lsn import parse, show
 from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
 from failover_agent.runtime.actions.targets import measure_backlogs
 from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, log_request
 from failover_agent.runtime.commands.long_waits import LongWaits, Sighting, work_of_holder, work_of_own_holder
 from failover_agent.runtime.commands.switchover import HANDOVER_TIMEOUT_S, TARGET_SERVES_S, await_handover
 from failover_agent.runtime.lease.changes import if_paired_as
+from failover_agent.runtime.regions.loss import as_promoted, preview
 from failover_agent.runtime.regions.steps import AGAIN, POLL_S, Step
 
 TAKEOVER_S = 90.0  # allows for a new standby leader, which waits again
@@ -169,7 +168,11 @@ def take_over(step: Step) -> dict[str, object]:
     # Before any request: the new term may reserve one meanwhile.
     highest = step.held_lease().item.highest_timeline
     if own.state == "writer" and step.primary():
-        return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
+        done = {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
+        match step.call.request.words:
+            case {"loss": dict(shown), "highest_timeline": int(highest_before)}:  # see `result_so_far`
+                return done | {"loss": as_promoted(step, shown, highest_before)}
+        return done
 
     before = step.read_witness() if regions.partner.witness else None
     step.refuse_ended(own)
@@ -177,11 +180,11 @@ def take_over(step: Step) -> dict[str, object]:
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
 
-    loss = _loss(step, own) if own.state != "writer" else {}
+    loss = preview(step, own) if own.state != "writer" else {}
     if step.attached().term != own.term:  # it began while the others were asked
         again = take_over(step)  # a writer no longer knows what it lacks, but this request saw it before
         if again["changed"] and not again["loss"]:
-            return again | {"loss": _as_promoted(step, loss, highest)}
+            return again | {"loss": as_promoted(step, loss, highest)}
         return again
 
     step.refuse_ended(own)  # the partner may just have answered so
@@ -193,12 +196,15 @@ def take_over(step: Step) -> dict[str, object]:
     view = regions.view()
     is_ours = own.state != "standby" and view.highest_term <= own.term
     term = own.term if is_ours else terms.term_to_take(own, view.highest_term, view.parity)
+    if step.call.request.words.get("skip_archive") is True:
+        step.context.archive_replay.skipped_term = term
     if regions.partner.witness is None:
         _take_without_witness(step, own, term)
     elif not is_ours and before != Witness(term):
         step.write_witness(Witness(term), before)
 
     def result_so_far() -> dict[str, object]:
+        """A client that is left to await the promotion sends the last two back, to learn the real loss."""
         return {
             "changed": True,
             "writer": regions.cluster,
@@ -206,11 +212,13 @@ def take_over(step: Step) -> dict[str, object]:
             "primary": step.primary(),
             "took_s": round(step.context.ports.clock.now() - began, 3),
             "loss": loss,
+            "highest_timeline": highest,
         }
 
     _await_own_primary(step, term, result_so_far)
     result = result_so_far()
-    return result | {"loss": _as_promoted(step, loss, highest)}
+    del result["highest_timeline"]
+    return result | {"loss": as_promoted(step, loss, highest)}
 
 
 def _await_own_primary(step: Step, term: int, result: Callable[[], dict[str, object]]) -> None:
@@ -240,53 +248,3 @@ def _serves(step: Step, term: int) -> bool:
         why = f"another takeover or a detach has begun term {item.pairing.term}"
         raise step.refused(why, "one command at a time", CHECK_STATUS_FIRST)
     return (item.pairing.state, item.pairing.term) == ("writer", term) and bool(step.primary())
-
-
-def _loss(step: Step, own: Pairing) -> dict[str, object]:
-    """Describe what a takeover would lose: all after `lsn`, of which `bytes` are known to exist."""
-    view = step.regions.view()
-    server = step.running_standby()
-    step.regions.poll()
-    if step.attached().state != "writer":  # or else the partner may have WAL of the new term by now
-        view = step.regions.view()
-
-    primary = view.holder.server if view.holder else None
-    end_in_lease = view.lease.lsn if view.lease else 0
-    end_on_primary = primary.received_lsn if isinstance(primary, Server) else 0
-    end = max(end_in_lease, end_on_primary)
-    return {
-        "timeline": server.timeline,
-        "lsn": show(server.received_lsn),
-        "partner_lsn": show(end) if end else None,
-        "bytes": max(0, end - server.received_lsn) if end and own.streamed else None,
-        "partner_silent_s": None if math.isinf(view.silent_s) else round(view.silent_s, 1),
-        "partner_reachable": step.regions.hears_partner,
-        "has_streamed": own.streamed,
-        "has_witness": view.has_witness,
-    }
-
-
-def _as_promoted(step: Step, loss: dict[str, object], before: int) -> dict[str, object]:
-    """Replace the position by the one at which the term began: WAL may have arrived meanwhile.
-
-    `before` is the lease's highest timeline at the request. This cluster's later ones are of the new term.
-    """
-    view = step.regions.view()
-    server = step.primary_server()
-
-    def is_old(timeline: int) -> bool:
-        return timeline <= before or timeline % 2 != view.parity
-
-    forks = [fork for fork in server.history if is_old(fork.timeline)] if server else []
-    if not loss or not forks:
-        return loss
-
-    fork = forks[-1]
-    end = parse(str(loss["partner_lsn"])) if loss["partner_lsn"] else 0
-    if view.lease and is_old(view.lease.timeline):  # or else it follows already
-        end = max(end, view.lease.lsn)
-
-    promoted = loss | {"timeline": fork.timeline, "lsn": show(fork.lsn)}
-    if end and loss["has_streamed"]:
-        promoted |= {"partner_lsn": show(end), "bytes": max(0, end - fork.lsn)}
-    return promoted

@@ -11,6 +11,8 @@ import click
 
 from failover_agent.errors import AgentError, LossNotAccepted
 from primacy.common.switchover_loss import SwitchoverLoss
+from primacy.common.units import size
+from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.long_work import RUN_VARIABLE
 from primacy.node.ctl.orders import operator, reason_option
@@ -19,8 +21,9 @@ from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
 
 GONE = (
-    "Write only in this cluster, and lose the partner's commits that have not arrived? Unless the witness"
-    " answers, you must keep the partner's instances stopped or cut off from it, or both will accept writes."
+    "Write only in this cluster, and lose the partner's commits that are neither here nor in its archive?"
+    " Unless the witness answers,"
+    " you must keep the partner's instances stopped or cut off from it, or both will accept writes."
 )
 AFTER_GONE = {  # by the answer's `witnessed`, which older agents omit
     True: "detached; the witness keeps the partner from writing. Remove the partner with"
@@ -29,6 +32,19 @@ AFTER_GONE = {  # by the answer's `witnessed`, which older agents omit
     " this inventory, until `failoverctl status` no longer warns: the partner could accept writes too",
     None: "detached by an older agent. The partner's instances must never run again: it would accept writes",
 }
+
+
+ARCHIVE_NOT_READ = {
+    "none": "the partner's archive is not used: that needs backups in both clusters",
+    "skipped": "the partner's archive is skipped",
+    "unread": "except what the partner's archive has: that is replayed first, if S3 answers",
+}
+
+skip_archive_option = click.option(
+    "--skip-archive",
+    is_flag=True,
+    help="Do not replay the partner's WAL archive first, or no more of it. The commits in it are lost.",
+)
 
 
 @click.group()
@@ -107,18 +123,23 @@ def _losses(path: Path, target: str) -> list[str]:
 
 
 @region.command()
-@click.option("--accept-loss", is_flag=True, help="Accept losing the commits that have not arrived here.")
+@click.option("--accept-loss", is_flag=True, help="Accept losing the commits that are not here or archived.")
+@skip_archive_option
 @reason_option
 @yes_option
 @node_command
-def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: bool) -> None:
+def takeover(
+    path: Path, accept_loss: bool, skip_archive: bool, reason: str, yes: bool, as_json: bool
+) -> None:
     """Make this standby cluster the writer, because the partner is lost or cut off. Safe to repeat.
 
     Without --accept-loss it only reports what would be lost, and exits with status 1. It waits up to 20 s for
-    the partner's gate to close.
+    the partner's gate to close, and then replays the partner's WAL archive, if S3 answers.
     """
     control = control_client(path)
-    outcome = control.order("region", step="takeover", accept_loss=False)
+    take_over = {"step": "takeover", "skip_archive": skip_archive}
+    is_decided = accept_loss and yes
+    outcome = control.order("region", **take_over, accept_loss=False, reads_archive=not is_decided)
     if "loss" in outcome:
         text = _describe(outcome["loss"])
         if not accept_loss:
@@ -126,13 +147,19 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
         show_progress(text)
         if not yes:
             confirm("Write in this cluster, and lose that data?", "a takeover")
-        click.echo("taking over: this can take 20 s", err=True)
+        click.echo(
+            "taking over: this can take 20 s, and longer with much WAL in the partner's archive", err=True
+        )
         change = PrimaryChange(control, show_progress)
-        outcome = change.run("region", step="takeover", accept_loss=True, by=operator(), reason=reason)
+        outcome = change.run("region", **take_over, accept_loss=True, by=operator(), reason=reason)
+        if "highest_timeline" in outcome:  # the agent answered before the replay had ended
+            shown = {"loss": outcome["loss"], "highest_timeline": outcome.pop("highest_timeline")}
+            outcome["loss"] = _real_loss(control, shown)
     text = f"{outcome['writer']} is the writer in term {outcome['term']}, on {outcome['primary']}"
     if loss := outcome.get("loss"):
         text += f"\nany WAL after {loss['lsn']} on timeline {loss['timeline']} is lost here"
         text += "; the partner saves it in diverged/ when it rejoins"
+        text += _describe_replay(loss)
     respond(as_json, outcome, text)
 
 
@@ -150,6 +177,7 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
     " That still accepts writes too, whenever it runs.",
 )
 @click.option("--as-writer", is_flag=True, help="Refuse in the standby cluster, so that none is promoted.")
+@skip_archive_option
 @reason_option
 @yes_option
 @node_command
@@ -157,7 +185,8 @@ def detach(path: Path, reason: str, yes: bool, as_json: bool, **flags: bool) -> 
     """End the pair. A standby cluster is promoted, with its subscriptions disabled.
 
     Both clusters then accept writes, independently, so a standby cluster refuses unless it sees its writer
-    serve. With --partner-is-gone only this one does, and loses the commits that have not arrived.
+    serve. With --partner-is-gone only this one does. It replays the partner's WAL archive first, if S3
+    answers, and loses the later commits.
     """
     if not yes:
         question = GONE if flags["partner_is_gone"] else "End the pair, and let both clusters accept writes?"
@@ -166,7 +195,7 @@ def detach(path: Path, reason: str, yes: bool, as_json: bool, **flags: bool) -> 
     outcome = change.run("region", step="detach", **flags, by=operator(), reason=reason)
     text = "detached; remove primacy_partner from both inventories, and run `primacy -i EACH_INVENTORY apply`"
     if flags["partner_is_gone"]:
-        text = AFTER_GONE[outcome.get("witnessed")]
+        text = AFTER_GONE[outcome.get("witnessed")] + _describe_replay(outcome)
     respond(as_json, outcome, text if outcome["changed"] else "this cluster is not attached")
 
 
@@ -174,20 +203,69 @@ def _describe(loss: Mapping[str, Any]) -> str:
     if not loss:
         return "this cluster was the writer, but cannot confirm that the partner has not taken over"
     lines = [f"every commit after {loss['lsn']} on timeline {loss['timeline']} will be lost"]
-    if not loss["has_streamed"]:
+    if last_commit_at := loss.get("last_commit_at"):  # older agents omit it, and `archive`
+        later = "" if loss["last_commit_is_exact"] else ", or later"
+        lines.append(f"the last commit that will survive is of {_time(last_commit_at)}{later}")
+    archive = loss.get("archive", {})
+    if archive:
+        lines += _describe_archive(archive)
+
+    if not loss["has_streamed"] and not archive.get("bytes"):
         lines.append("it has not replicated in the partner's term, so every commit of that term is lost")
-    elif loss["partner_lsn"]:
+    elif loss["partner_lsn"] and loss["bytes"]:
         lines.append(
             f"{loss['partner_silent_s']:.0f} s ago the partner was at {loss['partner_lsn']}:"
             f" {loss['bytes']} bytes are missing, plus anything written since"
         )
+    elif loss["partner_lsn"]:
+        lines.append(
+            f"the partner last answered {loss['partner_silent_s']:.0f} s ago: how much it has written since"
+            " is unknown"
+        )
     if loss["partner_reachable"]:
-        lines.append("the partner still answers: `failoverctl region switchover` would lose nothing")
+        lines.append("the partner still answers: `failoverctl region switchover` would lose no commit")
     elif not loss["has_witness"]:
         lines.append(
             "there is no witness: if the partner is only cut off, it keeps accepting writes. Stop it first"
         )
     return "\n".join(lines)
+
+
+def _describe_archive(archive: Mapping[str, Any]) -> list[str]:
+    if archive["state"] == "unreachable":
+        return [archive["left_out"], "the takeover tries the archive again, but does not wait for it"]
+    if archive["state"] != "readable":
+        return [ARCHIVE_NOT_READ[archive["state"]]]
+
+    lines = []
+    if archive["bytes"]:
+        lines.append(f"the partner's archive has {size(archive['bytes'])} more WAL, which is replayed first")
+    if archive["left_out"]:
+        lines.append(f"later WAL in the partner's archive cannot be replayed: {archive['left_out']}")
+    return lines or ["the partner's archive has no WAL that this cluster lacks"]
+
+
+def _describe_replay(outcome: Mapping[str, Any]) -> str:
+    text = ""
+    if last_commit_at := outcome.get("last_commit_at"):
+        text += f"\nthe partner's last commit here is of {_time(last_commit_at)}"
+    if left_out := outcome.get("archive_left_out"):
+        text += f"\nthe partner's archive may have later commits, which were not replayed: {left_out}"
+    return text
+
+
+def _time(iso: str) -> str:
+    return f"{iso[:10]} {iso[11:19]} UTC"
+
+
+def _real_loss(control: ControlClient, shown: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the loss as of the promotion; empty if it cannot be told. The takeover has succeeded."""
+    try:
+        answer = control.order("region", step="takeover", accept_loss=False, reads_archive=False, **shown)
+    except AgentError:
+        return {}
+    loss: Mapping[str, Any] = answer.get("loss", {})
+    return loss
 
 
 def _loss_not_accepted(text: str, outcome: Mapping[str, Any]) -> LossNotAccepted:

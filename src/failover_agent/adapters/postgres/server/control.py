@@ -40,7 +40,7 @@ COMMAND_TIMEOUT_S = 5.0
 POLL_S = 0.01
 UNBLOCK_AFTER_S = 0.1  # until a promotion ends the processes that hold it up
 _END_SLOT_SYNC = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ '^slotsync'"
-_END_BLOCKING_SESSIONS = f"""
+END_BLOCKING_SESSIONS = f"""
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity
  WHERE backend_type = 'client backend' AND {REPLAY_IS_BLOCKED}
    AND {IS_NOT_THE_AGENT}
@@ -384,5 +384,5 @@ def _leaves_recovery(ask: Ask, timeout_s: float) -> bool:
             ask(_END_SLOT_SYNC)
             # Replay waits for a conflicting query even during a promotion. Resetting the clients' TCP
             # connections reaches neither a local session nor a query that does not check its socket.
-            ask(_END_BLOCKING_SESSIONS)
+            ask(END_BLOCKING_SESSIONS)
     return False
