@@ -11,7 +11,7 @@ import pytest
 
 from tests.support.node_policy import of_backups
 from tests.unit.ec2_lab.s3_lab import S3Lab, fresh_s3
-from tests.unit.ec2_lab.test_api_rights import Node
+from tests.unit.ec2_lab.test_api_rights import Node, allow
 
 pytestmark = pytest.mark.lab
 
@@ -29,16 +29,15 @@ def s3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[S3Lab]:
 
 
 @pytest.fixture(scope="module")
-def key(s3: S3Lab) -> str:
-    node = Node(s3.region)
-    node.may(*of_backups(BUCKET))
-    return node.keys.access_key
+def node(s3: S3Lab) -> Node:
+    return Node(s3.region)
 
 
 @pytest.mark.parametrize("way", [AS_PATH, AS_ON_AWS])
 def test_pgbackrest_writes_lists_reads_and_removes_its_objects(
-    s3: S3Lab, key: str, way: tuple[str, ...], tmp_path: Path
+    s3: S3Lab, node: Node, way: tuple[str, ...], tmp_path: Path
 ) -> None:
+    node.may(*of_backups(BUCKET))
     options = (
         "--no-config",
         "--log-level-file=off",
@@ -50,7 +49,7 @@ def test_pgbackrest_writes_lists_reads_and_removes_its_objects(
         f"--repo1-storage-ca-file={s3.authority}",
         *way,
     )
-    keys = {"PGBACKREST_REPO1_S3_KEY": key, "PGBACKREST_REPO1_S3_KEY_SECRET": "x"}
+    keys = {"PGBACKREST_REPO1_S3_KEY": node.keys.access_key, "PGBACKREST_REPO1_S3_KEY_SECRET": "x"}
 
     def pgbackrest(*words: str, given: bytes = b"", ends_with: int = 0) -> bytes:
         done = subprocess.run(
@@ -72,3 +71,16 @@ def test_pgbackrest_writes_lists_reads_and_removes_its_objects(
     assert pgbackrest("repo-ls") == b""
     # 1 means not found. If access were denied, pgBackRest would exit with another status.
     pgbackrest("repo-get", "--ignore-missing", "base/16384", ends_with=1)
+
+    # A takeover lists the partner's archive with the permissions of partner-policy.yml.j2 (X9).
+    pgbackrest("repo-put", "archive/shop/15-1/00000003.history", given=b"1")
+    bucket = f"arn:aws:s3:::{BUCKET}"
+    node.may(
+        allow("s3:ListBucket", Resource=bucket),
+        allow("s3:GetObject", Resource=f"{bucket}/primacy/archive/shop/*"),
+    )
+    assert pgbackrest("repo-ls", "archive/shop/15-1") == b"00000003.history\n"
+    assert pgbackrest("repo-get", "archive/shop/15-1/00000003.history") == b"1"
+    pgbackrest("repo-get", "--ignore-missing", "archive/shop/archive.info", ends_with=1)
+    node.may(*of_backups(BUCKET))
+    pgbackrest("repo-rm", "--recurse", "archive")

@@ -93,6 +93,26 @@ def test_a_takeover_waits_unless_the_partner_follows_in_its_term() -> None:
     assert rule("writer", 1, terms.TAKEOVER_WAIT_S) == rule("standby", 2, 0) == "term-begins"
 
 
+@pytest.mark.parametrize(("state", "step"), [("taking over", ""), ("standby", "detach")])
+@pytest.mark.parametrize("held", ["", "max_connections"])
+def test_no_term_begins_while_the_partners_archive_is_replayed(state: str, step: str, held: str) -> None:
+    """X9. Only a restart ends a hold."""
+    partner = view("writer", 1, waited_s=60.0, requested_step=step, replays_archive=True)
+
+    decision = decide(holding(state, 2, partner, server=replace(APART, held=held)))
+
+    assert (decision.rule, decision.actions) == ("replay-archive", (a.StopPostgres(),) if held else ())
+
+
+@pytest.mark.parametrize(("state", "lsn"), [("taking over", 100), ("standby", 900)])
+def test_what_a_takeover_replays_does_not_make_other_standbys_lag(state: str, lsn: int) -> None:
+    """X9."""
+    item = MINE.item.but(pairing=Pairing("far", 2, state), lsn=100)
+    server = replace(APART, received_lsn=900)
+
+    assert lease_writes.renewal(item, item.holder, "t", 6, server, suspect_after_s=1).lsn == lsn
+
+
 def test_a_takeover_that_only_reached_the_witness_is_finished() -> None:
     partner = view("writer", 1, highest_term=2, taken_term=2, witness=Witness(2))
 
@@ -296,6 +316,7 @@ def test_only_a_writer_with_permission_in_the_highest_term_is_promoted_or_serves
             )
             assert own.state == "detaching" or (own.state == "writer" and is_permitted), (seen, decision)
 
+    fired.add("replay-archive")  # it has a test of its own
     assert fired >= {"cascade", *(rule.name for rule in (*HOLDING, *CLAIMING))}, "a rule never fires"
 
 

@@ -81,7 +81,9 @@ def test_status_warns_until_the_witness_has_the_end(ended: bool, warns: bool) ->
 def test_the_simulated_operator_types_every_command_and_flag() -> None:
     for name, command in region.commands.items():
         flags = {p.name for p in command.params if getattr(p, "is_flag", False)} - {"yes", "as_json"}
-        typed = [{w for w in flags if args.get(w)} for step, args in (*RARER, *AND_AGAIN, *SKIPS) if step == name]
+        typed = [
+            {w for w in flags if args.get(w)} for step, args in (*RARER, *AND_AGAIN, *SKIPS) if step == name
+        ]
         assert set() in typed
         assert all({flag} in typed for flag in flags)
 
@@ -120,3 +122,53 @@ def test_a_switchover_names_the_writers_slots_before_the_question(standby: OneAg
     done = standby.run("region", "switchover", "--to", "west", terminal="n\n")
 
     assert ("cdc" in done.stderr, "unlogged" in done.stderr, changes(standby)) == (True, True, [])
+
+
+ARCHIVED = LOSS | {
+    "bytes": None,
+    "last_commit_at": "2027-01-04T10:11:12.5+00:00",
+    "last_commit_is_exact": True,
+    "archive": {"state": "readable", "bytes": 32 << 20, "left_out": ""},
+}
+
+
+def test_the_preview_gives_the_last_commit_and_the_archives_wal(agent: OneAgent) -> None:
+    agent.answers["/region"] = lambda _: DONE | {"loss": ARCHIVED}
+
+    shown = agent.run("region", "takeover").stderr
+
+    assert ("2027-01-04 10:11:12" in shown, "32.0 MiB" in shown) == (True, True)
+
+
+@pytest.mark.parametrize("loss", [ARCHIVED, LOSS | {"bytes": 0}], ids=["today", "an older agent"])
+def test_the_preview_never_says_that_no_bytes_are_missing(agent: OneAgent, loss) -> None:
+    agent.answers["/region"] = lambda _: DONE | {"loss": loss}
+
+    assert "bytes" not in agent.run("region", "takeover").stderr
+
+
+@pytest.mark.parametrize(("flags", "reads"), [((), True), (("--accept-loss", "--yes"), False)])
+def test_only_a_preview_that_someone_decides_on_waits_for_the_archive(
+    standby: OneAgent, flags, reads
+) -> None:
+    standby.run("region", "takeover", *flags)
+
+    assert sent(standby)[0]["reads_archive"] is reads
+
+
+def test_after_a_long_replay_the_real_loss_is_reported(agent: OneAgent) -> None:
+    real = LOSS | {"lsn": "0/9000000"}
+    result = DONE | {"loss": LOSS, "highest_timeline": 3}
+    waiting = {"ok": False, "error": "StillWaiting", "why": "db1 is taking over"}
+
+    def answer(body):
+        if body["accept_loss"]:
+            return waiting | {"progress": {"step": "promotion", "result": result}}
+        return DONE | {"loss": real if body.get("highest_timeline") == 3 else LOSS}
+
+    agent.answers["/region"] = answer
+    agent.answers["/await-primary"] = lambda _: {"ok": True, "primary": "db1", "served_s": 0}
+
+    done = agent.run("region", "takeover", "--accept-loss", "--yes", "--json")
+
+    assert json.loads(done.stdout)["loss"] == real

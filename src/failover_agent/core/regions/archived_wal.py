@@ -22,6 +22,7 @@ class Listing:
     histories: Mapping[int, tuple[Fork, ...]]
     segments: frozenset[tuple[int, int]]  # timeline and start
     partial: frozenset[tuple[int, int]] = frozenset()  # likewise; a promotion archives its last segment so
+    has_system: bool = True  # False: the partner has never archived WAL with this system identifier
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +41,9 @@ class ReplayPlan:
 
 def plan_replay(standby: Server, listing: Listing) -> ReplayPlan:
     """Return the segments that continue the standby's WAL, up to the first that is missing."""
+    if not listing.has_system:
+        return ReplayPlan(left_out="it has no WAL of this database system")
+
     newest = max([standby.timeline, *listing.histories])
     forks = listing.histories.get(newest, standby.history)
     position = standby.received_lsn

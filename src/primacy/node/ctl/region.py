@@ -206,6 +206,8 @@ def _describe(loss: Mapping[str, Any]) -> str:
     if last_commit_at := loss.get("last_commit_at"):  # older agents omit it, and `archive`
         later = "" if loss["last_commit_is_exact"] else ", or later"
         lines.append(f"the last commit that will survive is of {_time(last_commit_at)}{later}")
+    elif "last_commit_at" in loss:
+        lines.append("the time of the last commit that will survive is unknown")
     archive = loss.get("archive", {})
     if archive:
         lines += _describe_archive(archive)
@@ -241,7 +243,7 @@ def _describe_archive(archive: Mapping[str, Any]) -> list[str]:
     if archive["bytes"]:
         lines.append(f"the partner's archive has {size(archive['bytes'])} more WAL, which is replayed first")
     if archive["left_out"]:
-        lines.append(f"later WAL in the partner's archive cannot be replayed: {archive['left_out']}")
+        lines.append(f"nothing more can be replayed from the partner's archive: {archive['left_out']}")
     return lines or ["the partner's archive has no WAL that this cluster lacks"]
 
 
@@ -250,7 +252,7 @@ def _describe_replay(outcome: Mapping[str, Any]) -> str:
     if last_commit_at := outcome.get("last_commit_at"):
         text += f"\nthe partner's last commit here is of {_time(last_commit_at)}"
     if left_out := outcome.get("archive_left_out"):
-        text += f"\nthe partner's archive may have later commits, which were not replayed: {left_out}"
+        text += f"\nthe partner's archive was not replayed to its end: {left_out}"
     return text
 
 

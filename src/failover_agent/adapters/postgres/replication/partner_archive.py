@@ -30,6 +30,7 @@ from primacy.common import files, programs
 
 REQUEST_S = 30.0  # for one listing or file; a takeover gives up sooner, without waiting for the call
 LISTINGS_AT_ONCE = 8
+NOT_FOUND = 1
 # PostgreSQL removes this at every start. Backups and rewinds skip it.
 DOWNLOADS = "base/pgsql_tmp/pgsql_tmp.partner-wal"
 
@@ -89,6 +90,9 @@ class Reader:
 
     def listing(self, standby: Server) -> Listing:
         archive = self._archive_of(standby.system_identifier)
+        if not archive:
+            return Listing(self._segment_bytes, {}, frozenset(), has_system=False)
+
         names = self._list(archive)
         numbers = [int(found[1], 16) for found in map(_HISTORY.fullmatch, names) if found]
         first = self._name(Segment(standby.timeline, standby.received_lsn, 0))
@@ -110,14 +114,14 @@ class Reader:
         )
 
     def _archive_of(self, system_identifier: str) -> str:
-        """Return the directory of this database system. Each major upgrade begins another."""
-        info = self._pgbackrest("repo-get", f"archive/{self._stanza}/archive.info")
+        """Return the directory of this database system, or "". Each major upgrade begins another."""
+        info = self._pgbackrest("repo-get", "--ignore-missing", f"archive/{self._stanza}/archive.info")
         for number, text in reversed(re.findall(r"^(\d+)=(\{.*\})$", info, re.MULTILINE)):
             with contextlib.suppress(ValueError, KeyError):
                 system = json.loads(text)
                 if str(system["db-id"]) == system_identifier:
                     return f"archive/{self._stanza}/{system['db-version']}-{number}"
-        raise _unavailable(f"its stanza {self._stanza} has no WAL of the system {system_identifier}")
+        return ""
 
     def _later_histories(self, own: int) -> dict[int, tuple[Fork, ...]]:
         """Return the archive's, and those that were streamed just before the cut and never archived."""
@@ -193,7 +197,8 @@ class Reader:
             done = programs.run(argv, timeout_s=timeout_s, user=self._plan.user)
         except (programs.TookTooLong, OSError) as error:
             raise _unavailable(str(error)) from error
-        if not done.ok:
+        is_missing = done.status == NOT_FOUND and "--ignore-missing" in argv
+        if not done.ok and not is_missing:
             errors = (line.strip() for line in done.err.splitlines() if "ERROR" in line)
             raise _unavailable(next(errors, done.error_line()))
         return done.out
