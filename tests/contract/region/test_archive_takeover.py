@@ -13,6 +13,7 @@ from datetime import datetime
 
 import pytest
 
+from failover_agent.adapters import wal_batch
 from primacy.inventory.derived import backup_commands
 from primacy.node.control_client import ControlClient
 from primacy.node.primary_change import PrimaryChange
@@ -53,6 +54,7 @@ def cut(world: World) -> World:
                 listener = plan.socket_dir / ".failover-agent"
                 config.write(f"{what}_command={behind(what, world.place, text, listener)}\n")
 
+    shutil.copy(wal_batch.__file__, world.place / "program/failover_agent/adapters")  # for a backlog
     attach(world)
     as_postgres("pgbackrest", f"--config={world.place}/east.conf", "--stanza=east", "stanza-create")
     until(lambda: rows(world, "db2") == [1])
@@ -88,7 +90,6 @@ def command(world: World, step: str, **words: object):
     return PrimaryChange(control, print)._change("region", {"step": step, **words})
 
 
-@pytest.mark.guard
 @pytest.mark.parametrize("is_new_timeline_archived", [True, False])
 def test_a_takeover_keeps_what_was_archived_but_nothing_abandoned(
     cut: World, is_new_timeline_archived

@@ -82,7 +82,7 @@ class Replay:
             self._owner.journal.event("partner-archive", replayed=show(self._replayed), left_out=left_out)
             self._owner.wake()
 
-    def note(self, standby: Server) -> None:
+    def observe(self, standby: Server) -> None:
         if self._end and standby.replayed_lsn > self._replayed:
             self._advanced_at = self._clock.now()
         self._replayed = standby.replayed_lsn
@@ -302,7 +302,7 @@ class ArchiveReplay:
 
         replay = self.current
         if replay and isinstance(seen.server, Server):
-            replay.note(seen.server)
+            replay.observe(seen.server)
         replays = replay is not None and replay.may_replay and not replay.is_over()
         return seen.but(partner=replace(seen.partner, replays_archive=replays))
 

@@ -21,7 +21,7 @@ SEARCHED_SEGMENTS = 4  # for the last commit, from the end
 
 @dataclass(slots=True)
 class _Archived:
-    """What a preview has learned of the archive so far. Its worker may outlast the command."""
+    """A preview's findings in the archive so far. Its worker may outlast the command."""
 
     state: str
     why: str = ""
