@@ -38,8 +38,10 @@ def pgbackrest_for_the_chosen_version() -> Iterator[None]:
         yield
         return
     with tempfile.TemporaryDirectory(prefix="pgbackrest-") as place, pytest.MonkeyPatch.context() as patch:
-        image_programs.install_pgbackrest(Path(place))
-        patch.setenv("PATH", place, prepend=os.pathsep)
+        own = postgres_versions.own_pgbackrest(machine.CHOSEN_POSTGRES)
+        if not own:
+            image_programs.install_pgbackrest(Path(place))
+        patch.setenv("PATH", str(own or place), prepend=os.pathsep)
         yield
 
 

@@ -45,7 +45,7 @@ def fresh_lab(name: str, postgres: int = 0, pgdg: bool = False) -> Iterator[Lab]
 @contextmanager
 def from_nothing(spec: ClusterSpec, lab_name: str) -> Iterator[Cluster]:
     """A cluster that site.yml has just built, with a first backup if it is backed up."""
-    with fresh_lab(lab_name, spec.postgres, spec.pgdg) as lab:
+    with fresh_lab(lab_name, spec.image_postgres, spec.pgdg) as lab:
         cluster = Cluster(lab)
         cluster.play("site.yml", spec, print, LOGS / f"{frozen.name_of(spec)}.log")
         if spec.backup:

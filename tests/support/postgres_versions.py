@@ -1,4 +1,4 @@
-"""The programs of any PostgreSQL version: Debian's if it is installed, else conda-forge's."""
+"""The programs of any PostgreSQL version: those installed, else conda-forge's or Debian experimental's."""
 
 from __future__ import annotations
 
@@ -9,6 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from ec2_lab import preview
+from ec2_lab.errors import LabError
+from ec2_lab.preview import packages
 from tests.runner import machine
 
 # Not in the checkout, which the user postgres may be unable to enter.
@@ -20,18 +23,28 @@ def bin_dir(version: int | str) -> Path:
     installed = Path(f"/usr/lib/postgresql/{version}/bin")
     if (installed / "pg_upgrade").exists():
         return installed
-    prefix = CACHE / str(version)
+    prefix, is_preview = CACHE / str(version), str(version) == str(preview.POSTGRES)
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (prefix / "complete").exists():
-            if shutil.which("micromamba") is None:
-                pytest.skip(f"needs PostgreSQL {version}, or micromamba to download it")
+            program = "patchelf" if is_preview else "micromamba"
+            if shutil.which(program) is None:
+                pytest.skip(f"needs PostgreSQL {version}, or {program} to download it")
             shutil.rmtree(prefix, ignore_errors=True)
-            create = ("micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix))
-            subprocess.run((*create, "-c", "conda-forge", f"postgresql={version}"), check=True)
+            if is_preview:
+                packages.unpack(prefix)
+            else:
+                create = ("micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix))
+                subprocess.run((*create, "-c", "conda-forge", f"postgresql={version}"), check=True)
             (prefix / "complete").touch()
-    return prefix / "bin"
+    return prefix / (installed.relative_to("/") if is_preview else "bin")
+
+
+def own_pgbackrest(version: int | str) -> Path | None:
+    """Return the directory of the pgBackRest that was downloaded with this version, if there is one."""
+    folder = CACHE / str(version) / "usr/bin"
+    return folder if (folder / "pgbackrest").exists() else None
 
 
 def major_version(programs: Path) -> int:
@@ -46,7 +59,7 @@ def chosen_bin_dir() -> Path:
         pytest.exit(f"PRIMACY_TEST_POSTGRES is '{version}': name a major version, such as 16")
     try:
         return bin_dir(version)
-    except (pytest.skip.Exception, subprocess.CalledProcessError) as error:
+    except (pytest.skip.Exception, subprocess.CalledProcessError, LabError) as error:
         pytest.exit(f"PRIMACY_TEST_POSTGRES is {version}: {error}")
 
 

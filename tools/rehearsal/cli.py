@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from ec2_lab import preview
 from ec2_lab.image.recipe import DEBIAN_OF, PGDG
 from ec2_lab.model import REGIONS
 from rehearsal.errors import NoCluster, RehearsalError
@@ -118,7 +119,7 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> None:
 )
 @click.option(
     "--postgres",
-    type=click.Choice([str(version) for version in sorted(DEBIAN_OF)]),
+    type=click.Choice([str(version) for version in (*sorted(DEBIAN_OF), preview.POSTGRES)]),
     help="PostgreSQL major version, which also selects the Debian release. Default: that of the playbooks.",
 )
 @click.option("--upgradable", is_flag=True, help=f"Let the hosts install each of PostgreSQL {PGDG}.")

@@ -13,6 +13,7 @@ from typing import cast
 import yaml
 
 from ec2_lab.image.recipe import PGDG, POSTGRES, release_of
+from ec2_lab.preview import image as preview
 from failover_agent.paths import CONTROL_SOCKET
 from primacy.common.cluster_status import ClusterStatus
 from rehearsal import dead_ends
@@ -52,13 +53,19 @@ class ClusterSpec:
 
     def __post_init__(self) -> None:
         versions = {self.postgres or POSTGRES, self.upgradable_to}
-        if self.upgradable_to and not versions <= set(PGDG):
-            raise BuildFailed(f"no image has PostgreSQL {sorted(versions)}", hint=f"Choose among {PGDG}.")
+        if self.upgradable_to and not any(versions <= set(one) for one in (PGDG, preview.VERSIONS)):
+            hint = f"Choose among {PGDG}, or among {preview.VERSIONS}."
+            raise BuildFailed(f"no image has PostgreSQL {sorted(versions)}", hint=hint)
+
+    @property
+    def image_postgres(self) -> int:
+        """The version that selects the host image."""
+        return preview.POSTGRES if self.upgradable_to == preview.POSTGRES else self.postgres or POSTGRES
 
     @property
     def pgdg(self) -> bool:
         """True if the hosts install from the lab's stand-in for PostgreSQL's apt repository."""
-        return bool(self.upgradable_to)
+        return bool(self.upgradable_to) or self.postgres == preview.POSTGRES
 
     @property
     def debian(self) -> int:

@@ -68,11 +68,12 @@ def main(ctx: click.Context, name: str) -> None:
 
 with_postgres = click.option(
     "--postgres",
-    type=click.Choice(["13", "15", "17", "18"]),
+    type=click.Choice(["13", "15", "17", "18", "19"]),
     default="17",
     show_default=True,
     help="PostgreSQL version that hosts can install. Hosts run Debian 12 for 13 and 15, otherwise Debian 13. "
-    "18 comes from conda-forge and needs micromamba.",
+    "18 comes from conda-forge and needs micromamba. 19 comes from Debian's experimental suite, needs patchelf "
+    "and gpg, and implies --pgdg, with 17 and 19.",
 )
 with_pgdg = click.option(
     "--pgdg",
@@ -83,9 +84,10 @@ with_pgdg = click.option(
 
 
 def _refuse_version_outside_pgdg(postgres: str, pgdg: bool) -> None:
+    from ec2_lab import preview
     from ec2_lab.image.recipe import PGDG
 
-    if pgdg and int(postgres) not in PGDG:
+    if pgdg and int(postgres) not in (*PGDG, preview.POSTGRES):
         raise click.UsageError(f"--pgdg offers PostgreSQL {', '.join(map(str, PGDG))}, not {postgres}")
 
 
@@ -270,10 +272,11 @@ def tunnel(paths: LabPaths, host: str, port: int, from_internet: bool) -> None:
 @with_pgdg
 def image(postgres: str, pgdg: bool) -> None:
     """Build the host image and print its path."""
-    from ec2_lab import image as host_image
+    from ec2_lab.cli import lifecycle
 
     _refuse_version_outside_pgdg(postgres, pgdg)
-    click.echo(host_image.build(say, int(postgres), pgdg))
+    root, _ = lifecycle.host_image(int(postgres), say, pgdg)
+    click.echo(root)
 
 
 @main.command(name="publish-updates")

@@ -26,6 +26,16 @@ LOG_TAIL_LINES = 15
 Say = Callable[[str], None]
 
 
+def host_image(postgres: int, say: Say, pgdg: bool) -> tuple[Path, int]:
+    """Return the root of the image whose hosts can install this version, and its Debian release."""
+    from ec2_lab import image
+    from ec2_lab.preview import image as preview
+
+    if postgres == preview.POSTGRES:
+        return preview.build(say), preview.RELEASE.debian
+    return image.build(say, postgres, pgdg), image.recipe.release_of(postgres, pgdg).debian
+
+
 def up(paths: LabPaths, postgres: int, say: Say, pgdg: bool = False) -> None:
     """Start the lab unless it is already up. Builds the host image on first use."""
     preflight.check()
@@ -33,12 +43,10 @@ def up(paths: LabPaths, postgres: int, say: Say, pgdg: bool = False) -> None:
         if _answers(paths):
             say(f"lab {paths.name} is already up")
             return
-        from ec2_lab import image
-
-        root = image.build(say, postgres, pgdg)
+        root, debian = host_image(postgres, say, pgdg)
         _remove(paths)
         paths.run.mkdir(parents=True, mode=0o700)
-        _start(paths, root, image.recipe.release_of(postgres, pgdg).debian)
+        _start(paths, root, debian)
         say(f"lab {paths.name} is up")
 
 

@@ -50,7 +50,7 @@ def with_inventories(pair, place):
 
 @contextmanager
 def both_from_nothing(spec, lab_name):
-    with fresh_lab(lab_name, spec.postgres, spec.pgdg), tempfile.TemporaryDirectory() as place:
+    with fresh_lab(lab_name, spec.image_postgres, spec.pgdg), tempfile.TemporaryDirectory() as place:
         pair = with_inventories(Pair.in_lab(lab_name), Path(place))
         for number, cluster in enumerate(pair.both * 2):
             cluster.play("site.yml", replace(spec, variables={}), print, LOGS / f"{lab_name}-{number}.log")

@@ -7,13 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from ec2_lab import preview
 from ec2_lab.image.recipe import DEBIAN_OF
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.scenarios.steps import TestRun
 from tests.lab.labs import LAB, fresh_lab, written_to
 
 
-@pytest.fixture(scope="session", params=sorted(DEBIAN_OF))
+@pytest.fixture(scope="session", params=[*sorted(DEBIAN_OF), preview.POSTGRES])
 def spec(request: pytest.FixtureRequest) -> ClusterSpec:
     # Two nodes in async: what a dead primary had not sent yet is what pg_rewind is for.
     return ClusterSpec(nodes=2, mode="async", postgres=request.param)

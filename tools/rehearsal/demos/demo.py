@@ -18,6 +18,7 @@ from rich.console import Console
 
 from ec2_lab.image import recipe
 from ec2_lab.model import LabPaths
+from ec2_lab.preview import image as preview
 from rehearsal import everything, frozen
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.demos import estimate, stages
@@ -122,7 +123,7 @@ def start(lab: Lab, spec: ClusterSpec, story: ProgressReport) -> None:
     story.begin(stage, stages.words(stage, spec.nodes, ZONES))
     with TemporaryFile("w+") as words:
         try:
-            lab.up(sys.stderr if story.verbose else words, spec.postgres, spec.pgdg)
+            lab.up(sys.stderr if story.verbose else words, spec.image_postgres, spec.pgdg)
         except BuildFailed:
             words.seek(0)
             story.say(words.read().strip())
@@ -209,7 +210,9 @@ def _first(spec: ClusterSpec) -> str:
 
 
 def _image(spec: ClusterSpec) -> Path:
-    return LabPaths(LAB).images / recipe.content_hash(spec.postgres or recipe.POSTGRES, spec.pgdg)
+    if spec.image_postgres == preview.POSTGRES:
+        return preview.folder()
+    return LabPaths(LAB).images / recipe.content_hash(spec.image_postgres, spec.pgdg)
 
 
 def _kind(spec: ClusterSpec) -> str:
