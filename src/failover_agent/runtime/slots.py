@@ -23,6 +23,7 @@ from failover_agent.core.replication.slots import (
     RaiseReceiverTimeout,
     RetainedWal,
     SlotsSeen,
+    SynchronizeSlots,
     plan,
     replicas_served,
     slot_name,
@@ -240,3 +241,5 @@ def _words(change: Change) -> str:
             return f"logical consumers wait for {', '.join(slots) or 'no standby'}"
         case RaiseReceiverTimeout():
             return "raise wal_receiver_timeout for subscriptions"
+        case SynchronizeSlots(on):
+            return f"{'start' if on else 'stop'} synchronizing logical slots"

@@ -24,6 +24,7 @@ from .test_agents_liveness import STREAMS_BY_ITS_SLOT
 pytestmark = pytest.mark.lab
 
 CONSUME = "SELECT count(*) FROM pg_logical_slot_get_changes('cdc', NULL, NULL) WHERE data LIKE 'table%'"
+FEEDBACK = "SHOW hot_standby_feedback"
 WORKER = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'slotsync worker'"
 
 
@@ -39,10 +40,10 @@ def in_shop(plan: PostgresPlan, statement: str) -> list[tuple[object, ...]]:
         return cursor.fetchall() if cursor.description else []
 
 
-def start(world: World) -> tuple[Node, Node]:  # noqa: F811
+def start(world: World, wal_level: str = "logical") -> tuple[Node, Node]:  # noqa: F811
     for node in world.nodes.values():
         config = node.plan.config_file
-        config.write_text(f"wal_level=logical\n{config.read_text()}")
+        config.write_text(f"wal_level={wal_level}\n{config.read_text()}")
         hba = config.with_name("pg_hba.conf")
         hba.write_text(f"{hba.read_text()}hostssl postgres replicator 10.9.0.0/24 scram-sha-256\n")
         world.start(node.name)
@@ -100,6 +101,36 @@ def test_a_consumer_gets_each_change_once_across_a_switchover_and_back(world: Wo
 
     print("outages:", done["outage_s"], back.result()["outage_s"])
     assert (back.result()["target"], in_shop(db1.plan, CONSUME)) == ("db1", [(1,)])
+
+
+@pytest.fixture
+def version_19(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(test_agents, "newest_bin_dir", lambda: postgres_versions.bin_dir(19))
+
+
+def test_a_failover_slot_survives_a_switchover_without_wal_level_logical(
+    version_19: None,
+    world: World,  # noqa: F811
+) -> None:
+    db1, db2 = start(world, "replica")
+    control = ControlClient(db2.plan.run_dir / "control.sock")
+    db1.sql("CREATE DATABASE shop")
+    in_shop(db1.plan, "CREATE TABLE t (i int)")
+    assert db2.sql(FEEDBACK) == [("off",)]
+
+    in_shop(db1.plan, "SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
+    until(lambda: db2.sql(WORKER))
+    until(lambda: in_shop(db1.plan, CONSUME) and is_ready(db1, db2, control))
+    in_shop(db1.plan, "INSERT INTO t VALUES (1)")
+    PrimaryChange(control).run("switchover", may_lose=[])
+
+    assert in_shop(db2.plan, CONSUME) == [(1,)]
+    until(lambda: world.settled("db2", "db1"))
+    until(lambda: in_shop(db2.plan, CONSUME) and is_ready(db2, db1, control))
+
+    db2.sql("SELECT pg_drop_replication_slot('cdc')")
+    until(lambda: db1.sql(FEEDBACK) == [("off",)])
+    assert db2.sql(STREAMS_BY_ITS_SLOT) == [("db1",)]
 
 
 def is_ready(primary: Node, standby: Node, control: ControlClient) -> bool:

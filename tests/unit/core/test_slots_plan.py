@@ -19,6 +19,7 @@ from failover_agent.core.replication.slots import (
     RetainedWal,
     Slot,
     SlotsSeen,
+    SynchronizeSlots,
     lost_by_promotion,
     plan,
     slot_name,
@@ -51,6 +52,18 @@ def test_a_primary_has_a_slot_for_every_other_member_and_none_for_itself() -> No
 
 def test_a_standby_has_them_too_before_anything_happens() -> None:
     assert plan_of_standby() == (CreateSlot("primacy_db1"), CreateSlot("primacy_db3"))
+
+
+@pytest.mark.parametrize("synchronizes", [False, True])
+@pytest.mark.parametrize("decodes", [None, False, True])
+def test_a_standby_synchronizes_slots_while_the_primary_decodes(
+    decodes: bool | None, synchronizes: bool
+) -> None:
+    seen = replace(on_standby(), decodes=decodes, synchronizes=synchronizes)
+
+    changes = plan(seen, [], "db1", TELLS)
+
+    assert changes == (() if decodes in (None, synchronizes) else (SynchronizeSlots(not synchronizes),))
 
 
 def test_a_standby_moves_them_to_what_the_primary_shows_and_its_own_to_the_restart_point() -> None:

@@ -78,6 +78,9 @@ class SlotsSeen:
     subscribes_impatiently: bool = False  # it has subscriptions, and the standbys' short wal_receiver_timeout
     free_bytes: int = -1  # the free space on the volume of pg_wal; -1: unknown
     volume_bytes: int = 0  # the size of that volume; 0: unknown
+    # A standby: the primary decodes logically. None: that cannot change while it runs, as before version 19.
+    decodes: bool | None = None
+    synchronizes: bool = False  # a standby: sync_replication_slots is on
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +114,17 @@ class RaiseReceiverTimeout:
     slots: tuple[str, ...]
 
 
-Change = CreateSlot | DropSlot | AdvanceSlot | HoldConsumers | RaiseReceiverTimeout
+@dataclass(frozen=True, slots=True)
+class SynchronizeSlots:
+    """Turn a standby's synchronization of failover slots on or off.
+
+    From PostgreSQL 19 on, `wal_level = replica` acts like `logical` while the primary has a logical slot.
+    """
+
+    on: bool
+
+
+Change = CreateSlot | DropSlot | AdvanceSlot | HoldConsumers | RaiseReceiverTimeout | SynchronizeSlots
 
 
 def slot_name(member: str) -> str:
@@ -143,6 +156,9 @@ def plan(
     changes: list[Change] = [*_drops(seen, names), *_in_the_way(seen, theirs)]
     for name in names:
         changes += _for_member(seen, slot_name(name), goals.get(name, 0))
+
+    if seen.decodes is not None and seen.decodes != seen.synchronizes:
+        changes.append(SynchronizeSlots(seen.decodes))
 
     held = tuple(_consumers(seen))
     if seen.primary and seen.subscribes_impatiently and not held:

@@ -26,6 +26,7 @@ from failover_agent.core.replication.slots import (
     RetainedWal,
     Slot,
     SlotsSeen,
+    SynchronizeSlots,
 )
 from failover_agent.errors import PostgresFailed
 from primacy.common import quoting
@@ -53,7 +54,11 @@ SELECT pg_is_in_recovery() AS in_recovery,
                   'refused', coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
                   'waits_s', (SELECT coalesce(extract(epoch FROM clock_timestamp() - min(modification)), 0)
                                 FROM pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}[.]ready$'))
-           FROM pg_stat_archiver) END AS archiving
+           FROM pg_stat_archiver) END AS archiving,
+       CASE WHEN pg_is_in_recovery() AND current_setting('primary_slot_name') <> ''
+             AND current_setting('wal_level') <> 'logical'
+            THEN current_setting('effective_wal_level', true) = 'logical' END AS decodes,
+       current_setting('sync_replication_slots', true) = 'on' AS synchronizes
 """
 # The slot sync worker sleeps for up to 30 s, and a slot advances only from one snapshot record to the next.
 _HASTEN_SYNC = """
@@ -79,7 +84,8 @@ class Slots:
             return Unknown(str(error.args[0]), cause=error)
         if row is None:
             return Unknown("PostgreSQL shows no slots")
-        in_recovery, slots, senders, oldest, segment_bytes, redo, held, impatient, archiving = row
+        in_recovery, slots, senders, oldest, segment_bytes, redo, held, impatient, archiving, *logical = row
+        decodes, synchronizes = logical
         awaited = settings.written_waits(self._plan)
         return SlotsSeen(
             primary=not in_recovery,
@@ -92,6 +98,8 @@ class Slots:
             subscribes_impatiently=impatient,
             free_bytes=space.free_bytes(self._plan.wal_dir),
             volume_bytes=space.volume_bytes(self._plan.wal_dir),
+            decodes=decodes,
+            synchronizes=bool(synchronizes),
         )
 
     def change(self, changes: Sequence[Change]) -> None:
@@ -135,6 +143,9 @@ class Slots:
             case RaiseReceiverTimeout(slots):
                 text = settings.slots_config(self._plan, held=slots) + "wal_receiver_timeout = 60s\n"
                 settings.write_slots_config(self._plan, text)
+                return "SELECT pg_reload_conf()"
+            case SynchronizeSlots(on):
+                settings.synchronize_slots(self._plan, on)
                 return "SELECT pg_reload_conf()"
 
 

@@ -245,7 +245,10 @@ class ServerControl:
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
 
     def _is_logical(self) -> bool:
-        return self._sql.do("SELECT current_setting('wal_level')", COMMAND_TIMEOUT_S) == ("logical",)
+        query = (
+            "SELECT 'logical' IN (current_setting('wal_level'), current_setting('effective_wal_level', true))"
+        )
+        return self._sql.do(query, COMMAND_TIMEOUT_S) == (True,)
 
     def is_promoting(self) -> bool:
         """True from the request for a promotion until `finish_promotion`, or until that server ends."""

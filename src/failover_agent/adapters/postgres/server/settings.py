@@ -10,6 +10,7 @@ import functools
 import os
 import pwd
 import re
+import threading
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
@@ -26,6 +27,8 @@ from primacy.common.postgres_conf import assignments, escaped, quoted
 
 ASK_FILES_S = 5.0
 NOTHING_RAISED: Mapping[str, int | str] = MappingProxyType({})
+_SYNCHRONIZING = ("hot_standby_feedback = on", "sync_replication_slots = on")
+_writing_slots = threading.Lock()  # the slots' worker changes the file while the loop may name another slot
 
 
 def agent_config(
@@ -58,15 +61,23 @@ def slots_config(plan: PostgresPlan, slot: str = "", logical: bool = False, held
     """
     lines = ["# Written by failover-agent; changes are lost.", f"primary_slot_name = {quoted(slot)}"]
     if plan.brings_logical_slots:
-        lines += ["hot_standby_feedback = on", "sync_replication_slots = on"] if slot and logical else []
+        lines += _SYNCHRONIZING if slot and logical else ()
         lines.append(f"synchronized_standby_slots = {quoted(', '.join(held))}")
     return "".join(f"{line}\n" for line in lines)
 
 
 def write_slots_config(plan: PostgresPlan, text: str) -> bool:
     """Write slots.conf. True if it changed. Raises PostgresFailed."""
-    with changing(plan.slots_config_file):
+    with _writing_slots, changing(plan.slots_config_file):
         return files.write_if_other(plan.slots_config_file, text, owner=plan.user)
+
+
+def synchronize_slots(plan: PostgresPlan, on: bool) -> None:
+    """Change only `logical` in slots.conf, and keep whichever slot it names by now. Raises PostgresFailed."""
+    with _writing_slots, changing(plan.slots_config_file):
+        written = {one.name: one.value for one in assignments(plan.slots_config_file.read_text())}
+        if slot := written.get("primary_slot_name"):
+            files.write_if_other(plan.slots_config_file, slots_config(plan, slot, on), owner=plan.user)
 
 
 def write_agent_config(
