@@ -172,6 +172,20 @@ def test_damage_is_recognized_in_any_format_of_the_log(pair: Pair, line: str, mo
     assert failure.hint.startswith("The data directory is damaged")
 
 
+def test_a_truncated_commit_log_is_damage(pair: Pair, monkeypatch) -> None:
+    _db1, db2 = pair
+    db2.postgres.stop(10)
+    log = db2.plan.data_dir / "pg_xact/0000"
+    content = log.read_bytes()
+    log.write_bytes(b"")
+
+    failure = fail_to_start(db2, monkeypatch)
+    log.write_bytes(content)
+    db2.postgres._failed_start.forget()
+
+    assert failure.hint.startswith("The data directory is damaged")
+
+
 @pytest.mark.usefixtures("impatient")
 def test_a_missing_file_is_damage_once_it_has_lasted_and_until_a_clone(pair: Pair, monkeypatch) -> None:
     db1, db2 = pair

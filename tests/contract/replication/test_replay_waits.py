@@ -117,6 +117,20 @@ def test_replay_that_waits_for_a_query_counts_as_done_while_its_backlog_is_small
     until(lambda: not look(db2).replay_blocked)
 
 
+def test_replay_that_waits_for_a_cursors_buffer_pin_is_blocked(pair) -> None:
+    db1, db2 = pair
+    db1.sql("CREATE TABLE report AS SELECT generate_series(1, 10) AS n")
+    db1.sql("DELETE FROM report WHERE n > 5")
+    until(lambda: has_replayed_all(db2, db1))
+
+    with entered(db2.namespace), session.connect(db2.plan, "reader") as reader:
+        reader.execute("DECLARE held CURSOR FOR TABLE public.report; FETCH held")
+        db1.sql("VACUUM report")
+        until(lambda: db2.sql("SELECT pid FROM pg_stat_activity WHERE wait_event_type ~ '^Buffer'"))
+
+        assert look(db2).replay_blocked
+
+
 def test_a_promotion_ends_a_local_session_that_blocks_replay(pair) -> None:
     db1, db2 = pair
     db2.sql("ALTER SYSTEM SET max_standby_streaming_delay = -1")

@@ -30,8 +30,9 @@ _TURN_S = 0.02  # to wait for the persistent connection; about what a new one co
 
 # For a row of pg_stat_activity. The port is -1 on the Unix socket.
 IS_NOT_THE_AGENT = "(application_name, client_port) IS DISTINCT FROM ('failover-agent', -1)"
+# PostgreSQL 19 has renamed BufferPin to BufferCleanup.
 REPLAY_IS_BLOCKED = """EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup' AND (
-    wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict'))"""
+    wait_event_type = 'Lock' OR wait_event ~ '^(BufferPin$|BufferCleanup$|RecoveryConflict)'))"""
 STATE_QUERY = f"""
 SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        CASE WHEN r.yes THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
