@@ -27,6 +27,7 @@ options:
     type: str
     default: ""
   fingerprint: {description: The fingerprint that the key must have., type: str, required: true}
+  postgresql_version: {description: The major version that pgBackRest must support., type: int, default: 0}
 """
 
 EXAMPLES = r"""
@@ -48,6 +49,9 @@ SOURCE = "/etc/apt/sources.list.d/primacy-pgdg.sources"
 ARMOR = re.compile(r"-----BEGIN PGP PUBLIC KEY BLOCK-----\n(.*?)\n-----END PGP PUBLIC KEY BLOCK-----", re.S)
 PUBLIC_KEY_PACKET = 6
 APT_TIMEOUT_S = 300
+# The first major version for which a release needs the repository's pgBackRest. Debian 12 has 2.45, which is
+# older than PostgreSQL 16, and always gets the newer one. Debian 13 has 2.55.
+NEEDS_NEWER_PGBACKREST = {"bookworm": 0, "trixie": 19}
 
 
 def checked_key(text: str, fingerprint: str) -> str:
@@ -125,10 +129,10 @@ def source(url: str, codename: str, key: Path) -> str:
     return f"Types: deb\nURIs: {url}\nSuites: {codename}-pgdg\nComponents: main\nSigned-By: {key}\n"
 
 
-def preferences(codename: str) -> str:
+def preferences(codename: str, version: int) -> str:
     """Prefer Debian's packages, except for PostgreSQL, whose newer versions need newer libpq and tools."""
     newest = "postgresql-* libpq5 libpq-dev"
-    if codename == "bookworm":  # its pgBackRest 2.45 is older than PostgreSQL 16
+    if codename in NEEDS_NEWER_PGBACKREST and version >= NEEDS_NEWER_PGBACKREST[codename]:
         newest += " pgbackrest"
     return "\n".join(
         f"Package: {packages}\nPin: release n={codename}-pgdg\nPin-Priority: {priority}\n"
@@ -169,7 +173,9 @@ def _run(argv: list[str], folder: Path, failure: tuple[str, str], hint: str) -> 
         raise Failure(name, f"{message}: {' '.join(done.stderr.split())[:800]}", f"{hint}.")
 
 
-def entries(url: str, given_key: str, fingerprint: str, codename: str) -> list[dict[str, str]]:
+def entries(
+    url: str, given_key: str, fingerprint: str, codename: str, version: int = 0
+) -> list[dict[str, str]]:
     """Return the files in an order in which apt never sees the source without its key and preferences."""
     if not re.fullmatch(r"[a-z0-9+]+:/\S+", url):
         hint = "name the directory with dists/ and pool/, such as https://apt.postgresql.org/pub/repos/apt."
@@ -182,7 +188,7 @@ def entries(url: str, given_key: str, fingerprint: str, codename: str) -> list[d
     return [
         {"path": str(KEY.parent), "state": "directory"},
         {"path": str(KEY), "content": key},
-        {"path": PREFERENCES, "content": preferences(codename)},
+        {"path": PREFERENCES, "content": preferences(codename, version)},
         {"path": SOURCE, "content": source(url, codename, KEY)},
     ]
 
@@ -193,13 +199,16 @@ def main() -> None:
             "url": {"type": "str", "required": True},
             "key": {"type": "str", "default": "", "no_log": False},
             "fingerprint": {"type": "str", "required": True},
+            "postgresql_version": {"type": "int", "default": 0},
         },
         supports_check_mode=True,
     )
     given = module.params
     codename = platform.freedesktop_os_release()["VERSION_CODENAME"]
     try:
-        files = entries(given["url"], given["key"] or "", given["fingerprint"], codename)
+        files = entries(
+            given["url"], given["key"] or "", given["fingerprint"], codename, given["postgresql_version"]
+        )
     except (Failure, OSError) as refused:
         module.fail_json(msg=str(refused))
     module.exit_json(changed=False, entries=files)

@@ -5,6 +5,7 @@
     url: "{{ primacy_pgdg_url }}"
     key: "{{ primacy_pgdg_key }}"
     fingerprint: "{{ primacy_pgdg_fingerprint }}"
+    postgresql_version: "{{ postgresql_version | int }}"
   register: host_base__pgdg_source
 
 - name: Add PostgreSQL's apt repository

@@ -30,3 +30,12 @@
   ansible.builtin.include_role:
     name: "{{ 'postgresql' if inventory_hostname in groups['db'] else 'app_host' }}"
     tasks_from: packages
+
+# Debian's cannot read the data of these versions. The newer one reads the old version's too.
+- name: Update pgBackRest from PostgreSQL's apt repository # noqa: package-latest
+  ansible.builtin.apt:
+    name: pgbackrest
+    state: latest
+    only_upgrade: true
+    install_recommends: false
+  when: inventory_hostname in groups['db'] and primacy_pgdg | bool and upgrade__version | int >= 19

@@ -60,3 +60,13 @@ def test_a_truncated_or_malformed_key_is_refused(binary: bytes) -> None:
 def test_a_url_cannot_add_fields_to_the_source() -> None:
     with pytest.raises(module.Failure, match=r"^RepositoryUnusable"):
         module.entries("copy:/srv/mirror\nTrusted: yes", "", PINNED, "trixie")
+
+
+@pytest.mark.parametrize(
+    ("codename", "version", "is_preferred"),
+    [("bookworm", 15, True), ("trixie", 18, False), ("trixie", 19, True)],
+)
+def test_the_repositorys_pgbackrest_is_preferred_where_debians_is_too_old(
+    codename: str, version: int, is_preferred: bool
+) -> None:
+    assert ("pgbackrest" in module.preferences(codename, version)) == is_preferred
