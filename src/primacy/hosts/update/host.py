@@ -13,6 +13,7 @@ import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from fnmatch import fnmatch
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -101,7 +102,8 @@ def _describe(request: Request, found: Result) -> Iterator[str]:
 def _minor_update(server: Server, planned: packages.Plan) -> str:
     """Compare the running version with the planned one, or with one that only waits for a restart."""
     installed = server.installed_version()
-    package = planned.get(f"postgresql-{installed.partition('.')[0]}", {"version": installed})
+    major = "".join(takewhile(str.isdigit, installed))
+    package = planned.get(f"postgresql-{major}", {"version": installed})
     return minor.describe(server.value("SHOW server_version") or installed, package["version"])
 
 

@@ -9,11 +9,12 @@ from typing import Any
 NOTES = "https://www.postgresql.org/docs/release/{}/"
 _SERVER = re.compile(r"postgresql-\d+")
 _VERSION = re.compile(r"(?:\d+:)?(\d+\.\d+)")  # 17.10 of the package's 17.10-1.pgdg13+1
+_PRERELEASE = re.compile(r"(\d+~?(?:beta|rc)\d+)")  # the server's 19rc1, or the package's 19~rc1
 
 
 def describe(old: str, new: str) -> str:
     """Take two versions of the server or its package. Returns nothing if PostgreSQL's own stays the same."""
-    before = _VERSION.match(old)
+    before = _VERSION.match(old) or _PRERELEASE.match(old)
     after = _VERSION.match(new)
     if not before or not after or before[1] == after[1]:
         return ""
