@@ -18,6 +18,7 @@ nav:
       - getting-started/tutorial.md
       - getting-started/install.md
       - getting-started/first-aws-cluster.md
+      - getting-started/from-patroni-or-rds.md
   - Operate:
       - how-to/runbook.md
       - how-to/operate.md
@@ -94,6 +95,7 @@ nav:
   - Development:
       - development/code-map.md
       - development/testing.md
+      - development/new-major-version.md
       - development/fault-tests.md
       - development/simulation.md
       - development/safety-rules.md

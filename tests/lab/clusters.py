@@ -106,6 +106,10 @@ UPGRADABLE_PAIR = ClusterSpec(
     variables={**OF_A_PAIR.variables, "primacy_secrets": "secrets-manager"},
 )
 
+# These hosts can install PostgreSQL 17 and 19.
+NEWEST = ClusterSpec(nodes=2, mode="async", backup=True, postgres=19)
+BEFORE_NEWEST = ClusterSpec(nodes=2, stack="agents", pooler="pgbouncer", backup=True, upgradable_to=19)
+
 # Only tests/long uses this one.
 WITH_POOL_VIP = ClusterSpec(nodes=3, stack="agents", pooler="pgbouncer", pool_vip=resets.POOL_VIP)
 

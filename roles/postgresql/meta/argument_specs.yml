@@ -5,10 +5,10 @@ argument_specs:
     options:
       postgresql_version:
         type: int
-        choices: [13, 14, 15, 16, 17, 18]
+        choices: [13, 14, 15, 16, 17, 18, 19]
         description:
           - >-
-            PostgreSQL's major version, 13 to 18, if Debian's package sources provide it. Before 17,
+            PostgreSQL's major version, 13 to 19, if Debian's package sources provide it. Before 17,
             logical slots do not survive a failover and `ALTER SYSTEM` is not disabled.
           - "`primacy upgrade` raises it."
       postgresql_address: {type: str, description: "This node's address in the VPC."}

@@ -72,8 +72,8 @@ with_postgres = click.option(
     default="17",
     show_default=True,
     help="PostgreSQL version that hosts can install. Hosts run Debian 12 for 13 and 15, otherwise Debian 13. "
-    "18 comes from conda-forge and needs micromamba. 19 comes from Debian's experimental suite, needs patchelf "
-    "and gpg, and implies --pgdg, with 17 and 19.",
+    "18 comes from conda-forge and needs micromamba. 19 comes from Debian's experimental suite, needs "
+    "patchelf and gpg, and implies --pgdg, with 17 and 19.",
 )
 with_pgdg = click.option(
     "--pgdg",

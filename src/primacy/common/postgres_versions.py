@@ -1,7 +1,7 @@
 """The supported major versions of PostgreSQL, and the numbers that identify their binary formats.
 
 Each reader of a binary format has its own list of the versions that it was checked against, so that a new
-version is refused until it has been. docs/development/code-map.md has the checklist.
+version is refused until it has been. docs/development/new-major-version.md has the checklist.
 """
 
 from __future__ import annotations
@@ -11,14 +11,14 @@ from pathlib import Path
 
 from .errors import Failure
 
-SUPPORTED = (13, 14, 15, 16, 17, 18)
+SUPPORTED = (13, 14, 15, 16, 17, 18, 19)
 OLDEST = SUPPORTED[0]
 NEWEST = SUPPORTED[-1]
 
 # XLOG_PAGE_MAGIC (xlog_internal.h), with which each WAL page begins. Its address is at offset 8 in all.
-WAL_MAGIC = {13: 0xD106, 14: 0xD10D, 15: 0xD110, 16: 0xD113, 17: 0xD116, 18: 0xD118}
+WAL_MAGIC = {13: 0xD106, 14: 0xD10D, 15: 0xD110, 16: 0xD113, 17: 0xD116, 18: 0xD118, 19: 0xD122}
 # PG_CONTROL_VERSION (pg_control.h), which follows the system identifier in the control file.
-CONTROL_VERSION = {13: 1300, 14: 1300, 15: 1300, 16: 1300, 17: 1700, 18: 1800}
+CONTROL_VERSION = {13: 1300, 14: 1300, 15: 1300, 16: 1300, 17: 1700, 18: 1800, 19: 1905}
 
 _WAL_PAGE = struct.Struct("=H6xQ")
 _CONTROL_FILE = struct.Struct("=QI")
@@ -39,6 +39,11 @@ def complaint(version: int | str) -> str:
     """Return what was expected instead of this major version; empty if it is supported."""
     is_supported = str(version) in map(str, SUPPORTED)
     return "" if is_supported else f"expected {OLDEST} to {NEWEST}"
+
+
+def same_lock_capacity(max_locks_per_transaction: int, old: int, new: int) -> int:
+    """Return the setting that allows as many locks on the `new` version. Before 19, the table had slack."""
+    return max_locks_per_transaction * (2 if old < 19 <= new else 1)
 
 
 def wal_page_address(page: bytes) -> int | None:

@@ -66,6 +66,14 @@ def lines(
     return found
 
 
+def check_version(entries: Sequence[Entry] | None, version: int) -> None:
+    """Raise Refused for a method with which this major version would not start."""
+    for entry in entries or ():
+        if version >= 19 and isinstance(entry, Mapping) and str(entry.get("method")).strip() == "radius":
+            hint = "use another method, such as ldap or pam."
+            raise _refused(entry, "has the method radius, which PostgreSQL 19 has removed", hint)
+
+
 def with_logins(entries: Sequence[Entry] | None, declared: Sequence[Entry] | None) -> list[Entry]:
     """Extend the entries that match a role with `rotate_days` to its two login roles. Raises Refused."""
     found = list(entries or ())

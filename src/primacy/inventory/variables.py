@@ -99,6 +99,7 @@ def _inconsistent(values: Mapping[str, Any], own_settings: tuple[str, ...]) -> l
         lambda: roles.declared(declared),
         lambda: databases.declared(values.get("postgresql_databases"), version),
         lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
+        lambda: hba.check_version(values.get("postgresql_hba_entries"), version),
         lambda: iam_logins.check(values),
         lambda: replicas.check(values),
         lambda: access.check(values),

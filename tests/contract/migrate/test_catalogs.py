@@ -7,6 +7,7 @@ from contextlib import closing
 
 import pytest
 
+from primacy.common.postgres_versions import NEWEST
 from primacy.node.migrate import check_objects
 from primacy.node.migrate.definitions import catalogs, differences, reading
 from primacy.node.migrate.server import Server
@@ -81,7 +82,7 @@ def accounted_for(name: str) -> set[str]:
     return compared | placing | set(" ".join(one.left_out.values()).split())
 
 
-@pytest.mark.parametrize("version", range(12, 19))
+@pytest.mark.parametrize("version", range(12, NEWEST + 1))
 def test_every_catalog_and_column_is_compared_named_or_left_out_with_a_reason(server, version):
     postgres = server(version, "source")
     unknown = [

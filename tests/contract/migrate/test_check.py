@@ -99,3 +99,17 @@ def test_a_definer_function_that_would_gain_a_superuser_is_refused(move_of):
     assert move.check()["error"] == {}
     move.source.sql("ALTER ROLE postgres NOSUPERUSER")  # as on RDS
     assert move.check()["error"] == {"definers": in_shop("function public.lend()")}
+
+
+def test_what_version_19_no_longer_accepts_is_named(move_of):
+    move = move_of(old=17, new=19, settings="max_locks_per_transaction = 100")
+    move.source.sql("ALTER ROLE app SET escape_string_warning = off")
+    move.source.sql("ALTER DATABASE shop SET standard_conforming_strings = off")
+
+    found = move.check()
+
+    assert found["warning"]["settings"] == ["max_locks_per_transaction on the target"]
+    assert sorted(one.split()[0] for one in found["error"]["settings"]) == [
+        "escape_string_warning",
+        "standard_conforming_strings",
+    ]

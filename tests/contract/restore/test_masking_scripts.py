@@ -204,7 +204,7 @@ def test_a_database_that_the_script_enters_after_a_commit_counts_as_masked(serve
     assert mask(server, f"{UPDATE} COMMIT;\n\\c template1\nSELECT 1").keys() == {"postgres", "template1"}
 
 
-@pytest.mark.parametrize("version", [13, 17, 18])
+@pytest.mark.parametrize("version", [13, 17, 18, pytest.param(19, marks=pytest.mark.slow)])
 def test_other_versions_notice_a_lost_transaction_and_keep_no_old_value(version):
     with private_server(bin_dir(version)) as server:
         with pytest.raises(RestoreFailed):

@@ -26,6 +26,7 @@ from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 Report = dict[str, Any]
+LOCKS = "max_locks_per_transaction"
 SUBSCRIBE = "CREATE SUBSCRIPTION feed CONNECTION 'host=/nonexistent' PUBLICATION p WITH (connect = false);"
 OBSTACLES = """
 ALTER SYSTEM SET vacuum_defer_cleanup_age = 5;
@@ -164,6 +165,17 @@ def test_more_tables_than_locks_are_refused_before_a_dump_takes_the_clients_lock
 
     assert refusals(report) == [("locks", "max_locks_per_transaction")]
     assert "dump_s" not in report["measured"]
+
+
+@pytest.mark.parametrize(("line", "named"), [("", []), ("max_locks_per_transaction = 256\n", [LOCKS])])
+def test_a_lock_table_that_version_19_would_halve_is_named(line: str, named: list[str]) -> None:
+    with node(17, 19) as primary:
+        primary.plan.config_file.write_text(primary.plan.config_file.read_text() + line)
+        create(primary)
+
+        report = check(primary)
+
+    assert (refusals(report), objects(report, "locks", "warning")) == ([], named)
 
 
 def test_a_pgbackrest_that_is_older_than_the_new_version_is_refused(

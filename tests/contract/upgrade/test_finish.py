@@ -42,7 +42,7 @@ def upgrade(primary: Node) -> Node:
     return primary.upgraded
 
 
-@pytest.mark.parametrize(("old", "new"), [(15, 17), (17, 18)])
+@pytest.mark.parametrize(("old", "new"), [(15, 17), (17, 18), pytest.param(17, 19, marks=pytest.mark.slow)])
 def test_the_full_cluster_passes_the_checks_and_is_finished(old: int, new: int) -> None:
     with node(old, new) as primary:
         create(primary, "--encoding=UTF8")

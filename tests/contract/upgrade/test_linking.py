@@ -71,7 +71,7 @@ def relation_file(one: Node, name: str) -> Path:
     return one.plan.data_dir / one.sql(f"SELECT pg_relation_filepath('{name}')")
 
 
-@pytest.mark.parametrize(("old", "new"), [(15, 17), (17, 18)])
+@pytest.mark.parametrize(("old", "new"), [(15, 17), (17, 18), pytest.param(17, 19, marks=pytest.mark.slow)])
 def test_a_linked_standby_of_full_databases_streams_is_promoted_and_is_intact(old: int, new: int) -> None:
     with node(old, new) as primary, node(old, new) as standby:
         here, there = primary.place / "fast", standby.place / "fast"

@@ -130,3 +130,11 @@ def test_a_line_break_inside_a_list_or_an_option_is_refused(given: dict[str, Any
 
 def test_a_line_break_after_an_element_is_removed() -> None:
     assert columns(user=["app\n"], options=["map=a\n"]) == columns(user="app", options="map=a")
+
+
+def test_radius_is_refused_from_the_version_that_has_removed_it() -> None:
+    hba.check_version([entry(method="radius")], 18)
+    hba.check_version([entry(method="ldap")], 19)
+
+    with pytest.raises(Refused):
+        hba.check_version([entry(), entry(method="radius")], 19)

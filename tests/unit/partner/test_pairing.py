@@ -95,6 +95,16 @@ def test_an_incompatible_new_cluster_is_refused(shop, new, change, named):
     assert named in new.refusal()
 
 
+def test_a_limit_is_compared_with_the_default_of_the_pairs_version(shop, new):
+    for cluster in (shop, new):
+        cluster.own["equal"] |= {"postgresql_version": "19"}
+    shop.build()
+
+    new.own["limits"] = {"max_locks_per_transaction": 100}
+
+    assert "max_locks_per_transaction is 100, but 128" in new.refusal()
+
+
 @pytest.mark.guard
 @pytest.mark.parametrize(
     ("missing", "named"),

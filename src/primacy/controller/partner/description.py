@@ -28,6 +28,7 @@ LIMITS = {
     # These rise with the larger cluster's size, in both clusters alike.
     **dict.fromkeys(wal_senders.SETTINGS, wal_senders.FOR_FEW_MEMBERS),
 }
+LIMITS_SINCE_19 = {"max_locks_per_transaction": 128}
 SIZES = ("largest_volume_gib", "smallest_volume_gib")  # of the data volumes; older descriptions lack them
 SERVICE_ROLES = {
     "primacy_pgbouncer": "primacy_pooler: pgbouncer",
@@ -64,10 +65,11 @@ def small_volumes(own: Description, other: Description, state: str) -> str:
     )
 
 
-def limits(settings: Mapping[str, Any]) -> dict[str, int]:
+def limits(settings: Mapping[str, Any], version: int | str) -> dict[str, int]:
     """Return the values of LIMITS that these PostgreSQL settings result in."""
+    defaults = LIMITS | (LIMITS_SINCE_19 if int(version) >= 19 else {})
     given = {str(name).lower(): value for name, value in settings.items()}
-    return {name: int(float(given.get(name, default))) for name, default in LIMITS.items()}
+    return {name: int(float(given.get(name, default))) for name, default in defaults.items()}
 
 
 def problems(own: Description, other: Description, state: str, upgrade: str = "") -> Iterator[Refused]:
@@ -94,8 +96,12 @@ def problems(own: Description, other: Description, state: str, upgrade: str = ""
                 f"use one value in both inventories. After a change in {name}, run"
                 " `primacy -i PARTNER_INVENTORY provision`",
             )
+    # Around an upgrade, the two descriptions may be of versions with different defaults.
+    our_defaults, their_defaults = (limits({}, one["equal"]["postgresql_version"]) for one in (own, other))
     for setting, value in own["limits"].items():
         theirs = other["limits"][setting]
+        if (value, theirs) == (our_defaults[setting], their_defaults[setting]):
+            continue
         if (state == "standby" and value < theirs) or (state == "writer" and value > theirs):
             yield Refused(
                 f"{setting} is {value}, but {theirs} in {name}, and a standby needs its primary's or more",

@@ -66,7 +66,7 @@ def read_partner(request: Request) -> Partner:
 
 def describe(request: Request, ours: Files) -> Description:
     own = dict(request["own"])
-    own["limits"] = description.limits(own["limits"])
+    own["limits"] = description.limits(own["limits"], own["equal"]["postgresql_version"])
     if own["backup"] and own["backup"]["bucket"] == "create":
         account = client("sts", own["region"]).get_caller_identity()["Account"]
         own["backup"] = own["backup"] | {"bucket": Owner(own["cluster"], own["region"]).bucket(account)}

@@ -7,6 +7,7 @@ import shutil
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from primacy.common.postgres_versions import same_lock_capacity
 from primacy.node.migrate import (
     catalog,
     check_objects,
@@ -128,12 +129,23 @@ def _of_target(
         if fact.database:
             scope += f" IN DATABASE {name(fact.database)}"
         hint = f"ALTER ROLE {scope} RESET {fact.name};"
-        yield refusal("settings", f"{fact.name} of role {scope}", "does not exist on the target", hint)
+        yield refusal("settings", f"{fact.name} of role {scope}", "is not supported on the target", hint)
 
+    yield from _lock_capacity(source.session(), target.session())
     yield from _room(node, source, names)
     for database in names:
         yield from _locales(source.session(), target.session(), database)
     yield from _occupied(target, names, options)
+
+
+def _lock_capacity(source: Session, target: Session) -> Iterator[Finding]:
+    setting = "max_locks_per_transaction"
+    had, has = _setting(source, setting), _setting(target, setting)
+    needed = same_lock_capacity(had, source.version, target.version)
+    if needed > max(had, has):
+        value = f"is {has}; PostgreSQL {target.version} needs {needed} for as many locks as the source allows"
+        hint = f"If clients lock many tables, set it to {needed} in postgresql_settings."
+        yield warning("settings", f"{setting} on the target", value, hint)
 
 
 def _left_behind(source: Server, names: list[str], options: Options) -> Iterator[Finding]:

@@ -270,6 +270,7 @@ class Subscription:
         """Return how often copying or applying has failed. PostgreSQL counts from version 15 on."""
         if self._session.version < 15:
             return 0
-        query = f"""SELECT apply_error_count + sync_error_count FROM pg_stat_subscription_stats
+        of_copies = "sync_table_error_count" if self._session.version >= 19 else "sync_error_count"
+        query = f"""SELECT apply_error_count + {of_copies} FROM pg_stat_subscription_stats
                      WHERE subid = {self._OID}"""
         return int(self._session.value(query) or 0)

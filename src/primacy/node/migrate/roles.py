@@ -173,7 +173,15 @@ def _membership_statements(group: str, member: str, options: str | None, version
 
 
 def unknown_settings(source: Session, target: Session, databases: list[str]) -> list[Fact]:
-    """Return the settings that the target's version does not have."""
+    """Return the settings that the target's version does not have, or no longer lets anyone turn off."""
     exists = "SELECT current_setting($1, true) IS NOT NULL"
-    settings = (fact for fact in read(source, databases) if fact.kind == "setting" and "." not in fact.name)
-    return [fact for fact in settings if not target.value(exists, fact.name)]
+    found = []
+    for fact, value in read(source, databases).items():
+        if fact.kind != "setting" or "." in fact.name:
+            continue
+        is_always_on = fact.name == "standard_conforming_strings" and target.version >= 19
+        if not target.value(exists, fact.name) or (
+            is_always_on and not target.value("SELECT $1::bool", value)
+        ):
+            found.append(fact)
+    return found

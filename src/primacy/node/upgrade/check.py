@@ -122,7 +122,7 @@ class Check:
         self._add(settings.of_sessions(old, new, files))
         self._add(afterwards.text_search_files(old, new))
         if is_primary:
-            self._add(libraries.jit(old, new))
+            self._add(libraries.jit(old, new), settings.lock_capacity(old, new))
 
     def _rehearse(self, scratch: Scratch, usable_settings: dict[str, object]) -> Iterator[Finding]:
         """Run pg_upgrade's checks while the server is empty, then restore the schemas and examine them."""

@@ -69,11 +69,13 @@ def extensions(old: PostgresPlan, new: PostgresPlan) -> Iterator[Finding]:
 
 
 def jit(old: PostgresPlan, new: PostgresPlan) -> Iterator[Finding]:
-    """From 18, PostgreSQL's repository packages the JIT provider separately. Its absence is not logged."""
+    """From 18, PostgreSQL's repository packages the JIT provider separately. From 19, JIT is off."""
     had_jit = databases.value(old, "SELECT pg_jit_available()")
     has_jit = databases.value(new, "SELECT pg_jit_available()")
     if had_jit and not has_jit:
         hint = f"If queries gain from it, add postgresql-{new.version}-jit to postgresql_extension_packages."
+        if databases.setting(new, "jit") == "off":
+            hint += " Also set `jit: on` in postgresql_settings."
         yield warning("jit", "JIT compilation", f"not available in PostgreSQL {new.version}", hint)
 
 

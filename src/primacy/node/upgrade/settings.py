@@ -11,7 +11,7 @@ from psycopg import sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade.tools import staged
-from primacy.common import postgres_conf
+from primacy.common import postgres_conf, postgres_versions
 from primacy.node.upgrade import databases
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, refusal, warning
@@ -146,6 +146,16 @@ def of_sessions(old: PostgresPlan, new: PostgresPlan, files: Files) -> Iterator[
                     f"Run ALTER {owner} RESET {name}, and remove it from the inventory if it is there.",
                     subject=name,
                 )
+
+
+def lock_capacity(old: PostgresPlan, new: PostgresPlan) -> Iterator[Finding]:
+    name = "max_locks_per_transaction"
+    had, has = (int(databases.setting(plan, name)) for plan in (old, new))
+    needed = postgres_versions.same_lock_capacity(had, old.version, new.version)
+    if needed > max(had, has):
+        value = f"{has}; PostgreSQL {new.version} needs {needed} for as many locks as {had} allows now"
+        hint = f"If clients lock many tables, set it to {needed} in postgresql_settings."
+        yield warning("locks", name, value, hint)
 
 
 def _library_errors(new: PostgresPlan, name: str, value: str) -> str:

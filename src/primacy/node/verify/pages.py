@@ -11,7 +11,7 @@ import struct
 from enum import Enum
 from typing import NamedTuple
 
-CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18)  # for the layouts and hints here, and for the SQL of `server`
+CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18, 19)  # for the layouts and hints here, and for the SQL of `server`
 HEADER = struct.Struct("=IIHHH")  # pd_lsn, pd_lower, pd_upper and pd_special, as `server` sends them
 _ITEMS_AT = 24  # the size of a page's entire header
 _UNDATED = 1  # a sorted GiST build writes this LSN on the primary, whenever it runs

@@ -15,7 +15,7 @@ from primacy.node.backup.extract import blocks
 from primacy.node.backup.extract.blocks import Block
 from primacy.node.backup.restore.wal_records import HEAP, HEAP2, PageRecord
 
-CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18)  # also for the layouts in `blocks` and `drops`
+CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18, 19)  # also for the layouts in `blocks` and `drops`
 
 # Each catalog's OID, which is also its filenode until VACUUM FULL rewrites it.
 PG_ATTRIBUTE = 1249

@@ -16,7 +16,7 @@ from typing import Literal
 
 from primacy.common.postgres_versions import WAL_MAGIC, FormatUnknown
 
-CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18)
+CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18, 19)
 PAGE = 8192
 BACKUP_END_BYTES = 40  # of the record that ends a backup
 _HEADER = 24
@@ -38,7 +38,9 @@ _SWITCH = 0x40
 _RESTORE_POINT = 0x70
 _END_OF_RECOVERY = 0x90
 
-_CHECKPOINT_TIME = 64  # its offset in the struct CheckPoint (pg_control.h)
+# Its offset in the struct CheckPoint (pg_control.h).
+_CHECKPOINT_TIME = 64
+_CHECKPOINT_TIME_SINCE_19 = 72
 _EPOCH_US = 946_684_800_000_000  # PostgreSQL counts from the year 2000
 _LENGTH = struct.Struct("<I").unpack_from
 
@@ -83,13 +85,15 @@ def shutdown_in(segment: bytes) -> Record | None:
     magic, flags, _, address = struct.unpack_from("<HHIQ", segment)
     if not magic:  # the file was allocated, and never written
         return None
-    _version(magic)
+    version = _version(magic)
 
     length, info, manager = struct.unpack_from("<I12xBB", segment, _LONG_HEADER)
     if flags & _CONTINUES or (manager, info & 0xF0) != (_XLOG, _SHUTDOWN) or not length:
         return None
     main = _main_data(segment[_LONG_HEADER + _RECORD_HEADER : _LONG_HEADER + length])
-    (seconds,) = struct.unpack_from("<q", main, _CHECKPOINT_TIME)
+    (seconds,) = struct.unpack_from(
+        "<q", main, _CHECKPOINT_TIME_SINCE_19 if version >= 19 else _CHECKPOINT_TIME
+    )
     begins = address + _LONG_HEADER
     return Record("shutdown", begins, begins + _aligned(length), (seconds + 1) * 1_000_000)
 

@@ -196,6 +196,7 @@ COMPARED = {
         "rngsubtype>pg_type rngcollation>pg_collation rngsubopc>pg_opclass "
         + _functions("rngcanonical rngsubdiff"),
         {"rngmultitypid": "(SELECT typname FROM pg_type WHERE oid = rngmultitypid AND OLDEST >= 14)"},
+        left_out={DERIVED: "rngconstruct2 rngconstruct3 rngmltconstruct0 rngmltconstruct1 rngmltconstruct2"},
         part_of=("pg_type", "rngtypid")),
     "pg_proc": Catalog(
         "proowner>pg_authid prolang>pg_language procost prorows provariadic>pg_type prosupport>pg_proc"
@@ -265,7 +266,7 @@ COMPARED = {
     "pg_ts_template": Catalog(
         _functions("tmplinit tmpllexize"), left_out={KEY: "tmplname"}, schema="tmplnamespace"),
     "pg_foreign_data_wrapper": Catalog(
-        _functions("fdwhandler fdwvalidator"), {"fdwoptions": _sorted("fdwoptions")},
+        _functions("fdwhandler fdwvalidator fdwconnection"), {"fdwoptions": _sorted("fdwoptions")},
         left_out={KEY: "fdwname", SUPERUSERS: "fdwowner"}, acl=("fdwacl", "'F'", "fdwowner")),
     "pg_foreign_server": Catalog(
         "srvowner>pg_authid srvfdw>pg_foreign_data_wrapper srvtype srvversion",
@@ -280,10 +281,12 @@ COMPARED = {
     "pg_default_acl": Catalog(
         left_out={KEY: "defaclrole defaclnamespace defaclobjtype"}, acl=("defaclacl", "'c'", "defaclrole")),
     "pg_publication": Catalog(
-        "pubowner>pg_authid puballtables pubinsert pubupdate pubdelete pubtruncate pubviaroot",
+        "pubowner>pg_authid puballtables puballsequences pubinsert pubupdate pubdelete pubtruncate"
+        " pubviaroot",
         {"pubgencols": "nullif(pubgencols, 'n')"}, left_out={KEY: "pubname"},
         where=f"oid IN {_PUBLICATIONS}"),
     "pg_publication_rel": Catalog(
+        "prexcept",
         computed={"prattrs": """array(SELECT attname FROM pg_attribute
                                        WHERE attrelid = prrelid AND attnum = ANY (prattrs) ORDER BY 1)"""},
         printed={"prqual": "pg_get_expr(prqual, prrelid)"}, left_out={KEY: "prpubid prrelid"},

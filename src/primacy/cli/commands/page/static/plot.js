@@ -1,7 +1,7 @@
 // Draws a monitor's /load as stacked steps. A step without a sample is hatched, and never drawn as zero.
 "use strict";
 
-const WAIT_HUES = { CPU: 150, Lock: 25, LWLock: 60, IO: 255, IPC: 305, Client: 200, Timeout: 100, BufferPin: 345 };
+const WAIT_HUES = { CPU: 150, Lock: 25, LWLock: 60, IO: 255, IPC: 305, Client: 200, Timeout: 100, BufferPin: 345, Buffer: 345 };
 const PALETTE = ["#3b82e0", "#f08c2e", "#2aa876", "#d6569b", "#8b6be0", "#d9b72c", "#2cb4cc", "#e0564f", "#8fb33c", "#a87850"];
 const OTHER = "#8d96a8";
 const TICKS_S = [30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, 86400, 172800];
