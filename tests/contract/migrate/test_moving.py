@@ -42,7 +42,7 @@ UNION ALL SELECT roname FROM pg_replication_origin
 UNION ALL SELECT rolname FROM pg_roles WHERE rolname ~ 'primacy'
 UNION ALL SELECT relname FROM pg_class WHERE relreplident = 'f'
 """
-VERSIONS = [(15, 17), pytest.param(12, 18, marks=slow), pytest.param(17, 19, marks=slow)]
+VERSIONS = [(15, 17), *(pytest.param(*pair, marks=slow) for pair in ((12, 18), (17, 18), (17, 19)))]
 
 
 @pytest.mark.parametrize(("old", "new"), VERSIONS)
