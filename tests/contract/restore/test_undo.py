@@ -29,6 +29,7 @@ from primacy.node.backup.restore.private_server import PrivateServer
 from tests.contract.archived_server import as_postgres
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.restore.test_masking_scripts import private_server
+from tests.support.postgres_versions import major_version
 
 pytestmark = pytest.mark.needs("root")
 
@@ -221,6 +222,7 @@ def site(servers, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(command, "choose", lambda _: Mock(node=Mock(postgres_port=5432)))
     monkeypatch.setattr(command, "_ask", lambda *_: plan)
+    monkeypatch.setattr(command, "_is_standby_cluster", lambda *_: False)
     monkeypatch.setattr(command, "launched", lambda *_: contextlib.nullcontext(site))
     return site
 
@@ -370,6 +372,23 @@ def test_a_publication_of_all_tables_causes_a_warning(site):
     )
 
     assert re.search("subscribers.*: whole\n", site.extract("--to=now", "--database=app", "--table=orders"))
+
+
+@pytest.mark.guard
+def test_a_table_that_a_publication_excluded_comes_back_unpublished(site):
+    if major_version(site.cluster.bin_dir) < 19:
+        pytest.skip("EXCEPT needs PostgreSQL 19")
+    site.create("""
+        create table "o'Cards" (id int); create table pins (id int); create table open (id int);
+        create publication feed for all tables except (table "o'Cards", table pins), all sequences""")
+    site.sql("""drop table "o'Cards"; create table later (id int)""")
+    site.sql("alter publication feed set all tables except (table pins, table later), all sequences")
+
+    site.type(site.printed("""--table="o'Cards\""""))
+
+    assert site.sql("select tablename from pg_publication_tables") == [("open",)]
+    assert site.sql("select puballsequences from pg_publication") == [(True,)]
+    assert site.is_exact(), site.undo["differences"]
 
 
 def test_without_a_rehearsal_the_script_is_the_same_and_nothing_is_promised(site):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from primacy.common.quoting import literal
 from primacy.node.backup.extract.request import Restored
 from primacy.node.backup.extract.selection import rows, values
 from primacy.node.backup.extract.undo import privileges, script, survivors
@@ -54,6 +55,28 @@ _SUBSCRIPTIONS = """
 SELECT DISTINCT subname FROM pg_subscription s JOIN pg_subscription_rel ON srsubid = s.oid
  WHERE srrelid = ANY (%(oids)s::oid[])
 """
+# From version 19 on. pg_dump lists a publication's EXCEPT with the publication, which survives the drop.
+_EXCLUDED = """
+SELECT pubname, array_agg(prrelid::regclass::text)::text
+  FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
+ WHERE (to_jsonb(r) -> 'prexcept')::bool AND prrelid = ANY (%(oids)s::oid[]) GROUP BY 1 ORDER BY 1
+"""
+# The statement replaces the list, which may have changed since the backup.
+_EXCLUDE_AGAIN = """
+DECLARE statement text;
+BEGIN
+    FOR statement IN
+        SELECT format('ALTER PUBLICATION %I SET ALL TABLES EXCEPT (%s)%s', pubname,
+                      (SELECT string_agg('TABLE ONLY ' || one, ', ')
+                         FROM (SELECT prrelid::regclass FROM pg_publication_rel WHERE prpubid = p.oid
+                                UNION SELECT unnest({tables}::regclass[])) AS excluded (one)),
+                      CASE WHEN puballsequences THEN ', ALL SEQUENCES' END)
+          FROM pg_publication p WHERE pubname = {publication} AND puballtables
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +111,7 @@ class Builder:
         sequences = [self._sequence(name) for name in self._named("S").values()]
         grants = privileges.as_they_are(connection, losses.objects)
         subscriptions = values(connection, _SUBSCRIPTIONS, losses.of(PG_CLASS))
+        exclusions = list(self._exclusions())
 
         drop = losses.guarded_drop()
         with connection.transaction():
@@ -99,6 +123,7 @@ class Builder:
             *(own_drop if self._restored.request.replaces else []),
             *public,
             *self._pre_data(pre_data),
+            *exclusions,
             *repairs.before_rows,
             rows_file,
             *sequences,
@@ -120,6 +145,12 @@ class Builder:
         after = Definitions(self._restored, "dropped")
         left = {entry for section in SECTIONS for entry in after.entries(section)}
         return [[entry for entry in self._entries[section] if entry not in left] for section in SECTIONS]
+
+    def _exclusions(self) -> Iterator[str]:
+        """Keep the tables out of the publications that had excluded them, before they get their rows."""
+        for publication, tables in rows(self._connection, _EXCLUDED, self._losses.of(PG_CLASS)):
+            body = _EXCLUDE_AGAIN.format(publication=literal(publication), tables=literal(tables))
+            yield script.block(body)
 
     def _rows(self) -> Iterator[Rows]:
         for table, condition, columns in rows(self._connection, _TABLES, self._losses.of(PG_CLASS)):

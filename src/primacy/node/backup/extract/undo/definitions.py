@@ -18,6 +18,8 @@ SELECT unnest(coalesce(nspacl, acldefault('n', nspowner)))::text FROM pg_namespa
 """
 _LISTED = re.compile(rb"^(\d+); (\d+) (\d+) (.*)$", re.MULTILINE)
 _HEADER = re.compile(r"^-- (?:Data for )?Name: (.*); Type: (.*?); Schema: (.*?); Owner: .*\n", re.MULTILINE)
+# The tables that a publication excludes, which pg_dump lists in no particular order.
+_EXCEPT = re.compile(r"(?<= FOR ALL TABLES EXCEPT \().*(?=\)(?:, ALL SEQUENCES)? WITH \()")
 # Comments, and settings that belong to the next entry.
 _NO_DEFINITION = re.compile(r"--$|-- PostgreSQL database dump|SET default_table|\\(un)?restrict |$")
 # The script has its own settings. A node's psql may be older than this pg_restore, and not know \restrict.
@@ -74,6 +76,8 @@ class Definitions:
         found: dict[str, list[str]] = defaultdict(list)
         for name, kind, schema, text in zip(*[iter(fields)] * 4, strict=True):
             qualified = name if schema == "-" else f"{schema}.{name}"
+            if kind == "PUBLICATION":
+                text = _EXCEPT.sub(lambda tables: ", ".join(sorted(tables[0].split(", "))), text)
             lines = [line.strip().removesuffix(",") for line in text.split("\n")]
             found[f"{kind.lower()} {qualified}"] += [line for line in lines if not _NO_DEFINITION.match(line)]
         return {**found, _PUBLIC: self._public_acl}
