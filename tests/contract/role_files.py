@@ -35,6 +35,7 @@ GIVEN = {
     "primacy_members": [{"name": "db1", "address": "10.9.0.1"}, {"name": "db2", "address": "10.9.0.2"}],
     "primacy_vpc_cidr": "10.9.0.0/16",
     "primacy_pair": {},
+    "primacy_pooler": "pgpool",
     "primacy_pooler_addresses": ["10.9.0.3"],
     "primacy_pool_watch_roles": [],
     "primacy_declared_roles": "{{ postgresql_roles }}",

@@ -34,6 +34,8 @@ SINCE = {
     "recovery_init_sync_method": 14,
     "wal_compression = lz4": 15,
     "allow_alter_system": 17,
+    "log_autoanalyze_min_duration": 19,
+    "password_expiration_warning_threshold": 19,
 }
 
 
