@@ -12,9 +12,15 @@ from psycopg import sql
 
 from primacy.node.backup.restore.private_server import PrivateServer
 
-# Without its slot's name, DROP SUBSCRIPTION leaves the publisher's slot to the source.
+# Without its slot's name, DROP SUBSCRIPTION leaves the publisher's slot to the source. From version 19
+# on, a subscription with retain_dead_tuples holds back vacuum even while it is disabled.
 OF_SERVER = """
 UPDATE pg_subscription SET subenabled = false, subslotname = NULL, subconninfo = 'host=/nonexistent';
+DO $$ BEGIN
+    IF current_setting('server_version_num')::int >= 190000 THEN
+        UPDATE pg_subscription SET subretaindeadtuples = false, subretentionactive = false;
+    END IF;
+END $$;
 UPDATE pg_authid SET rolpassword = NULL WHERE rolpassword IS NOT NULL
 """
 # Without a host, libpq's wrappers would connect to this server.
