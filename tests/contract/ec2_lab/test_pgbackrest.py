@@ -37,6 +37,8 @@ def node(s3: S3Lab) -> Node:
 def test_pgbackrest_writes_lists_reads_and_removes_its_objects(
     s3: S3Lab, node: Node, way: tuple[str, ...], tmp_path: Path
 ) -> None:
+    if subprocess.run(("pgbackrest", "help", "repo-put"), capture_output=True).returncode:
+        pytest.skip("this pgBackRest no longer has repo-put")
     node.may(*of_backups(BUCKET))
     options = (
         "--no-config",

@@ -99,7 +99,10 @@ def test_waits_and_chains_are_recorded_and_no_stored_byte_is_a_secret(
     middle = recording.run(f"BEGIN; LOCK b; SELECT $x${SECRET}$x$ FROM a")
     leaves = [recording.run(f"DELETE FROM b WHERE n IN ({values})") for values in (f"'{SECRET}'", "'1', '2'")]
     recording.run(f"SELECT pg_sleep(600), '{SECRET * 200}'")
-    recording.run(f"SET standard_conforming_strings = off; SELECT pg_sleep(600), 'a\\', '{SECRET}'")
+    if recording.node.plan.version < 19:  # which has only conforming strings
+        recording.run(f"SET standard_conforming_strings = off; SELECT pg_sleep(600), 'a\\', '{SECRET}'")
+    else:
+        recording.run(f"SELECT pg_sleep(600), 'a\\', '{SECRET}'")
 
     top, locks = recording.top(), recording.recorder.locks()
 

@@ -32,7 +32,7 @@ _ABOUT_STREAMING = ("could not connect", "could not receive", "could not start W
 _NO_CAUSE = ("terminating", "the database system is", *_ABOUT_STREAMING)
 _DAMAGE = re.compile(
     r"could not (locate (a valid|required) checkpoint record|find redo location|access status of transaction)"
-    r"|Could not access (commit|subtransaction|offset of|member of|multixact) "  # its DETAIL from 19 on
+    r"|could not .*: Could not access (commit|subtransaction|offset of|member of|multixact) "  # since 19
     r"|invalid (page in block|redo |next transaction ID|data in (history )?file)"
     r"|WAL contains references to invalid pages|required WAL directory|syntax error in history file"
     r"|requested timeline \d+ (is not a child|does not contain)"
