@@ -1,5 +1,10 @@
 ---
 # Runs on the temporary instance of `primacy extract`, which starts the restore itself, so that it can show the progress.
+- name: Use the major version of the backups, which may be another generation's
+  ansible.builtin.set_fact:
+    postgresql_version: "{{ prove_backup__extract.version | int }}" # noqa: var-naming[no-role-prefix]
+  when: prove_backup__extract.version | default('') != ''
+
 - name: Set up the temporary instance
   ansible.builtin.import_tasks: install.yml
 

@@ -40,5 +40,5 @@
       or (provision_begun and lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting', errors='ignore')) }}
     provision__source: {cluster: "{{ restore_cluster | default('') }}", generation: "{{ restore_generation | default(0) | int }}"}
     provision_own: >-
-      {{ provision__recorded | primacy.primacy.own_system_identifiers(provision_restored | combine(provision__source),
+      {{ provision__recorded | primacy.primacy.own_system_identifiers(provision__source | combine(provision_restored),
       {'bucket': provision_backup_bucket_name, 'cluster': provision_cluster}) }}

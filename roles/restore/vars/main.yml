@@ -1,6 +1,7 @@
 ---
 restore__dir: /var/lib/primacy-restore
-restore__stanza: "{{ restore_cluster }}{{ '-g' ~ restore_generation if restore_generation | int > 1 else '' }}"
+restore__generation: "{{ restore__plan.generation | default(restore_generation) }}"
+restore__stanza: "{{ restore_cluster }}{{ '-g' ~ restore__generation if restore__generation | int > 1 else '' }}"
 restore__default_bucket: "{{ ['primacy', restore_cluster, restore__caller.account, primacy_region] | join('-') }}"
 restore__question:
   region: "{{ primacy_region }}"

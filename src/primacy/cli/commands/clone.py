@@ -144,7 +144,8 @@ def _clone(
         raise Failure("RestoreRefused", f"the copy {new} already has data", hint)
 
     masking = _masking(directory, copy, options.mask)
-    volumes, restore = _plan(cluster, values, copy, options.time)
+    volumes, restore, version = _plan(cluster, values, copy, options.time, has_inventory=has_inventory)
+    changes = {"postgresql_version": int(version)} if version else {}
     routes = _added_routes(copy) if options.refresh else []
     if not _may_proceed(new, directory, volumes, options):
         return
@@ -152,7 +153,7 @@ def _clone(
     # Before the restore, which reads the masking from the inventory.
     try:
         if not has_inventory:
-            _inherit(cluster, new, directory, values, masking, continues=not options.inventory_only)
+            _inherit(cluster, new, directory, values, masking, changes, continues=not options.inventory_only)
         elif options.mask:
             write_durably(directory / MASKING, _yaml({"restore_masking": masking}), mode=0o644)
     except OSError as error:
@@ -188,11 +189,18 @@ def _say_how_to_connect(source: str, new: str, directory: Path, copy: Values) ->
 
 
 def _inherit(
-    cluster: Cluster, new: str, directory: Path, values: Values, masking: Values, *, continues: bool
+    cluster: Cluster,
+    new: str,
+    directory: Path,
+    values: Values,
+    masking: Values,
+    changes: Values,
+    *,
+    continues: bool,
 ) -> None:
     """Write the copy's inventory, and name the settings that it lacks."""
     inheritance = copies.inherited(values, indirect.Plain(definitions.plain_files(cluster.sources)))
-    settings = copies.settings(new, cluster.name, values) | inheritance.kept
+    settings = copies.settings(new, cluster.name, values) | inheritance.kept | dict(changes)
     _write_inventory(directory, settings, cluster.sources, masking)
     if inheritance.indirect:
         say(f"Left out, because they may come from Vault or a lookup: {', '.join(inheritance.indirect)}")
@@ -272,8 +280,13 @@ def _masking(directory: Path, copy: Values, scripts: Mapping[str, Path]) -> dict
     return masking
 
 
-def _plan(cluster: Cluster, values: Values, copy: Values, time: str) -> tuple[list[str], dict[str, object]]:
-    """Return the copy's data volumes and restore.yml's arguments. Refuses before anything is deleted."""
+def _plan(
+    cluster: Cluster, values: Values, copy: Values, time: str, *, has_inventory: bool
+) -> tuple[list[str], dict[str, object], str]:
+    """Return the copy's data volumes, restore.yml's arguments, and the major version if it is another.
+
+    Refuses before anything is deleted.
+    """
     from primacy.controller import aws, plan_restore  # slow to import
     from primacy.controller import copies as in_aws
 
@@ -286,24 +299,34 @@ def _plan(cluster: Cluster, values: Values, copy: Values, time: str) -> tuple[li
 
     with reported(), aws.failing_as("AwsCallFailed", CHECK_CREDENTIALS):
         volumes = in_aws.data_volumes(aws.client("ec2", region), new, cluster.name)
-        where = {"region": region, "buckets": [bucket], "cluster": cluster.name, "generation": generation}
+        where = {
+            "region": region,
+            "buckets": [bucket],
+            "cluster": cluster.name,
+            "usual_generation": generation,
+        }
         version = str(defaults.setting(copy, "postgresql_version"))
-        preview: Any = plan_restore.main("preview", **where, typed={"time": time}, major_version=version)
+        required = version if has_inventory else ""
+        preview: Any = plan_restore.main("preview", **where, typed={"time": time}, major_version=required)
     if preview["refused"]:
         message, _, hint = preview["refused"].partition(". HINT: ")
+        if "restore --from" in hint:  # the partner has that time
+            hint += f" For a copy, run `primacy -i PARTNER_INVENTORY clone {new} --to {time}`."
         raise Failure("RestoreRefused", message.replace("restore_to=", "--to "), hint)
 
     progress(preview["answer"]["summary"])
     if int(copy[GIB]) < values[GIB]:
         note(f"the data may not fit: {GIB} of {new} is {copy[GIB]}, and the source has {values[GIB]} GiB")
 
-    return volumes, {
+    arguments = {
         "restore_cluster": cluster.name,
-        "restore_generation": generation,
+        "restore_generation": preview["answer"].get("generation", generation),
         "restore_bucket": bucket,
         "restore_kms_key": values.get("primacy_backup_kms_key") or "",
         "restore_to": time and preview["answer"]["target"]["time"],  # a relative time would move meanwhile
     }
+    planned = preview["answer"].get("major_version", version)
+    return volumes, arguments, "" if planned == version else planned
 
 
 def _delete(

@@ -23,6 +23,7 @@ from primacy.node.backup.markers import RestoreMarkers
 from primacy.node.backup.record import Record
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.runner import NO_EXPIRY, BackupRunner, NoLongerPrimary, NotAllowed, Permission
+from primacy.node.backup.served import upkeep
 from primacy.node.backup.settings import Settings
 
 CHECK_EVERY_S = 300.0  # as often as the timer
@@ -134,8 +135,14 @@ def _run_what_is_due(settings: Settings, permission: Permission, record: Record)
             runner.upgrade_stanza()
         catalog, checked = _read_repository(settings, permission, record)
 
+    if not permission.term:  # in a pair it asks the other region, and a new writer's backup must not wait
+        upkeep.run(settings, catalog)
+
     # The backup has priority. A due verification waits for the timer's next run.
-    if _back_up_if_due(settings, permission, record, catalog):
+    was_due = _back_up_if_due(settings, permission, record, catalog)
+    if permission.term:
+        upkeep.run(settings, Repository(settings).catalog(all_wal=False) if was_due else catalog)
+    if was_due:
         return
 
     next_check_at = time.monotonic() + CHECK_EVERY_S

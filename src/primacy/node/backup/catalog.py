@@ -14,6 +14,7 @@ from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication import lsn
 from failover_agent.errors import RestoreRefused
 from primacy.node.backup import schedule, wal_gaps
+from primacy.node.backup.served.periods import Served
 from primacy.node.backup.wal_gaps import USUAL_SEGMENT, Backup, WalGap
 from primacy.node.backup.window import Window
 
@@ -51,6 +52,7 @@ class Catalog:
     earlier: tuple[Catalog, ...] = ()
     is_superseded: bool = False  # this is one of them
     term: int = 0  # the pair's current term, if this cluster writes in it
+    served: Served = field(default_factory=Served)  # read only with all WAL
 
     def versions(self) -> tuple[Catalog, ...]:
         return (self, *self.earlier)

@@ -31,13 +31,18 @@ from primacy.node.backup.damage import Damage
 from primacy.node.backup.named import NamedBackups
 from primacy.node.backup.restore import wal_records
 from primacy.node.backup.restore.archived_wal import ArchivedWal, Reader
+from primacy.node.backup.restore.times import US
 from primacy.node.backup.segments import DIRECTORY, Segments, pack
+from primacy.node.backup.served import store, terms
+from primacy.node.backup.served.periods import Period, Served, in_order, of_lifetimes, split
+from primacy.node.backup.served.store import PeriodStore
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.storage import Storage, open_storage
 from primacy.node.backup.wal_gaps import Restorable
 
 AT_ONCE = 16  # requests
 UPLOAD_S = 10.0  # for which a segment may arrive after later ones of its batch
+UNARCHIVED_S = 120  # twice archive_timeout. During a migration, both sides commit every few seconds
 _SEGMENT = re.compile(r"([0-9A-F]{24})-[0-9a-f]{40}(?:\.(?:gz|zst))?")
 _HISTORY = re.compile(r"[0-9A-F]{8}\.history")
 _DIRECTORY = re.compile(r"[0-9A-F]{16}")
@@ -70,6 +75,7 @@ class Repository:
         self._node = None if storage else settings  # the controller brings its storage, and has no server
         self._storage, self._root = storage or open_storage(Path(settings.config))
         self.named = NamedBackups(self._storage, self._root, self._stanza)
+        self.periods = PeriodStore(self._storage, self._root)
 
     def systems(self) -> list[str]:
         """Return every system identifier that the stanza has been bound to, newest first."""
@@ -86,9 +92,62 @@ class Repository:
         """All backups, with the WAL since the last one or `all_wal`, and the `named` backups."""
         info = self._backup_info()
         named_backups = self.named.restorable() if named else {}
-        if info is None:
-            return Catalog(False, named=named_backups)
+        catalog = self._versions(info, all_wal) if info else Catalog(False)
+        catalog = replace(catalog, named=named_backups)
+        return replace(catalog, served=self.served(catalog)) if all_wal else catalog
 
+    def generations(self) -> list[str]:
+        """Return the stanzas of all of this cluster's generations, oldest first."""
+        return self.periods.generations(split(self._stanza)[0])
+
+    def served(self, catalog: Catalog | None = None) -> Served:
+        """Read who served when, and derive what is not recorded. A pair's terms need all WAL's `catalog`."""
+        generations = self.generations()
+        known = self.periods.read(generations)
+        partner, partners_terms = store.of_partner(Path(self._node.config)) if self._node else (None, [])
+
+        with contextlib.suppress(ImportError):  # a controller without zstandard does not read the WAL
+            if catalog:
+                known += list(terms.unrecorded(self._stanza, catalog, self.reader(catalog), known))
+        if len(generations) > 1:
+            own = (period.since_us for period in known if period.stanza in generations)
+            known += self._unrecorded_generations(generations, min(own, default=sys.maxsize))
+
+        served = Served(self._stanza, in_order([*known, *partners_terms]))
+        recorded = next(filter(served.is_partners, reversed(served.periods)), None)
+        if recorded:
+            partner = replace(recorded, is_certain=False)
+        return replace(served, partner=partner)
+
+    def _unrecorded_generations(self, generations: Sequence[str], until_us: int) -> list[Period]:
+        """Derive the periods before the record begins."""
+        born_us = {}
+        repositories = {one: Repository(Settings(one, 0), (self._storage, self._root)) for one in generations}
+        for stanza, repository in repositories.items():
+            try:
+                systems = repository.systems()
+            except BackupFailed:  # a retired generation's damage must not prevent a restore
+                return [Period(0, self._stanza, is_certain=False)]
+            if systems:  # an identifier begins with initdb's time
+                born_us[stanza] = (int(systems[-1]) >> 32) * US
+
+        early = [stanza for stanza in born_us if born_us[stanza] < until_us]
+        if len(early) < 2:
+            return [Period(born_us[stanza], stanza) for stanza in early]
+        lifetimes = {stanza: (born_us[stanza], repositories[stanza].ran_until_us()) for stanza in early}
+        return [period for period in of_lifetimes(lifetimes) if period.since_us < until_us]
+
+    def ran_until_us(self) -> int:
+        """Return a time after which this stanza's cluster wrote nothing, as far as its archive tells."""
+        try:
+            catalog = self.catalog(all_wal=False)
+            wal = ArchivedWal(catalog, catalog.line, self.reader(catalog)) if catalog.line else None
+            last = next(wal.backward(wal.numbers), None) if wal else None
+        except (BackupFailed, ImportError):
+            return sys.maxsize
+        return last.time_us + UNARCHIVED_S * US if last else sys.maxsize
+
+    def _versions(self, info: BackupInfo, all_wal: bool) -> Catalog:
         earlier = []
         for version in info.earlier:
             if version.backups:
@@ -96,7 +155,7 @@ class Repository:
                 earlier.append(replace(superseded, is_superseded=True))
 
         current = self._await_uploads(self._catalog_of(info, all_wal))
-        return replace(current, named=named_backups, earlier=tuple(earlier))
+        return replace(current, earlier=tuple(earlier))
 
     def _await_uploads(self, catalog: Catalog) -> Catalog:
         """Account for a batch that is being uploaded. It arrives out of order, which is no gap.

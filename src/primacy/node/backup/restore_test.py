@@ -18,6 +18,7 @@ from primacy.node.backup.restore import planner, targets, times
 from primacy.node.backup.restore.plan import Plan
 from primacy.node.backup.restore.targets import Target
 from primacy.node.backup.runner import Permission
+from primacy.node.backup.served import window
 from primacy.node.backup.settings import Settings
 
 
@@ -30,10 +31,12 @@ def begin(settings: Settings, text: str) -> Mapping[str, str]:
     repository = Repository(settings)
     rows = RestoreMarkers(settings).rows()
     catalog = repository.catalog(all_wal=True)
-    period = repository.restorable(catalog)
+    period = window.narrowed(repository.restorable(catalog), catalog.served)
 
     def is_planned(at: float) -> bool:
         target = Target("time", times.from_seconds(at))
+        if catalog.served.publisher_at(target.number):
+            return False
         return isinstance(planner.plan(catalog, target, repository.reader(catalog)), Plan)
 
     if text:

@@ -82,6 +82,7 @@ class Permission:
         self.went_back_at = float(str(answer.get("went_back_at", 0)))
         self.term = int(str(answer.get("term", 0)))
         self.node = str(answer.get("node", ""))
+        self.has_clients = bool(answer.get("clients"))
         self.has_marks = bool(answer.get("marked"))  # a node's data is damaged (S12)
 
     def why_stop(self, *, has_failed: bool = False) -> str:

@@ -18,6 +18,7 @@ from failover_agent import config as configuration
 from failover_agent.errors import AgentError, BackupElsewhere, SnapshotRefused
 from primacy.node.backup.checks import STALE_S
 from primacy.node.backup.restore.targets import BACKUP_NAME
+from primacy.node.backup.served import window as served_window
 from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.output import (
     confirm,
@@ -65,11 +66,14 @@ def status(path: Path, usd_per_gib: float, as_json: bool) -> None:
     backups, wal_stored = catalog.all_backups(), sum(version.wal_stored for version in catalog.versions())
     last = max(backups, key=lambda b: b.ended, default=None)
     due = catalog.due(now, backup_settings.hours())
+    windows = [
+        _window(one.major_version, served_window.narrowed(repository.restorable(one), catalog.served))
+        for one in catalog.versions()
+    ]
     result = {
-        **_window(catalog.major_version, repository.restorable(catalog)),
-        "earlier_versions": [
-            _window(one.major_version, repository.restorable(one)) for one in catalog.earlier
-        ],
+        **windows[0],
+        "earlier_versions": windows[1:],
+        "served": served_window.fields(catalog.served),
         "last_backup": _as_json(last) | {"age_s": max(0, round(now - last.ended))} if last else None,
         "damage": _damage(repository.damage(catalog)),
         "backups": len(backups),
@@ -120,19 +124,20 @@ def _gap_lines(window: Mapping[str, Any]) -> list[str]:
     for gap in window["gaps"]:
         period = f"except after {gap['since']} until {gap['until'] or 'the next backup'}"
         missing = f"[red]{period}[/] (WAL {gap['first_wal']} to {gap['last_wal']} is missing)"
-        lines.append(
-            f"{period} (the partner was the writer: see its backups)" if gap["in_partner"] else missing
-        )
+        lines.append(f"{period} (in between, the partner was the writer)" if gap["in_partner"] else missing)
     return lines
 
 
 def _show(result: Mapping[str, Any]) -> None:
     console = stdout_console(soft_wrap=True)
     earlier = [window for window in result.get("earlier_versions", ()) if window["earliest"]]
+    served = result.get("served", ())
     if result["earliest"]:
         lines = [f"point-in-time recovery is possible from {result['earliest']} to {result['latest']}"]
     elif result["taken_by"]:
         lines = ["this standby cluster has no backups of its own"]
+    elif result["last_backup"] and served and not served[-1]["is_here"]:
+        lines = ["these backups have no time at which the clients were here"]
     else:
         lines = [f"[red]nothing {'since the major upgrade ' if earlier else ''}can be restored yet[/]"]
     lines += _gap_lines(result)
@@ -142,6 +147,7 @@ def _show(result: Mapping[str, Any]) -> None:
             f" from {window['earliest']} to {window['latest']}"
         )
         lines += _gap_lines(window)
+    lines += map(escape, served_window.lines(served))
     console.print("\n".join(lines))
     if last := result["last_backup"]:
         age = f"{last['age_s'] // 3600} h {last['age_s'] % 3600 // 60} min ago"

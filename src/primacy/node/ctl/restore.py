@@ -90,7 +90,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     target = targets.parse(typed | {"timeline": timeline}, now_us, targets.OPTIONS)
     control = control_client(path)
     cluster = control.cluster()
-    settings = _settings(path, cluster, target.spelled(targets.OPTIONS))
+    settings = _settings(path, cluster, target)
     standbys: list[DelayedStandby] = []
     if not (unfinished := _unfinished(cluster)):
         # Under Pacemaker the primary must stay where it is.
@@ -243,17 +243,20 @@ def _finish(ended: Mapping[str, Any], summary: Mapping[str, Any], as_json: bool)
     click.echo(f"a full backup is starting. To undo this restore: {forward}")
 
 
-def _settings(path: Path, cluster: ClusterStatus, arguments: str) -> Settings:
+def _settings(path: Path, cluster: ClusterStatus, target: targets.Target) -> Settings:
     """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
     from primacy.node.backup import settings as settings_file
+    from primacy.node.backup.restore import in_place
 
     settings, me = settings_file.load(), configuration.load(path).node
+    arguments = target.spelled(targets.OPTIONS)
     if (partner := cluster.get("partner")) and partner["state"] == "standby":
         raise BackupElsewhere.about(
             "in-place restore",
             value="this is a standby cluster",
             expected="the writer, whose restore this cluster follows",
-            hint=f"Run `failoverctl restore {arguments}` in the partner, {partner['cluster']}.",
+            hint=in_place.hint_in_standby_cluster(settings, target)
+            or f"Run `failoverctl restore {arguments}` in the partner, {partner['cluster']}.",
         )
     if cluster.get("holder") not in (me, "", None):
         raise BackupElsewhere.about(

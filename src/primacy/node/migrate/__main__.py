@@ -17,9 +17,11 @@ from psycopg.conninfo import make_conninfo
 from failover_agent import config, json_values, paths
 from failover_agent.adapters.postgres.plan import SUPERUSER
 from failover_agent.errors import AgentError
+from primacy.node.backup import settings as backup_settings
 from primacy.node.ctl import long_work
 from primacy.node.migrate import commands, generations, stall
 from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.recording import Recorder
 from primacy.node.migrate.service import Service
 from primacy.node.migrate.state import Options
 from primacy.node.migrate.work import Node
@@ -39,7 +41,10 @@ def node_of(settings: config.Config) -> Node:
 
     local = make_conninfo(host=str(postgres.socket_dir), port=postgres.port, user=SUPERUSER)
     gates = functools.partial(generations.gates, settings)
-    return Node(local, postgres.bin_dir, postgres.data_dir, postgres.socket_dir, RUN_DIR, address, gates)
+    other = settings.other_generation
+    recorder = Recorder(backup_settings.PATH, other.number if other else 0)
+    directories = (postgres.bin_dir, postgres.data_dir, postgres.socket_dir, RUN_DIR)
+    return Node(local, *directories, address, gates, recorder)
 
 
 def refuse_pair(settings: config.Config) -> None:

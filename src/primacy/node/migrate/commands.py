@@ -89,7 +89,7 @@ def status(node: Node) -> Json:
         if state is None:
             return {"phase": "none"}
         with contextlib.closing(Work(node, target, state)) as work:
-            return progress.status(work)
+            return progress.status(work) | {"is_backed_up": not node.recorder.why_not_backed_up()}
 
 
 def request(

@@ -11,7 +11,7 @@ from typing import Any
 
 from primacy.common import logfmt
 from primacy.common.files import write_durably
-from primacy.node.migrate import clients, comparison, copying, ending, progress, replication, switch
+from primacy.node.migrate import clients, comparison, copying, ending, moves, progress, replication, switch
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.replication import Subscription
 from primacy.node.migrate.state import Database, Store
@@ -73,7 +73,9 @@ class Service:
                 self.close()
                 return
             self._work = Work(self._node, self._target, state)
+            moves.begin(self._work)
         work = self._work
+        self._node.recorder.record(work.state)
 
         request, _ = store.request_and_result()
         is_aborting = bool(request and request["verb"] == "abort")
@@ -286,6 +288,7 @@ def _end(work: Work, request: Json) -> Json:
     notes: list[str] = []
     if request["verb"] == "finish" and compares:
         notes += ending.require_equal(work)
+    notes += moves.end(work, is_waived=not compares)
     notes += ending.end(work, source_is_gone, compares, keeps_copies)
     return {"notes": notes}
 

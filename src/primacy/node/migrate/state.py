@@ -76,6 +76,16 @@ class Comparison:
     changed_rows: dict[str, int] = field(default_factory=dict)  # see `keyless`
 
 
+@dataclass(frozen=True, slots=True)
+class Move:
+    """From this time on, this side has the clients."""
+
+    at: float
+    side: Side
+    timeline: int = 0
+    is_certain: bool = True
+
+
 @dataclass(slots=True)
 class Migration:
     options: Options
@@ -86,6 +96,8 @@ class Migration:
     clients_on: Side = "source"
     turns: int = 0  # how often the clients have moved
     turned_at: float = 0.0
+    moves: list[Move] = field(default_factory=list)
+    equal_at: float = 0.0  # in a switch: since when the new side has everything
     comparison: Comparison | None = None
     step: str = ""
     problem: dict[str, str] | None = None

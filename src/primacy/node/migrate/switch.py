@@ -22,6 +22,7 @@ from primacy.node.migrate import (
     clients,
     comparison,
     keyless,
+    moves,
     replication,
     role_copy,
     unreplicated,
@@ -64,7 +65,9 @@ def switch(work: Work, timeout_s: float) -> float:
 
     # Step 1. The phase is recorded first, or after a crash nothing would admit the clients again.
     state.phase = "switching"
+    moves.announce(work)
     work.save("switching")
+    work.node.recorder.record(state, moves.ANNOUNCE_S)
     for session in sessions:
         session.run(f"SET statement_timeout = {round(timeout_s * 1000)}")
     stopped_at = time.monotonic()
@@ -74,6 +77,8 @@ def switch(work: Work, timeout_s: float) -> float:
     # Steps 2 and 3.
     deadline = stopped_at + timeout_s
     _complete_copy(work, remainders, lambda: stamp() != compared_stamp, deadline)
+    state.equal_at = time.time()  # restores to earlier times use the old side, and to later ones the new
+    work.save("switching")
     _wait_for_standbys(work, deadline)
     crash_point("ready-before-give")
 
@@ -99,6 +104,9 @@ def settle(work: Work) -> None:
     if not is_reopened:
         gates[other(state.clients_on)].open()
         _record_turn(work)
+    moves.conclude(work, state.clients_on)  # if the clients have stayed
+    work.save(state.step)
+    work.node.recorder.record(state)
 
     for database in state.databases:
         _replicate_from_clients(work, database)
@@ -132,6 +140,7 @@ def _record_turn(work: Work) -> None:
     state.clients_on = other(state.clients_on)
     state.turns += 1
     state.turned_at = time.time()
+    moves.conclude(work, other(state.clients_on))
     work.save("reversing the replication")
 
 
@@ -149,6 +158,14 @@ def _refuse_if_unsafe(work: Work) -> None:
 
     _refuse_prepared(work)
     _refuse_unstoppable(work)
+    _refuse_without_backup(work)
+
+
+def _refuse_without_backup(work: Work) -> None:
+    """`back` is exempt, because it may be urgent."""
+    if work.subscriber is work.target and (why := work.node.recorder.why_not_backed_up()):
+        hint = "The clients have not moved. The backup timer tries every 5 minutes; then run this again."
+        raise MigrationFailed("NoBackupYet", f"the target could not be restored: {why}", hint)
 
 
 def _compare_definitions(work: Work) -> None:

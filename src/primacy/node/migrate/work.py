@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
@@ -14,6 +14,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from primacy.common.files import write_if_other
 from primacy.node.migrate import catalog
 from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.recording import Recorder
 from primacy.node.migrate.server import Server, Side
 from primacy.node.migrate.state import Migration, Options, Store
 
@@ -48,6 +49,7 @@ class Node:
     run_dir: Path
     address: Callable[[Options], str]  # at which the source reaches whichever node is the primary
     generation_gates: Callable[[], tuple[Gate, Gate]]  # the other generation's, and this one's
+    recorder: Recorder = field(default_factory=Recorder)
 
     def target(self) -> Server:
         return Server("target", self.local)

@@ -17,9 +17,10 @@ from psycopg.sql import SQL, Identifier, Literal
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.sql import CONNECT_TIMEOUT_S, Ask
 from failover_agent.adapters.postgres.access.watched import watched
-from failover_agent.adapters.postgres.plan import RESERVED_FOR, PostgresPlan
+from failover_agent.adapters.postgres.plan import MIGRATOR, RESERVED_FOR, PostgresPlan
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
+from primacy.common import migration_remains
 from primacy.common.progress import Activity
 
 STALL_S = 30.0  # clients are locked out meanwhile
@@ -58,7 +59,7 @@ SELECT jsonb_build_object(
 # The statistics may date from before most roles existed, and a nested loop would then be quadratic.
 _LINEAR = {"enable_nestloop": "off", "jit": "off"}
 # ALTER SUBSCRIPTION works only in the subscription's database; the catalog is shared.
-_DISABLE = "UPDATE pg_subscription SET subenabled = false WHERE subenabled"
+_DISABLE = "UPDATE pg_subscription SET subenabled = false WHERE subenabled AND subname <> 'primacy_migration'"
 # A delayed standby has copies of them. Their consumers would ask for a position of the discarded history.
 _DROP_SLOTS = """
 SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
@@ -118,6 +119,7 @@ def reapply_roles(
     """See `ports.InPlaceRestore.reapply_roles`."""
     with _session(plan, "carrying the roles over") as ask:
         ask(_DISABLE)  # first, and committed at once: their workers are starting
+        of_migration = _end_migration(plan, before, progress)
         ask(_BEGIN)
         work = _Work(ask, progress)
         restored = work.read()
@@ -132,16 +134,33 @@ def reapply_roles(
         if not with_roles:
             work.revert()
 
-        save(list(work.findings()))
+        save([*of_migration, *work.findings()])
         ask("COMMIT" if with_roles else "ROLLBACK")
 
 
+def _end_migration(plan: PostgresPlan, before: State, progress: Progress) -> list[str]:
+    """Remove a migration's state from the restored data. One that is under way still needs its role."""
+
+    def ask(database: str, statement: str) -> tuple[Any, ...] | None:
+        progress(f"roles: looking for a migration in {database}")
+        with _session(plan, "a statement failed", database) as ask_there:
+            return ask_there(statement)
+
+    keeps_role = MIGRATOR in before.get("roles", ())
+    return list(migration_remains.remove(ask, PostgresFailed, keeps_role=keeps_role))
+
+
 @contextlib.contextmanager
-def _session(plan: PostgresPlan, what: str) -> Iterator[Ask]:
+def _session(plan: PostgresPlan, what: str, database: str = "postgres") -> Iterator[Ask]:
     """Open a session that lasts for as long as its backend works. Raises PostgresFailed."""
     try:
         connection = session.connect(
-            plan, "failover-agent", connect_timeout_s=CONNECT_TIMEOUT_S, more=_LINEAR, autocommit=True
+            plan,
+            "failover-agent",
+            database=database,
+            connect_timeout_s=CONNECT_TIMEOUT_S,
+            more=_LINEAR,
+            autocommit=True,
         )
         backend = [connection.info.backend_pid]
         with watched(connection, Activity(lambda: backend), stalled_s=STALL_S) as server:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 import threading
 import time
 from collections.abc import Mapping, Sequence
@@ -19,7 +20,7 @@ from primacy.cli.cluster.connection import Cluster, Host, Result, close_channel
 from primacy.cli.cluster.remote import Json, answer_of
 from primacy.cli.cluster.terminal import SUPERVISOR
 from primacy.cli.commands.extract import download, report
-from primacy.cli.commands.extract.instance import PROGRAM, Instance, launched
+from primacy.cli.commands.extract.instance import PROGRAM, Instance, generation_of, launched
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Canceled, Failure, Interrupted
 from primacy.cli.console.text import note, progress
@@ -34,6 +35,7 @@ from primacy.node.backup.restore.plan import COPIED_BYTES_PER_S
 SINCE = "2h"
 NICENESS = {"plan": 0, "list": 5}  # with much more, a saturated primary would never finish
 ID = re.compile(r"(?:(\d+):)?([0-9A-F]{1,8}/[0-9A-F]{1,8})", re.IGNORECASE | re.ASCII)
+EXTRACT = re.compile(r" extract --to [^ `]+(?=`)")
 LIST = "`primacy extract --list` shows the recent drops, with their IDs."
 
 
@@ -53,6 +55,7 @@ class Options:
     replaces: bool = False
     skips_rehearsal: bool = False
     dry_run: bool = False
+    generation: int | None = None
 
 
 @click.command(short_help="Get a table or a database back from the backups.")
@@ -66,6 +69,12 @@ class Options:
     "--before", default="", metavar="ID", help="Instead of --to: just before this commit of --list."
 )
 @click.option("--timeline", type=click.IntRange(1), metavar="N", help="One that the cluster has left.")
+@click.option(
+    "--generation",
+    type=click.IntRange(1),
+    metavar="N",
+    help="Of a blue/green upgrade. Default: the one that had the clients.",
+)
 @click.option("-d", "--database", "--dbname", default="", metavar="NAME", help="Its name at the target time.")
 @click.option("-t", "--table", "tables", multiple=True, metavar="NAME", help="Only this table. Repeatable.")
 @click.option(
@@ -105,9 +114,11 @@ def extract(cluster: Cluster, /, lists: bool, **arguments: Any) -> None:
 
 
 def _list(cluster: Cluster, options: Options) -> None:
-    if options.to or options.before or options.output or options.schemas:
+    if options.to or options.before or options.output or options.schemas or options.generation:
         hint = "Narrow the list with --since, --database and --table."
-        raise Failure("BadArgument", "--list takes no --to, --before, --schema or --output", hint)
+        raise Failure(
+            "BadArgument", "--list takes no --to, --before, --schema, --generation or --output", hint
+        )
     if options.columns or options.as_schema is not None or options.replaces or options.skips_rehearsal:
         message = "--list takes no --column, --as-schema, --replace or --no-rehearsal"
         raise Failure("BadArgument", message, "Omit them.")
@@ -145,7 +156,7 @@ def _extract(cluster: Cluster, options: Options) -> None:
     node = choose(cluster).node
     tables = [*options.tables, *(names.split_column(column)[0] for column in options.columns)]
     typed = {"database": options.database, "tables": tables, "schemas": options.schemas}
-    plan = _ask(cluster, node, "plan", {"target": target, "names": typed})
+    plan = _plan(cluster, node, {"target": target, "names": typed}, options)
     archive = _output(options, plan["time_us"])
     stem = archive.name.removesuffix(".dump")
     paths = {ARCHIVE: archive} | {name: archive.with_name(f"{stem}.{name}") for name in (SCRIPT, DEPENDENTS)}
@@ -154,7 +165,9 @@ def _extract(cluster: Cluster, options: Options) -> None:
 
     until = times.show(plan["time_us"], " ", " UTC")
     age = units.duration(time.time() - plan["time_us"] / times.US)
-    progress(f"Extracting from {options.database} of {cluster.name} as of {until}, {age} ago.")
+    generation = generation_of(cluster, plan)
+    whose = cluster.name if generation == node.generation else f"generation {generation} of {cluster.name}"
+    progress(f"Extracting from {options.database} of {whose} as of {until}, {age} ago.")
     estimate = f"At {COPIED_BYTES_PER_S / 1e6:g} MB/s, the restore takes {units.duration(plan['takes_s'])}"
     progress(f"{estimate}, plus the instance's setup, the dump, the rehearsal and the download.")
     report.doubts(plan["doubts"])
@@ -177,6 +190,26 @@ def _extract(cluster: Cluster, options: Options) -> None:
     with launched(cluster, plan, node) as instance:
         dumped, written = _dump_and_download(instance, request, paths)
     report.extracted(request, dumped, until, written, node.postgres_port)
+
+
+def _plan(cluster: Cluster, node: Host, request: Json, options: Options) -> Json:
+    """Have the node plan. A refusal that names another `extract` gets this one's selection."""
+    try:
+        return _ask(cluster, node, "plan", request | {"generation": options.generation or 0})
+    except Failure as failure:
+        values = {
+            "--database": [options.database],
+            "--table": options.tables,
+            "--schema": options.schemas,
+            "--column": options.columns,
+            "--as-schema": [options.as_schema or ""],
+            "--output": [options.output],
+        }
+        words = [word for name, given in values.items() for one in given if one for word in (name, one)]
+        words += ["--replace"] * options.replaces + ["--no-rehearsal"] * options.skips_rehearsal
+        words += ["--dry-run"] * options.dry_run
+        failure.hint = EXTRACT.sub(lambda found: f"{found[0]} {shlex.join(words)}", failure.hint)
+        raise
 
 
 def _dump_and_download(

@@ -26,6 +26,7 @@ from primacy.cli.playbook.screen import Screen
 from primacy.common import units, wait
 from primacy.common.ownership import tag_of
 from primacy.node.backup.extract.files import ARCHIVE
+from primacy.node.backup.served.periods import split
 
 PROGRAM = (*PYTHON, "-m", "primacy.node.backup.extract")
 SETUP_LIMIT_H = 1
@@ -148,12 +149,19 @@ def launched(cluster: Cluster, plan: Json, beside: Host) -> Iterator[Instance]:
         yield instance
 
 
+def generation_of(cluster: Cluster, plan: Json) -> int:
+    """Return the generation whose backups the plan uses."""
+    return 1 if plan["stanza"] == cluster.name else split(plan["stanza"])[1]
+
+
 def _set_up(cluster: Cluster, plan: Json, beside: Host, run: str) -> Instance:
     with tempfile.TemporaryDirectory(prefix="primacy-") as private:
         file = Path(private, "instance.json")
         request = {
             "stanza": plan["stanza"],
             "target": plan["target"],
+            "generation": generation_of(cluster, plan),
+            "version": plan.get("major_version", ""),  # a node of an earlier release does not tell
             "node": beside.name,
             "variables": [name for name in inventory.VARIABLES if name.startswith("ansible_")],
             "file": str(file),
@@ -162,6 +170,7 @@ def _set_up(cluster: Cluster, plan: Json, beside: Host, run: str) -> Instance:
             "prove_backup__extract": request,
             "prove_backup__began": run,
             "prove_backup_limit_h": SETUP_LIMIT_H,
+            "check_allows_two_generations": True,  # it changes no node
         }
         play("internal/extract", cluster.inventory, "-e", json.dumps(extra))
         described = json.loads(file.read_text())

@@ -37,6 +37,11 @@ def drops(listing: Json) -> None:
     period = f"from {_second(listing['since'])} to {_second(listing['until'])} UTC"
     for segment in listing["gaps"]:
         note(f"the archive has a gap from WAL segment {segment} on, whose commits are not listed")
+    if others := listing.get("elsewhere"):
+        period_there = f"from {others[-1]['since']} to {others[-1]['until'] or 'now'}"
+        note(
+            f"the list may be incomplete {period_there}, when another server had the clients. Use --to there"
+        )
     if not listing["drops"]:
         say(f"No matching DROP or TRUNCATE {period}. To look further back, use --since.")
         return
@@ -73,6 +78,8 @@ def extracted(request: Json, dumped: Json, time: str, written: Mapping[str, Path
     say(f"Wrote {archive} ({units.size(archive.stat().st_size)}) from {dumped['database']} as of {time}.")
     for table, count in dumped["rows"].items():
         say(f"  {table}: {quantity(count, 'row')}")
+    for warning in dumped.get("warnings", ()):
+        progress(f"WARNING: {warning}")
     if dependents := written.get(files.DEPENDENTS):
         what = f"{quantity(dumped['views'], 'view')} and {quantity(dumped['foreign_keys'], 'foreign key')}"
         say(f"Wrote {dependents} with {what}. It is needed only if you load the archive by hand.")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import time
 from collections.abc import Sequence
 from itertools import chain
@@ -19,6 +20,9 @@ from primacy.common.wait import poll
 PROGRAM = (*PYTHON, "-m", "failover_agent.migration")
 UNIT = "failover-migration.service"
 ENABLE = ("sh", "-c", 'systemctl is-enabled -q "$0" || systemctl enable "$0" && systemctl start "$0"', UNIT)
+BACKUP_UNIT = "failover-backup.service"
+BACKUP_JOB = ("systemctl", "show", "--property=Job", "--value", BACKUP_UNIT)  # empty unless it runs
+BACKUP_POLL_S = 3.0
 CALL_S = 7200.0  # of a check, which is then followed further. An earlier release gets no more
 ANSWER_S = 60.0
 FAILOVER_S = 180.0
@@ -91,6 +95,14 @@ class Target:
         if not state["result"]["ok"]:
             raise Refused(state["result"])
         return dict(state["result"])
+
+    def back_up(self) -> None:
+        """Run the backup timer's service now, and wait for its end. It ends if it stalls."""
+        _require_ok(self._run(("systemctl", "start", "--no-block", BACKUP_UNIT)))
+        for _ in poll(math.inf, BACKUP_POLL_S):
+            has_ended = not self._run(BACKUP_JOB).stdout.strip()
+            if has_ended or self.call_with_retry("status").get("is_backed_up"):  # it may go on to verify
+                return
 
     def enable(self) -> None:
         """Start the service on every node, because any of them may become the primary."""

@@ -144,7 +144,7 @@ def under_way(target: Target) -> Json:
 
 def move_clients(cluster: Cluster, target: Target, verb: str, timeout_s: float) -> Json:
     """Run `switch` or `back`. From a switch on, the load balancers know both generations."""
-    move = functools.partial(target.request, verb, f"--timeout-s={timeout_s}")
+    move = functools.partial(_move_once_backed_up, target, verb, timeout_s)
     if verb == "back" or target.cluster is cluster:
         return move()
     if under_way(target)["phase"] == "copying":
@@ -161,6 +161,20 @@ def move_clients(cluster: Cluster, target: Target, verb: str, timeout_s: float) 
             if (state["phase"], state.get("clients_on")) == ("replicating", "source"):
                 generations.register_targets(cluster, (generations.CURRENT,))
         raise
+
+
+def _move_once_backed_up(target: Target, verb: str, timeout_s: float) -> Json:
+    """The service refuses to bring the clients to a side without a backup. Then take one, and ask again."""
+    move = functools.partial(target.request, verb, f"--timeout-s={timeout_s}")
+    try:
+        return move()
+    except Refused as refused:
+        if refused.name != "NoBackupYet":
+            raise
+
+    progress("Waiting for the target's first backup. The clients continue meanwhile")
+    target.back_up()
+    return move()
 
 
 def end(

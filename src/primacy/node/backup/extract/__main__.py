@@ -21,8 +21,8 @@ def answer(step: str, request: dict[str, Any]) -> dict[str, Any]:
         return archive.list_drops(settings.load(), **request)
     if step == "plan":
         own = settings.load()
-        plan = archive.plan(own, request["target"])
         names = request["names"]
+        plan = archive.plan(own, request["target"], names["database"], request.get("generation", 0))
         existing = spelling.existing(own, names["database"], names["tables"])
         return plan | {"doubts": spelling.doubts(own, plan, **names), "existing": existing}
     return dump.run(Request(**request))

@@ -5,28 +5,32 @@ from __future__ import annotations
 import json
 import sys
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from functools import cache, lru_cache, partial
 from typing import Any
 
 from failover_agent.core.replication import lsn
+from primacy.common import wait
 from primacy.common.database_names import IS_READABLE
 from primacy.common.errors import Failure
 from primacy.node.backup.catalog import Catalog
-from primacy.node.backup.extract import drops
+from primacy.node.backup.extract import drops, names
 from primacy.node.backup.extract.catalog_rows import CATALOGS, PG_CLASS, PG_DATABASE, PG_NAMESPACE
 from primacy.node.backup.extract.switch import Switch, archive_until_now
-from primacy.node.backup.repository import Repository, SearchProgress
+from primacy.node.backup.repository import UNARCHIVED_S, Repository, SearchProgress
 from primacy.node.backup.restore import planner, targets, times, versions
 from primacy.node.backup.restore.archived_wal import ArchivedWal
 from primacy.node.backup.restore.plan import Plan, Refusal
+from primacy.node.backup.served import window
+from primacy.node.backup.served.periods import split, stanza_of
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.wal_gaps import Backup
 
 OPTIONS = {"time": "--to ", "lsn": "--before ", "timeline": "--timeline "}
 PROGRESS_EVERY_S = 10.0
+AGAIN_S = 10.0
 READ_AHEAD_SEGMENTS = 2
 DEFAULT_CHECKPOINT_S = 900
 CHECKPOINT = "SELECT setting::int FROM pg_settings WHERE name = 'checkpoint_timeout'"
@@ -40,18 +44,33 @@ NAMES = {
 }
 
 
-def plan(settings: Settings, typed: Mapping[str, str]) -> dict[str, Any]:
-    """Resolve a target to an LSN and a timeline, which a later failover cannot change. Raises AgentError."""
+def plan(own: Settings, typed: Mapping[str, str], database: str = "", generation: int = 0) -> dict[str, Any]:
+    """Resolve a target to an LSN and a timeline, which a later failover cannot change. Raises AgentError.
+
+    Without a `generation`, a time is taken from the one that had the clients.
+    """
     target = targets.parse(typed, times.from_seconds(time.time()), OPTIONS)
+    generation = generation or _generation(own, target)
+    settings = replace(own, stanza=stanza_of(split(own.stanza)[0], generation))
     repository = Repository(settings)
+
+    def is_meant(databases: Iterable[str]) -> bool:
+        return not database or bool(names.search(database, {(name,) for name in databases})[0])
 
     def planned() -> tuple[Catalog, Plan | Refusal]:
         reader = partial(repository.reader, progress=SearchProgress(PROGRESS_EVERY_S))
-        return versions.plan(repository.catalog(all_wal=True), target, reader)
+        catalog = repository.catalog(all_wal=True)
+        return versions.plan(replace(catalog, served=catalog.served.of_database(is_meant)), target, reader)
 
     # The archive is tried first, so that the primary is asked for a WAL switch only if that is needed.
     version, outcome = planned()
-    if target.kind == "latest" or (isinstance(outcome, Refusal) and _is_too_late(version, outcome)):
+    if settings != own:  # this node cannot make the other generation archive
+        for _ in wait.poll(target.number / times.US + UNARCHIVED_S - time.time(), every_s=AGAIN_S):
+            if not (isinstance(outcome, Refusal) and _is_too_late(version, outcome)):
+                break
+            print(f"  waiting for generation {generation} to archive that time", file=sys.stderr)
+            version, outcome = planned()
+    elif target.kind == "latest" or (isinstance(outcome, Refusal) and _is_too_late(version, outcome)):
         switch = archive_until_now(settings, target.timeline)
         version, outcome = planned()
         if (
@@ -74,13 +93,30 @@ def plan(settings: Settings, typed: Mapping[str, str]) -> dict[str, Any]:
 
     for warning in outcome.warnings():
         print(f"WARNING: {warning}", file=sys.stderr)
+    if outcome.doubt and target.kind != "lsn" and len(repository.generations()) > 1:
+        print(f"This is generation {generation}. To choose another, add --generation N.", file=sys.stderr)
     return {
         "stanza": settings.stanza,
+        "major_version": version.major_version,
         "target": targets.Target("lsn", outcome.end_lsn, timeline=outcome.timeline).fields(),
         "backup": outcome.base.label if isinstance(outcome.base, Backup) else "",
         "time_us": outcome.until_us(),
         "takes_s": outcome.takes_s(),
     }
+
+
+def _generation(own: Settings, target: targets.Target) -> int:
+    """Return the generation that had the clients. If that is unknown, the newest that may have had them."""
+    _, generation = split(own.stanza)
+    if target.kind not in ("time", "latest"):
+        return generation
+
+    served = Repository(own).served()
+    time_us = target.number if target.kind == "time" else sys.maxsize
+    period = served.at(time_us)
+    if period and not period.is_certain:
+        return min(generation, period.generation)
+    return served.generation_at(time_us) or served.generation_after(time_us) or generation
 
 
 def list_drops(settings: Settings, since_us: int, timeline: int = 0) -> dict[str, Any]:
@@ -105,6 +141,7 @@ def list_drops(settings: Settings, since_us: int, timeline: int = 0) -> dict[str
         "since": times.show(max(since_us, next(wal.forward(numbers)).time_us)),
         "until": times.show(max(last.time_us, switched_us)),
         "gaps": [wal.name(archived.stop) for archived in wal.ranges[:-1] if archived.stop > numbers[0]],
+        "elsewhere": [one for one in window.fields(catalog.served, since_us) if not one["is_here"]],
         "drops": [_fields(drop, wal.line.timeline) for drop in finder.drops() if drop.time_us >= since_us],
     }
 

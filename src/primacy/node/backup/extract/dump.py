@@ -15,7 +15,7 @@ from typing import Any
 from psycopg import sql
 
 from failover_agent.errors import AgentError, PostgresFailed, RestoreFailed
-from primacy.common import progress
+from primacy.common import migration_remains, progress
 from primacy.common.database_names import IS_READABLE
 from primacy.common.errors import Failure
 from primacy.node.backup.extract import names, selection
@@ -71,6 +71,7 @@ def run(request: Request) -> dict[str, Any]:
 def write_files(request: Request, server: PrivateServer, activity: progress.Sign) -> dict[str, Any]:
     """Do the work on the restored server, whose data it changes. Raises AgentError."""
     restored = Restored(request, server, _open_database(server, request.database), activity)
+    warnings = list(migration_remains.remove(server.ask, PostgresFailed, keeps_role=True, only=restored.name))
     with restored.connect() as connection:
         chosen = selection.select(connection, request)
         dumped = _Dump(restored, connection, chosen).write()
@@ -78,7 +79,7 @@ def write_files(request: Request, server: PrivateServer, activity: progress.Sign
 
     paths = map(restored.path, (ARCHIVE, SCRIPT, DEPENDENTS))
     described = {path.name: _described(path) for path in paths if path.exists()}
-    return dumped | {"database": restored.name, "undo": undo, "files": described}
+    return dumped | {"database": restored.name, "undo": undo, "warnings": warnings, "files": described}
 
 
 def _restore(request: Request, *options: str) -> dict[str, Any]:

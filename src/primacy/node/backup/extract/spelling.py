@@ -24,6 +24,9 @@ def doubts(
     settings: Settings, plan: Mapping[str, Any], database: str, tables: Sequence[str], schemas: Sequence[str]
 ) -> list[str]:
     """Return a warning for each name that will probably fail. `plan` is that of `archive.plan`."""
+    if plan.get("stanza", settings.stanza) != settings.stanza:  # another generation's objects have other OIDs
+        return []
+
     typed = {"table": tables, "schema": schemas}
     try:
         return list(_doubts(settings, plan, database, typed))

@@ -8,9 +8,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from failover_agent.adapters.postgres.plan import MIGRATOR
 from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.core.backup.restoring import from_plain
-from failover_agent.errors import RestoreRefused
+from failover_agent.errors import AgentError, RestoreRefused
 from primacy.common import database_names, programs
 from primacy.common.errors import Failure
 from primacy.hosts import collations
@@ -24,6 +25,7 @@ from primacy.node.backup.settings import Settings
 PROGRESS_EVERY_S = 5.0
 FIND = programs.Stall(300)
 SHOWN = 10
+MIGRATION_ENDS = "the migration's replication ends: afterwards, run `primacy migrate finish` or `abort`"
 LOGICAL_SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"
 UNLOGGED = "SELECT oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'"
 
@@ -54,6 +56,30 @@ def plan(
     if "backup" in order:
         refuse_missing_locations(order, settings.user)
     return outcome, order
+
+
+def hint_in_standby_cluster(settings: Settings, target: targets.Target) -> str:
+    """Return how to restore a time at which this standby cluster was the writer; else nothing."""
+    if target.kind != "time":
+        return ""
+    try:
+        repository = Repository(settings)
+        _, outcome = versions.plan(repository.catalog(all_wal=True), target, repository.reader)
+    except AgentError:
+        return ""
+
+    if isinstance(outcome, Refusal) and outcome.elsewhere:
+        return ""
+    own = outcome.target if isinstance(outcome, Plan) else outcome.nearest
+    if own is None or own.kind != "time":
+        return ""
+    options = own.spelled(targets.OPTIONS)
+    nearest = "" if own.number == target.number else f" The nearest that they can restore is {own.value()}."
+    return (
+        f"Only this cluster's backups have that time.{nearest} Make it the writer with"
+        f" `failoverctl region switchover`, and run `failoverctl restore {options}`. For some tables, run"
+        f" `primacy extract {options} --database NAME`."
+    )
 
 
 def _refuse_incomplete_wal(outcome: Plan) -> None:
@@ -118,9 +144,12 @@ def warnings(settings: Settings) -> list[str]:
     for database in _names(settings, "postgres", database_names.CONNECTABLE):
         unlogged += [f"{database}.{table}" for table in _names(settings, database, UNLOGGED)]
     subscriptions = _names(settings, "postgres", "SELECT subname FROM pg_subscription")
+    is_migrating = MIGRATOR in subscriptions
+    subscriptions = [name for name in subscriptions if name != MIGRATOR]
     slots = _names(settings, "postgres", LOGICAL_SLOTS)
 
     return [
+        *([MIGRATION_ENDS] if is_migrating else []),
         *_listed("unlogged tables are emptied, and no restore brings their rows back", unlogged),
         *_listed("subscriptions are disabled, and must copy their tables again", subscriptions),
         *_listed(

@@ -24,7 +24,15 @@ from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.adapters.postgres.rebuild.executor import Executor, Position
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
-from primacy.common import database_names, files, isolation, postgres_conf, programs, progress
+from primacy.common import (
+    database_names,
+    files,
+    isolation,
+    migration_remains,
+    postgres_conf,
+    programs,
+    progress,
+)
 from primacy.common.units import quantity
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
@@ -229,7 +237,7 @@ class NewCluster:
 
             others = tuple(backup for backup in catalog.backups if backup.label != order.backup)
             catalog = replace(catalog, backups=others)
-            plan = planner.plan(catalog, target, reader(catalog))
+            catalog, plan = versions.plan(replace(catalog, earlier=()), target, reader)
 
     def _announce(self, order: Restoring, plan: Plan) -> None:
         wal = quantity(plan.segments, "WAL segment")
@@ -329,6 +337,7 @@ class NewCluster:
         (prepared,) = self._server.row("SELECT coalesce(array_agg(gid), '{}') FROM pg_prepared_xacts")
         self._queue_history_file()
 
+        self._warnings += migration_remains.remove(self._server.ask, PostgresFailed)
         (subscriptions,) = self._server.row(DISABLE_SUBSCRIPTIONS)
         old_logins = self._end_replaced_logins()
         report = {

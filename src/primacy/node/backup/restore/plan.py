@@ -9,6 +9,8 @@ from typing import Any, Literal
 from failover_agent.errors import RestoreRefused
 from primacy.node.backup.restore.targets import Target
 from primacy.node.backup.restore.times import show
+from primacy.node.backup.served import hints
+from primacy.node.backup.served.periods import Period
 from primacy.node.backup.wal_gaps import Backup
 
 # For estimates only; measured with data that compresses well.
@@ -43,6 +45,7 @@ class Plan:
     later_segments: int = 0  # that are archived and not replayed
     repository: str = ""  # the path of a named backup
     first_missing: str = ""  # the segment before which `latest` ends, although the archive has later ones
+    doubt: str = ""  # about whether this copy had the clients then
 
     def until_us(self) -> int:
         return self.target.number if self.target.kind == "time" else self.time_us
@@ -53,7 +56,7 @@ class Plan:
         return backup_takes_s(self.base, self.segments)
 
     def warnings(self) -> list[str]:
-        warnings = []
+        warnings = [self.doubt] if self.doubt else []
         if isinstance(self.base, Backup) and self.base.damaged:
             warnings.append(f"backup {self.base.label} contains pages with a wrong checksum")
         if self.first_missing:
@@ -83,15 +86,26 @@ class Refusal:
     why: str
     nearest: Target | None
     where: Where = ""
+    is_partners: bool = False  # the partner may have been the writer then
+    elsewhere: Period | None = None  # whose backups have that time
+    anyway: Target | None = None  # what this copy held at that time, without the clients
 
     def error(self, spelling: Mapping[str, str]) -> RestoreRefused:
         """Build the error. `spelling` is `targets.OPTIONS` or `targets.VARIABLES`."""
         nearest = self.nearest.spelled(spelling) if self.nearest else ""
+        expected = "a time at which this copy had the clients" if self.elsewhere else "a backup"
+        hint = RestoreRefused.remedy
+        if self.elsewhere:
+            hint_for = hints.for_partner if self.is_partners else hints.for_publisher
+            hint = hint_for(self.elsewhere, self.target, spelling)
+        if self.anyway:
+            hint += f" To get this incomplete copy nevertheless, use {self.anyway.spelled(spelling)}"
+
         return RestoreRefused.about(
             f"restore with {self.target.spelled(spelling)}",
             value=self.why,
-            expected=f"a target that can be restored; the nearest is {nearest}" if nearest else "a backup",
-            hint=f"Nothing was changed. {RestoreRefused.remedy}",
+            expected=f"a target that can be restored; the nearest is {nearest}" if nearest else expected,
+            hint=f"Nothing was changed. {hint}",
         )
 
 

@@ -8,7 +8,7 @@ A time is accepted only if the archive has a later record, because only that pro
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -54,6 +54,7 @@ class _Refused(Exception):
         self.candidates = candidates
         self.near_us = near_us
         self.where = where
+        self.is_partners = False
 
 
 def plan(
@@ -64,7 +65,15 @@ def plan(
     try:
         return planner.plan(target, standbys)
     except _Refused as refused:
-        return Refusal(target, refused.why, planner.nearest(target, refused), refused.where)
+        if other := planner.on_abandoned_timeline(target, refused):
+            return Refusal(target, _left(other.timeline), other)
+        nearest = planner.nearest(target, refused)
+        return Refusal(target, refused.why, nearest, refused.where, refused.is_partners)
+
+
+def last_before(catalog: Catalog, time_us: int, read: Reader) -> Target | None:
+    """The last time before this one at which a restorable period ends, on whichever timeline."""
+    return _Planner(catalog, read).last_before(time_us) if catalog.line else None
 
 
 def source_of(catalog: Catalog, target: Target) -> Catalog | NamedBackup:
@@ -142,13 +151,33 @@ class _Planner:
 
     def nearest(self, target: Target, refused: _Refused) -> Target | None:
         """The first suggestion that can be planned."""
-        for candidate in self._suggestions(target, refused):
+        return self._first_planned(self._suggestions(target, refused))
+
+    def _first_planned(self, candidates: Iterable[Target]) -> Target | None:
+        for candidate in candidates:
             try:
                 self.plan(candidate)
             except _Refused:
                 continue
             return candidate
         return None
+
+    def on_abandoned_timeline(self, target: Target, refused: _Refused) -> Target | None:
+        """Look for a time on the other timelines. After a takeover, the current one has a gap there."""
+        if target.kind != "time" or target.timeline or refused.candidates or self._catalog.line is None:
+            return None
+        if refused.where == "late":
+            return None
+        others = (other.line.timeline for other, _ in self._abandoned(self._wal(0)))
+        return self._first_planned(replace(target, timeline=timeline) for timeline in others)
+
+    def last_before(self, time_us: int) -> Target | None:
+        current = self._wal(0)
+        edges = [Target("time", edge) for edge in _restorable_edges(current)]
+        for other, _ in self._abandoned(current):
+            edges += [Target("time", edge, timeline=other.line.timeline) for edge in _restorable_edges(other)]
+        earlier = (edge for edge in edges if edge.number <= time_us)
+        return self._first_planned(sorted(earlier, key=lambda edge: -edge.number))
 
     def _suggestions(self, target: Target, refused: _Refused) -> Iterator[Target]:
         yield from refused.candidates
@@ -211,8 +240,7 @@ class _Planner:
                 continue
             if (alternative.end_lsn, alternative.time_us) == (result.end_lsn, result.time_us):
                 return
-            why = f"at that time the cluster was on timeline {candidate.timeline}, which it has left since"
-            raise _Refused(why, candidate)
+            raise _Refused(_left(candidate.timeline), candidate)
 
         if any(before < timeline <= after for timeline in self._catalog.restored):
             why = "at that time the cluster was on a timeline that a restore has left, and no WAL reaches it"
@@ -299,17 +327,23 @@ class _Planner:
         """Build the refusal of a target that no backup leads to."""
         start_lsn = located.segments.start * wal.segment_bytes
         is_early = not any(backup.end_lsn <= start_lsn for backup in wal.backups)
+        is_partners = False
         if not wal.backups:
             why = "there is no backup of this timeline"
         elif is_early:
             why = "it is before the end of the first backup"
         else:
-            why = _gap_before(self._catalog, wal, located.segments)
+            gap = _gap_before(wal, located.segments)
+            is_partners = self._catalog.is_partners(gap)
+            whose = "; the partner was the writer then, so use its backups" if is_partners else ""
+            why = f"the archive lacks WAL from {gap.first} to {gap.last}{whose}"
 
         near_us = located.record.time_us if located.record else None
         if target.kind == "time":
             near_us = target.number
-        return _Refused(why, near_us=near_us, where="early" if is_early else "")
+        refused = _Refused(why, near_us=near_us, where="early" if is_early else "")
+        refused.is_partners = is_partners
+        return refused
 
     def _plan(
         self, wal: ArchivedWal, target: Target, base: Backup | DelayedStandby, first: int, stop: _Stop
@@ -401,9 +435,11 @@ def _stop_at_end_of(backup: Backup, segment_bytes: int) -> _Stop:
     return _Stop(last_lsn, backup.end_lsn, from_seconds(backup.ended))
 
 
-def _gap_before(catalog: Catalog, wal: ArchivedWal, segments: range) -> str:
+def _left(timeline: int) -> str:
+    return f"at that time the cluster was on timeline {timeline}, which it has left since"
+
+
+def _gap_before(wal: ArchivedWal, segments: range) -> wal_gaps.WalGap:
     earlier_ends = [earlier.stop for earlier in wal.ranges if earlier.stop < segments.start]
     first = max(earlier_ends, default=segments.start - 1)
-    gap = wal_gaps.WalGap(wal.name(max(first, 0)), wal.name(max(segments.start - 1, 0)))
-    whose = "; the partner was the writer then, so use its backups" if catalog.is_partners(gap) else ""
-    return f"the archive lacks WAL from {gap.first} to {gap.last}{whose}"
+    return wal_gaps.WalGap(wal.name(max(first, 0)), wal.name(max(segments.start - 1, 0)))

@@ -9,7 +9,7 @@ from __future__ import annotations
 import heapq
 import itertools
 import math
-import re
+import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -28,6 +28,8 @@ from primacy.node.backup.restore import late_files, planner, targets, times, ver
 from primacy.node.backup.restore.archived_wal import Reader
 from primacy.node.backup.restore.plan import Plan, Refusal
 from primacy.node.backup.restore.wal_records import Record
+from primacy.node.backup.served.periods import split, stanza_of
+from primacy.node.backup.served.store import PeriodStore
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.storage import Storage
 from primacy.node.backup.wal_gaps import Backup
@@ -119,9 +121,14 @@ def preview(
     base_backup: str = "",
     generation: int = 0,
     as_of: str = "",
+    usual_generation: int = 0,
     counted: Counted = lambda versions, _: versions,
 ) -> dict[str, Any]:
-    """The plan for the one of these buckets that has backups of the cluster. Raises AgentError."""
+    """The plan for the one of these buckets that has backups of the cluster. Raises AgentError.
+
+    Without a `generation`, it is the one that had the clients, or else `usual_generation`. Without a
+    `major_version`, any will do.
+    """
     target = targets.parse(typed, times.from_seconds(time.time()), targets.VARIABLES)
     as_of_s = _parse_as_of(as_of, target)
     sources = []
@@ -129,9 +136,8 @@ def preview(
         if bucket_region := region_of(bucket, region):
             sources.append(_Source(bucket, bucket_region, as_of_s, counted))
 
-    if not generation:
-        _refuse_several_generations(sources, cluster)
-    stanza = f"{cluster}-g{generation}" if generation > 1 else cluster
+    generation = generation or _generation(sources, cluster, target, usual_generation)
+    stanza = stanza_of(cluster, generation)
     source, repository, catalog = _find(sources, buckets, stanza, target)
 
     def plan_at(later_s: int) -> None:
@@ -153,7 +159,10 @@ def preview(
         files = f"{quantity(len(late.within), 'older file')}, such as {min(late.within)[1:]},"
         summary += f" WARNING: {_LATER.format(files=files, at=_shown(late.repairs[0]))}"
     system = planner.source_of(version, target)
-    versions.refuse_other_version(stanza, system, major_version)
+    if major_version:
+        versions.refuse_other_version(stanza, system, major_version)
+    if generation > 1 or catalog.served.generation_at(sys.maxsize) > 1:
+        summary = f"From generation {generation}. {summary}"
     if as_of_s:
         summary = f"The bucket is read as it was at {_shown(as_of_s)}. {summary}"
     warnings = (*targets.warnings(typed, target), times.season_warning(as_of, as_of_s * times.US))
@@ -163,6 +172,8 @@ def preview(
         "bucket": source.bucket,
         "region": source.region,
         "as_of_s": as_of_s,
+        "generation": generation,
+        "major_version": system.major_version,
         "target": target.fields(),
         "system_identifier": system.system_identifier,
         "summary": summary,
@@ -245,21 +256,34 @@ def _shown(time_s: int) -> str:
     return times.show(times.from_seconds(time_s))
 
 
-def _refuse_several_generations(sources: Sequence[_Source], cluster: str) -> None:
-    """After a blue/green upgrade, the stanza with the cluster's name lacks all later writes."""
-    later = set()
+def _generation(sources: Sequence[_Source], cluster: str, target: targets.Target, usual: int) -> int:
+    """Return the generation that had the clients at the target. Raises RestoreRefused rather than guess."""
+    found = []
     for source in sources:
-        for stanza in source.storage.names(f"{ROOT}/backup"):
-            if match := re.fullmatch(rf"{re.escape(cluster)}-g(\d+)", stanza):
-                later.add(int(match[1]))
+        if stanzas := PeriodStore(source.storage, Path(ROOT)).generations(cluster):
+            found.append((source, stanzas))
+    later = {split(stanza)[1] for _, stanzas in found for stanza in stanzas if stanza != cluster}
+    if not later:
+        return 1
 
-    if later:
-        raise RestoreRefused.about(
-            f"backups of {cluster}",
-            value=f"of the generations {', '.join(map(str, (1, *sorted(later))))}",
-            expected="one generation",
-            hint="Nothing was changed. Set restore_generation to the one that had the clients at that time.",
-        )
+    if len(found) == 1 and target.kind in ("time", "latest"):
+        ((source, stanzas),) = found
+        served = _repository(source.storage, stanzas[0]).served()
+        time_us = target.number if target.kind == "time" else sys.maxsize
+        if generation := served.generation_at(time_us):
+            return generation
+        period = served.at(time_us)
+        if served.periods and (period is None or period.is_certain):  # its planner says who had the clients
+            return served.generation_after(time_us) or split(stanzas[-1])[1]
+    if usual:
+        return usual
+
+    raise RestoreRefused.about(
+        f"backups of {cluster}",
+        value=f"of the generations {', '.join(map(str, (1, *sorted(later))))}",
+        expected="one generation, or a time for which they record the one with the clients",
+        hint="Nothing was changed. Set restore_generation to the one that had the clients at that time.",
+    )
 
 
 def _find(
@@ -287,7 +311,8 @@ def _find(
         f"backups of {cluster}{when}",
         value="; and ".join(ends) or f"none in {' or '.join(buckets)}",
         expected="one bucket that has them",
-        hint=f"Nothing was changed. Check restore_cluster, or name the bucket with restore_bucket.{losses}",
+        hint="Nothing was changed. Check restore_cluster, or name the bucket with restore_bucket. A standby"
+        f" cluster that has never been the writer has no backups: use its partner's.{losses}",
     )
 
 

@@ -57,3 +57,9 @@ class PrivateServer:
         with self.connect("postgres") as connection:
             (row,) = connection.execute(statement).fetchall()
         return tuple(row)
+
+    def ask(self, database: str, statement: str) -> tuple[Any, ...] | None:
+        """Run a statement, and return its first row if it has one."""
+        with self.connect(database) as connection:
+            cursor = connection.execute(statement)
+            return cursor.fetchone() if cursor.description else None

@@ -17,6 +17,7 @@ from primacy.node.backup.restore.archived_wal import ArchivedWal, Reader
 from primacy.node.backup.restore.plan import DelayedStandby, Plan, Refusal
 from primacy.node.backup.restore.targets import Target
 from primacy.node.backup.restore.times import from_seconds, show
+from primacy.node.backup.served import verdicts
 
 
 def candidates(catalog: Catalog, target: Target) -> Sequence[Catalog]:
@@ -67,7 +68,7 @@ def plan(
             outcome = Refusal(target, f"it is not in the WAL that follows {base}", None)
         elif isinstance(outcome, Refusal) and not base_backup:
             outcome = _explained(catalog.versions(), version, outcome, reader)
-        return usable, outcome
+        return usable, verdicts.corrected(catalog.served, usable, outcome, reader(version))
 
     assert absent is not None, "there is a candidate"
     return catalog, absent

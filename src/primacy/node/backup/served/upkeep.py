@@ -1,0 +1,66 @@
+"""The backup timer's part of the record: the terms of a pair, and changes that no switch has recorded."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+from pathlib import Path
+
+from failover_agent.errors import AgentError
+from primacy.common.logfmt import log
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore.times import US, from_seconds
+from primacy.node.backup.runner import Permission
+from primacy.node.backup.served import store, terms
+from primacy.node.backup.served.periods import Period, Served, in_order
+from primacy.node.backup.settings import Settings
+
+SWITCH_S = 300  # after this time, no switch is going to record its outcome
+HAS_MIGRATION = "SELECT to_regnamespace('primacy_migration_state') IS NOT NULL"
+
+
+def run(settings: Settings, catalog: Catalog) -> None:
+    """Complete the record. A failure is only logged, because the next run repeats it. Raises NotAllowed."""
+    try:
+        repository = Repository(settings)
+        known = repository.periods.read(repository.generations())
+        new = [*_terms(settings, repository, catalog, known), *_observed(settings, catalog, known)]
+        if new:
+            repository.periods.add(settings.stanza, new)
+    except AgentError as error:
+        log("serving-not-recorded", because=error.args[0])
+
+
+def _terms(settings: Settings, repository: Repository, catalog: Catalog, known: list[Period]) -> list[Period]:
+    """Return the new terms of both clusters. The partner's are copied, because its region may be lost."""
+    config = Path(settings.config)
+    _, periods = store.of_partner(config)
+
+    backups = [backup for backup in catalog.backups if backup.term]
+    is_recorded = all(any(terms.is_term_of(one, settings.stanza, b) for one in known) for b in backups)
+    if not is_recorded and (own := store.location(config)):
+        whole = repository.catalog(all_wal=True)
+        for period in whole.served.periods:
+            if period.term and period.stanza == settings.stanza:
+                periods.append(replace(period, bucket=own.bucket, kms_key=own.kms_key))
+    return [period for period in periods if period not in known]
+
+
+def _observed(settings: Settings, catalog: Catalog, known: list[Period]) -> list[Period]:
+    """Return a period from now on, if this generation has the clients although the record says otherwise.
+
+    That follows `take-clients`, the end of a pair, and a restore that continues the stanza.
+    """
+    now_us = from_seconds(time.time())  # first, so that a switch after the agent's answer comes later
+    permission = Permission(settings.agent)
+    last = Served(settings.stanza, in_order(known)).at(now_us)
+    if last is None or permission.term or not permission.has_clients:
+        return []
+    if last.stanza == settings.stanza and last.is_certain:
+        return []
+    if not last.is_certain and now_us - last.since_us < SWITCH_S * US:
+        return []
+    if not last.stanza and settings.sql(HAS_MIGRATION).out.strip() != "f":
+        return []  # the agent does not know whether a migration's source has the clients
+    return [Period(now_us, settings.stanza, catalog.line.timeline if catalog.line else 0)]
