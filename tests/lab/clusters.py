@@ -97,6 +97,7 @@ BLUE_GREEN = ClusterSpec(
         "primacy_replicas": {"max": 1},
     },
 )
+SMALLEST_UPGRADABLE = ClusterSpec(nodes=1, stack="agents", backup=True, upgradable_to=18)
 UPGRADABLE_PAIR = ClusterSpec(
     nodes=1,
     stack="agents",

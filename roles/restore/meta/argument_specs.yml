@@ -6,7 +6,7 @@ argument_specs:
       restore_cluster: {type: str, description: "The cluster whose backups are restored."}
       restore_generation:
         type: int
-        description: "The generation whose backups are restored. Required if the cluster has had a blue/green upgrade."
+        description: "The generation whose backups are restored. 0: the one that had the clients at the target time."
       restore_to: {type: raw, description: "Target time, such as 2026-12-24T16:05:00Z (UTC by default). Empty: the end of the archive."}
       restore_to_name: {type: raw, description: "Instead of a time: a name given to pg_create_restore_point()."}
       restore_to_xid: {type: raw, description: "Instead of a time: the last transaction to restore."}

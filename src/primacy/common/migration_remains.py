@@ -82,11 +82,11 @@ DO $$ DECLARE one record; BEGIN
     RETURN;
   END IF;
   FOR one IN
-    SELECT datname, key AS role, value = 'true' AS may_grant
+    SELECT datname, role, may_grant::bool
       FROM primacy_migration_state.migration, jsonb_array_elements(state -> 'databases') moved,
-           jsonb_each_text(moved -> 'grantees'), pg_database
+           jsonb_each_text(moved -> 'grantees') grantees (role, may_grant), pg_database
      WHERE state ->> 'phase' = 'switching' AND state -> 'options' ->> 'generation' = 'false'
-       AND datname = moved ->> 'name' AND (key = '' OR key IN (SELECT rolname FROM pg_roles))
+       AND datname = moved ->> 'name' AND (role = '' OR role IN (SELECT rolname FROM pg_roles))
   LOOP
     EXECUTE format('GRANT CONNECT ON DATABASE %I TO %s %s', one.datname,
                    CASE WHEN one.role = '' THEN 'PUBLIC' ELSE quote_ident(one.role) END,

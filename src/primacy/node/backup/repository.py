@@ -106,18 +106,18 @@ class Repository:
         known = self.periods.read(generations)
         partner, partners_terms = store.of_partner(Path(self._node.config)) if self._node else (None, [])
 
-        with contextlib.suppress(ImportError):  # a controller without zstandard does not read the WAL
-            if catalog:
-                known += list(terms.unrecorded(self._stanza, catalog, self.reader(catalog), known))
         if len(generations) > 1:
             own = (period.since_us for period in known if period.stanza in generations)
             known += self._unrecorded_generations(generations, min(own, default=sys.maxsize))
 
         served = Served(self._stanza, in_order([*known, *partners_terms]))
         recorded = next(filter(served.is_partners, reversed(served.periods)), None)
-        if recorded:
-            partner = replace(recorded, is_certain=False)
-        return replace(served, partner=partner)
+        served = replace(served, partner=replace(recorded, is_certain=False) if recorded else partner)
+
+        derived: list[Period] = []
+        with contextlib.suppress(ImportError, BackupFailed):  # without zstandard; a damaged segment
+            derived.extend(terms.unrecorded(served, catalog, self.reader(catalog)) if catalog else ())
+        return replace(served, periods=in_order([*derived, *served.periods]))
 
     def _unrecorded_generations(self, generations: Sequence[str], until_us: int) -> list[Period]:
         """Derive the periods before the record begins."""

@@ -9,7 +9,9 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
+from failover_agent.errors import ProofRefused
 from primacy.node.backup import checks, markers, restore_check
+from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.checks import Check, MeasuredRestore
 from primacy.node.backup.markers import RestoreMarkers
 from primacy.node.backup.record import Record
@@ -42,10 +44,22 @@ def begin(settings: Settings, text: str) -> Mapping[str, str]:
     if text:
         at = _seconds(text)
         restore_check.refuse_an_earlier_version(catalog, at)
+        _refuse_without_clients(catalog, at)
         restore_check.refuse_what_cannot_be_compared(period, rows, at)
     else:
         at = restore_check.choose(period, rows, random.SystemRandom(), is_planned)
     return {"moment": restore_check.show(at), "ledger": markers.READ}
+
+
+def _refuse_without_clients(catalog: Catalog, at: float) -> None:
+    """The restore would be refused, and the test would count as failed."""
+    if catalog.served.publisher_at(times.from_seconds(at)):
+        raise ProofRefused.about(
+            "restore test",
+            value=f"at {restore_check.show(at)}, the other side of a migration had the clients",
+            expected="a time at which this generation had them",
+            hint="`primacy backup status` shows those times.",
+        )
 
 
 def _seconds(text: str) -> float:

@@ -151,7 +151,8 @@ def launched(cluster: Cluster, plan: Json, beside: Host) -> Iterator[Instance]:
 
 def generation_of(cluster: Cluster, plan: Json) -> int:
     """Return the generation whose backups the plan uses."""
-    return 1 if plan["stanza"] == cluster.name else split(plan["stanza"])[1]
+    stanza = plan.get("stanza", cluster.name)
+    return 1 if stanza == cluster.name else split(stanza)[1]
 
 
 def _set_up(cluster: Cluster, plan: Json, beside: Host, run: str) -> Instance:

@@ -69,6 +69,9 @@ class Served:
         later = (period for period in self.periods if period.since_us > time_us)
         return next((period for period in later if not (current and _continues(current, period))), None)
 
+    def has_term(self, term: int) -> bool:
+        return any((period.stanza, period.term) == (self.stanza, term) for period in self.periods)
+
     def is_partners(self, period: Period) -> bool:
         return bool(period.stanza) and period.cluster != split(self.stanza)[0]
 

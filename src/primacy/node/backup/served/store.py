@@ -83,8 +83,8 @@ def location(config: Path) -> Period | None:
     return Period(0, stanzas[0], is_certain=False, bucket=bucket, kms_key=kms_key)
 
 
-def of_partner(own_config: Path) -> tuple[Period | None, list[Period]]:
-    """Return the partner's location, and those of its terms that its bucket tells within PARTNER_S."""
+def of_partner(own_config: Path, timeout_s: float = PARTNER_S) -> tuple[Period | None, list[Period]]:
+    """Return the partner's location, and those of its terms that its bucket tells in time."""
     config = own_config.with_name(PARTNER_CONFIG)
     partner = location(config)
     if partner is None:
@@ -98,5 +98,5 @@ def of_partner(own_config: Path) -> tuple[Period | None, list[Period]]:
 
     reader = threading.Thread(target=read, daemon=True)
     reader.start()
-    reader.join(PARTNER_S)
+    reader.join(timeout_s)
     return partner, [period for period in periods if period.term and period.stanza == partner.stanza]

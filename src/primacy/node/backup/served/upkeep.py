@@ -12,10 +12,11 @@ from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore.times import US, from_seconds
 from primacy.node.backup.runner import Permission
-from primacy.node.backup.served import store, terms
+from primacy.node.backup.served import store
 from primacy.node.backup.served.periods import Period, Served, in_order
 from primacy.node.backup.settings import Settings
 
+PARTNER_S = 20.0  # nobody waits for the timer
 SWITCH_S = 300  # after this time, no switch is going to record its outcome
 HAS_MIGRATION = "SELECT to_regnamespace('primacy_migration_state') IS NOT NULL"
 
@@ -35,14 +36,15 @@ def run(settings: Settings, catalog: Catalog) -> None:
 def _terms(settings: Settings, repository: Repository, catalog: Catalog, known: list[Period]) -> list[Period]:
     """Return the new terms of both clusters. The partner's are copied, because its region may be lost."""
     config = Path(settings.config)
-    _, periods = store.of_partner(config)
+    _, periods = store.of_partner(config, PARTNER_S)
 
-    backups = [backup for backup in catalog.backups if backup.term]
-    is_recorded = all(any(terms.is_term_of(one, settings.stanza, b) for one in known) for b in backups)
-    if not is_recorded and (own := store.location(config)):
-        whole = repository.catalog(all_wal=True)
-        for period in whole.served.periods:
-            if period.term and period.stanza == settings.stanza:
+    recorded = Served(settings.stanza, tuple(known))
+    missing = {
+        backup.term for backup in catalog.backups if backup.term and not recorded.has_term(backup.term)
+    }
+    if missing and (own := store.location(config)):
+        for period in repository.catalog(all_wal=True).served.periods:
+            if period.term in missing and period.stanza == settings.stanza:
                 periods.append(replace(period, bucket=own.bucket, kms_key=own.kms_key))
     return [period for period in periods if period not in known]
 

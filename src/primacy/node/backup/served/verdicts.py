@@ -91,7 +91,7 @@ def _in_pair(served: Served, version: Catalog, refusal: Refusal, read: Reader) -
     if refusal.where == "early":
         return refusal
     if not (is_followed_by_partner or refusal.is_partners):
-        is_paired = period is None or period.term
+        is_paired = period is None or period.term or period.follows_partner
         return replace(refusal, is_partners=True, elsewhere=served.partner) if is_paired else refusal
 
     last = planner.last_before(version, time_us, read) or refusal.nearest
