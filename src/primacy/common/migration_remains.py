@@ -99,7 +99,12 @@ END $$
 _DROP_ROLE = """
 DO $$ BEGIN
   IF to_regrole('primacy_migration') IS NOT NULL THEN
+    SET LOCAL session_replication_role = replica;
     ALTER ROLE primacy_migration NOLOGIN NOSUPERUSER NOREPLICATION PASSWORD NULL;
+    IF NOT EXISTS (SELECT FROM pg_shdepend WHERE refobjid = to_regrole('primacy_migration')
+                      AND refclassid = 'pg_authid'::regclass AND deptype = 'o') THEN
+      DROP OWNED BY primacy_migration;  -- it owns nothing, so this only revokes its privileges
+    END IF;
     BEGIN
       DROP ROLE primacy_migration;
     EXCEPTION WHEN dependent_objects_still_exist THEN NULL;

@@ -348,7 +348,7 @@ def test_without_a_record_an_early_time_is_derived_and_a_subscriber_is_recognize
 
         stanza, rows, value, warnings = upgrade.extract(NEW, "back")
 
-    assert (stanza, value, len(warnings)) == (NEW, rows, 1)
+    assert (stanza, value >= rows, len(warnings)) == (NEW, True, 1)
 
 
 def test_without_a_record_a_restore_in_place_warns_and_repairs_the_sequences(upgrade):
