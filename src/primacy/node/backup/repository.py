@@ -103,14 +103,14 @@ class Repository:
     def served(self, catalog: Catalog | None = None) -> Served:
         """Read who served when, and derive what is not recorded. A pair's terms need all WAL's `catalog`."""
         generations = self.generations()
-        known = self.periods.read(generations)
+        stored = self.periods.read(generations)
         partner, partners_terms = store.of_partner(Path(self._node.config)) if self._node else (None, [])
 
         if len(generations) > 1:
-            own = (period.since_us for period in known if period.stanza in generations)
-            known += self._unrecorded_generations(generations, min(own, default=sys.maxsize))
+            own = (period.since_us for period in stored if period.stanza in generations)
+            stored += self._unrecorded_generations(generations, min(own, default=sys.maxsize))
 
-        served = Served(self._stanza, in_order([*known, *partners_terms]))
+        served = Served(self._stanza, in_order([*stored, *partners_terms]))
         recorded = next(filter(served.is_partners, reversed(served.periods)), None)
         served = replace(served, partner=replace(recorded, is_certain=False) if recorded else partner)
 

@@ -7,7 +7,6 @@ the repository: S3 may be slow, and neither a switch nor a request may wait for 
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -83,7 +82,8 @@ class Recorder:
                 self._write(wanted)
             except (AgentError, OSError) as error:
                 print(logfmt.line("serving-not-recorded", {"why": error.args[0]}), flush=True)
-                time.sleep(AGAIN_S)
+                with self._changed:
+                    self._changed.wait(AGAIN_S)
                 continue
             with self._changed:
                 self._written = wanted

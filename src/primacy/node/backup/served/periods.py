@@ -28,7 +28,7 @@ class Period:
     """It lasts until the next one begins. This is a stored format."""
 
     since_us: int
-    stanza: str  # empty: the source of `primacy migrate --from`
+    stanza: str  # empty: the foreign source of a migration
     timeline: int = 0  # on which it began; 0 if unknown
     is_certain: bool = True
     databases: tuple[str, ...] = ()  # those that the source served; the cluster served all others

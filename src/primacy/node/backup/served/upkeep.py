@@ -25,20 +25,20 @@ def run(settings: Settings, catalog: Catalog) -> None:
     """Complete the record. A failure is only logged, because the next run repeats it. Raises NotAllowed."""
     try:
         repository = Repository(settings)
-        known = repository.periods.read(repository.generations())
-        new = [*_terms(settings, repository, catalog, known), *_observed(settings, catalog, known)]
+        stored = repository.periods.read(repository.generations())
+        new = [*_terms(settings, repository, catalog, stored), *_observed(settings, catalog, stored)]
         if new:
             repository.periods.add(settings.stanza, new)
     except AgentError as error:
         log("serving-not-recorded", because=error.args[0])
 
 
-def _terms(settings: Settings, repository: Repository, catalog: Catalog, known: list[Period]) -> list[Period]:
+def _terms(settings: Settings, repository: Repository, catalog: Catalog, stored: list[Period]) -> list[Period]:
     """Return the new terms of both clusters. The partner's are copied, because its region may be lost."""
     config = Path(settings.config)
     _, periods = store.of_partner(config, PARTNER_S)
 
-    recorded = Served(settings.stanza, tuple(known))
+    recorded = Served(settings.stanza, tuple(stored))
     missing = {
         backup.term for backup in catalog.backups if backup.term and not recorded.has_term(backup.term)
     }
@@ -46,17 +46,17 @@ def _terms(settings: Settings, repository: Repository, catalog: Catalog, known: 
         for period in repository.catalog(all_wal=True).served.periods:
             if period.term in missing and period.stanza == settings.stanza:
                 periods.append(replace(period, bucket=own.bucket, kms_key=own.kms_key))
-    return [period for period in periods if period not in known]
+    return [period for period in periods if period not in stored]
 
 
-def _observed(settings: Settings, catalog: Catalog, known: list[Period]) -> list[Period]:
+def _observed(settings: Settings, catalog: Catalog, stored: list[Period]) -> list[Period]:
     """Return a period from now on, if this generation has the clients although the record says otherwise.
 
     That follows `take-clients`, the end of a pair, and a restore that continues the stanza.
     """
     now_us = from_seconds(time.time())  # first, so that a switch after the agent's answer comes later
     permission = Permission(settings.agent)
-    last = Served(settings.stanza, in_order(known)).at(now_us)
+    last = Served(settings.stanza, in_order(stored)).at(now_us)
     if last is None or permission.term or not permission.has_clients:
         return []
     if last.stanza == settings.stanza and last.is_certain:
