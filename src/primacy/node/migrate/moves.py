@@ -31,6 +31,8 @@ def begin(work: Work) -> None:
         state.moves = [Move(since, "target", is_certain=False), Move(state.turned_at, state.clients_on)]
     else:
         state.moves = [Move(since, "source")]
+    if state.phase == "switching":
+        announce(work)
     work.save(state.step)
 
 

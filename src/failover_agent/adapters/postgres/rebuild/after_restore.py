@@ -53,7 +53,8 @@ SELECT jsonb_build_object(
     FROM pg_auth_members a JOIN pg_authid m ON m.oid = member WHERE NOT starts_with(rolname, 'pg_')
    GROUP BY roleid, rolname, rolinherit ORDER BY 1),
   'subscriptions', ARRAY(SELECT subname || ' in ' || datname
-                           FROM pg_subscription JOIN pg_database d ON d.oid = subdbid ORDER BY 1),
+                           FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
+                          WHERE subname <> 'primacy_migration' ORDER BY 1),
   'slots', ARRAY(SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary))
 """
 # The statistics may date from before most roles existed, and a nested loop would then be quadratic.

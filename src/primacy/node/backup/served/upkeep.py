@@ -33,7 +33,9 @@ def run(settings: Settings, catalog: Catalog) -> None:
         log("serving-not-recorded", because=error.args[0])
 
 
-def _terms(settings: Settings, repository: Repository, catalog: Catalog, stored: list[Period]) -> list[Period]:
+def _terms(
+    settings: Settings, repository: Repository, catalog: Catalog, stored: list[Period]
+) -> list[Period]:
     """Return the new terms of both clusters. The partner's are copied, because its region may be lost."""
     config = Path(settings.config)
     _, periods = store.of_partner(config, PARTNER_S)
