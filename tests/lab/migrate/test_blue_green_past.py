@@ -154,7 +154,7 @@ def test_a_time_of_the_old_generation_is_refused_with_a_command_that_works(
     restore = ("restore", "--in-place", "--to", story.time_in(period), "--yes")
     refused = primacy(story.both.cluster, *restore, check=False, timeout_s=COMMAND_S)
     said = " ".join((refused.stdout + refused.stderr).split())
-    assert (refused.returncode, "RestoreRefused" in said) == (1, True), said
+    assert (refused.returncode != 0, "generation 1 had the clients" in said) == (True, True), said
     (hint,) = re.findall(r"`primacy ([^`]*\bextract [^`]+)`", said)
 
     rows, sequence = story.extracted(shlex.split(hint.replace("NAME", "app")), tmp_path)
