@@ -9,7 +9,7 @@ from primacy.inventory import changes, defaults
 
 
 def test_the_number_of_clusters_does_not_grow_unnoticed():
-    assert len(clusters.ALL) == 17
+    assert len(clusters.ALL) == 19
 
 
 def test_one_cluster_changes_every_port_and_the_mount_point():
