@@ -12,6 +12,7 @@ from functools import partial
 
 from failover_agent.core.failover.revocation import LEAST_WITNESSES
 from failover_agent.core.model import PeerReport, Unknown
+from failover_agent.core.regions.partner import qualified
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.runtime.commands.command import Command, CommandContext
 from failover_agent.runtime.context import AgentContext
@@ -59,7 +60,8 @@ class AwaitWriter(Command):
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         context = call.context
-        primary = call.request.text("primary")
+        # The partner puts our cluster's name before our nodes'.
+        primary = call.request.text("primary").removeprefix(qualified(context.settings.cluster, ""))
         if call.request.words.get("from_here") is True:
             return _connect(context, primary)
 

@@ -103,3 +103,15 @@ def test_a_node_that_is_down_fails_nothing(world: World) -> None:
     done = Operator(world).switch_over("db2")
 
     assert done["clients_outage_s"] == done["outage_s"]
+
+
+@pytest.mark.parametrize(("answer", "is_reached"), [("db1", True), ("db2", False)])
+def test_the_primary_may_be_named_as_the_partner_names_it(
+    world: World, answer: str, is_reached: bool
+) -> None:
+    answer_at(world, "db3", lambda: answer)
+    cluster = world.nodes["db1"].agent.context.settings.cluster
+
+    found = Operator(world).order("await-writer", primary=f"{cluster}.db1", writer=cluster)
+
+    assert (found["reached_after_s"] is not None) == is_reached
