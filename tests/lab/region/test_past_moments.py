@@ -239,7 +239,7 @@ def test_the_other_cluster_leads_to_exactly_the_commits_of_that_time(story, peri
     done = story.user.type(f"primacy extract --to {moment.time} {rest}", other, check=False)
     if done.returncode:
         (hint,) = re.findall(r"`(primacy [^`]*\bextract [^`]+)`", " ".join(done.stderr.split()))
-        story.user.type(f"{hint} {rest}", other)
+        story.user.type(hint, other)
 
     read = other.lab.command("exec", other.lab.named("db1"), "--", "pg_restore", "--file=-")
     script = subprocess.run(read, input=archive.read_bytes(), capture_output=True, check=True).stdout.decode()
