@@ -61,7 +61,7 @@
             login_user: postgres
             login_unix_socket: /run/postgresql
             login_port: "{{ postgresql_port }}"
-            query: SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state'
+            query: SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state' UNION ALL SELECT WHERE {{ primacy_source is truthy }}
           environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
           register: prove_replayed
           changed_when: false

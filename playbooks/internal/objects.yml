@@ -17,7 +17,7 @@
       community.postgresql.postgresql_query:
         login_db: postgres
         login_port: "{{ postgresql_port }}"
-        query: SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state'
+        query: SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state' UNION ALL SELECT WHERE {{ primacy_source is truthy }}
       register: prove_migration
       changed_when: false
 

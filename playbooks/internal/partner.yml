@@ -24,3 +24,8 @@
         name: partner
         tasks_from: finish
       when: primacy_is_paired or partner_former is defined
+
+    - name: Report that the cluster waits for its data
+      ansible.builtin.debug:
+        msg: "NextStep: the nodes have no database yet. Run `primacy migrate check --physical --from SOURCE`."
+      when: partner_is_awaited | default(false) and primacy_move_in | default(false) | bool

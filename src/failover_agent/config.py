@@ -19,6 +19,7 @@ from failover_agent.core.lease.turns import partition_key
 from failover_agent.core.model import LeadsTo, Mode, Timings
 from failover_agent.core.monitoring import liveness
 from failover_agent.core.monitoring.health import Limits
+from failover_agent.core.regions import source
 from failover_agent.core.regions.partner import qualified
 from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
 from failover_agent.core.timings import impossible, with_overrides
@@ -106,6 +107,24 @@ class PartnerPart(Part):
     def addresses(self) -> dict[str, str]:
         """Map the qualified names of the members that count to their addresses."""
         return {qualified(self.cluster, m.name): m.address for m in self.members if not m.replica}
+
+
+class SourceServerPart(Part):
+    host: Annotated[str, Field(pattern=r"^[\w.:-]+$")]  # as its certificate names it
+    address: Address
+    port: Port = 5432
+
+
+class SourcePart(Part):
+    """The servers that a physical migration moves in from. They take the place of a partner (X9)."""
+
+    system_identifier: str
+    servers: Annotated[tuple[SourceServerPart, ...], Field(min_length=1)]
+    sslmode: Literal["disable", "require", "verify-ca", "verify-full"]
+    sslrootcert: str = ""  # a file, or "system"
+
+    def by_name(self) -> dict[str, SourceServerPart]:
+        return {source.name_of(server.address): server for server in self.servers}
 
 
 class PostgresPart(Part):
@@ -205,6 +224,7 @@ class Config(Part):
     generation: Annotated[int, Field(ge=1)] = 1
     other_generation: OtherGeneration | None = None
     partner: PartnerPart | None = None
+    source: SourcePart | None = None
     mode: Mode = "async"  # of a new cluster; failoverctl changes the mode of an existing one
     stack: Literal["pgpool"] = "pgpool"
     profile: Literal["fast", "balanced", "patient"] = "balanced"
@@ -269,6 +289,15 @@ class Config(Part):
                 )
         return self
 
+    @model_validator(mode="after")
+    def _source_fits(self) -> Config:
+        if self.source and self.partner:
+            raise ValueError("source takes the place of partner, so only one of them may be set")
+        servers = self.source.servers if self.source else ()
+        addresses = [m.address for m in self.members] + [server.address for server in servers]
+        _unique("members with source.servers", addresses)
+        return self
+
     @property
     def me(self) -> MemberPart:
         return next(m for m in self.members if m.name == self.node)
@@ -281,6 +310,13 @@ class Config(Part):
     @property
     def other_members(self) -> tuple[MemberPart, ...]:
         return self.other_generation.members if self.other_generation else ()
+
+    @property
+    def partner_name(self) -> str:
+        """The name under which the lease knows the partner, or a migration's source; empty without either."""
+        if self.source:
+            return source.NAME
+        return self.partner.cluster if self.partner else ""
 
     @property
     def partition(self) -> str:

@@ -26,10 +26,12 @@ def postgres_uid(config: Config) -> int:
 def gate_plan(config: Config) -> GatePlan:
     """Raises ConfigRefused where PostgreSQL's user does not exist."""
     partners = config.partner.members if config.partner else ()
+    sources = config.source.servers if config.source else ()
+    nodes = (*config.members, *config.other_members, *partners)
     return GatePlan(
         port=config.postgres.port,
         replication_port=config.postgres.replication_port,
-        members=tuple(m.address for m in (*config.members, *config.other_members, *partners)),
+        members=(*(node.address for node in nodes), *(server.address for server in sources)),
         replication_uids=(0, postgres_uid(config)),
         vips=tuple(e.vip for e in config.endpoints),
     )

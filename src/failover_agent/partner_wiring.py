@@ -1,10 +1,12 @@
-"""Build the ports that reach the partner cluster and the witness."""
+"""Build the ports that reach the partner cluster, the witness, and a migration's source."""
 
 from __future__ import annotations
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore, open_store
 from failover_agent.adapters.http.peers import HttpPeers, client_context
+from failover_agent.adapters.migration_source import MigrationSource
+from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.config import Config
 from failover_agent.core.model import Member
 from failover_agent.core.regions.partner import READ_S, REQUEST_S, qualified
@@ -33,6 +35,17 @@ def make_partner_peers(config: Config, clock: Clock) -> HttpPeers | None:
         ask_s=READ_S,
         request_timeout_s=REQUEST_S,
     )
+
+
+def open_source(
+    config: Config, plan: PostgresPlan, credentials: aws.CredentialsAhead | None = None
+) -> MigrationSource | None:
+    """Reach a migration's source, with a client for DynamoDB that no renewal of the lease needs."""
+    if config.source is None:
+        return None
+    table = config.store.model_dump()
+    store = open_store(config.partition, **table, timeout_s=REQUEST_S, credentials=credentials)
+    return MigrationSource(plan, config.source.system_identifier, store)
 
 
 def open_witness(config: Config, credentials: aws.CredentialsAhead | None = None) -> DynamoLeaseStore | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from failover_agent.adapters.postgres import PostgresPlan
-from failover_agent.config import Config, MemberPart
+from failover_agent.config import Config, MemberPart, SourcePart
 from failover_agent.core.model import Member
 from failover_agent.core.regions.terms import parity_of
 
@@ -22,6 +22,19 @@ def replicas(config: Config) -> tuple[Member, ...]:
     return tuple(member(m) for m in config.members if m.replica and m.name != config.node)
 
 
+def _partners(config: Config) -> dict[str, str]:
+    if config.source:
+        return {name: server.host for name, server in config.source.by_name().items()}
+    return config.partner.addresses() if config.partner else {}
+
+
+def _foreign(source: SourcePart) -> dict[str, str]:
+    tls = f"sslmode={source.sslmode}"
+    if source.sslrootcert:
+        tls += f" sslrootcert={source.sslrootcert}"
+    return {name: f"hostaddr={one.address} port={one.port} {tls}" for name, one in source.by_name().items()}
+
+
 def postgres_plan(config: Config) -> PostgresPlan:
     part = config.postgres
     return PostgresPlan(
@@ -37,8 +50,9 @@ def postgres_plan(config: Config) -> PostgresPlan:
         replication_port=part.replication_port,
         members={m.name: m.address for m in config.counting},
         cluster=config.cluster,
-        partners=config.partner.addresses() if config.partner else {},
-        timeline_parity=parity_of(config.cluster, config.partner.cluster) if config.partner else None,
+        partners=_partners(config),
+        foreign=_foreign(config.source) if config.source else {},
+        timeline_parity=parity_of(config.cluster, config.partner_name) if config.partner_name else None,
         replicas=tuple(m.name for m in config.members if m.replica),
         tls_ca=config.tls.ca,
         client_cert=config.tls.replication_cert,

@@ -46,7 +46,7 @@ from failover_agent.core.regions.partner import is_qualified
 from failover_agent.core.timings import REPLICAS_ASK_S, ec2_timeout_s
 from failover_agent.errors import AlreadyRunning, CannotListen
 from failover_agent.gate_plan import gate_plan, postgres_uid
-from failover_agent.partner_wiring import make_partner_peers, open_witness, partner_members
+from failover_agent.partner_wiring import make_partner_peers, open_source, open_witness, partner_members
 from failover_agent.plans import member, others, postgres_plan, replicas
 from failover_agent.ports import Fence, Pooler
 from failover_agent.runtime.agent import Agent, Ports, Settings
@@ -177,7 +177,9 @@ def make_ports(
     far = make_partner_peers(config, clock)
 
     def ask_passwords(name: str) -> Mapping[str, object] | Unknown:
-        return (far if far and is_qualified(name) else peers).ask_passwords(name)
+        if not is_qualified(name):
+            return peers.ask_passwords(name)
+        return far.ask_passwords(name) if far else Unknown("a migration's source has no agent")
 
     postgres = LocalPostgres(postgres_plan(config), unit, clock, ask_passwords)
     return Ports(
@@ -186,7 +188,7 @@ def make_ports(
         store_delay=store_delay,
         cluster_store=store(1) if config.generation > 1 else None,
         other_generation=make_other_generation(config, clock, peers.identities, store),
-        partner=make_partner(config, far, credentials),
+        partner=make_source(config, credentials) or make_partner(config, far, credentials),
         gate=NftGate(gate_plan(config), clock),
         addresses=DummyAddresses(),
         routes=Ec2RouteTables(
@@ -244,6 +246,12 @@ def make_partner(
         return None
     store = open_witness(config, credentials)
     return Partner(config.partner.cluster, config.partner.region, partner_members(config), peers, store)
+
+
+def make_source(config: Config, credentials: aws.CredentialsAhead) -> Partner | None:
+    if (source := open_source(config, postgres_plan(config), credentials)) is None:
+        return None
+    return Partner(config.partner_name, config.store.region, (), None, None, source.look)
 
 
 def make_pooler(config: Config, clock: SystemClock) -> Pooler:

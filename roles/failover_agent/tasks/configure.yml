@@ -7,7 +7,7 @@
 
 - name: Install the agent's passwords, certificate and key
   file_set:
-    entries: "{{ failover_agent__secrets }}"
+    entries: "{{ failover_agent__secrets + failover_agent__source_ca }}"
   no_log: true
   register: failover_agent__delivered
 

@@ -52,12 +52,17 @@ postgresql__files:
 postgresql__requires_certificates: "{{ primacy_replication_auth == 'certificate' and primacy_certificates_marker is file }}"
 postgresql__member_method: "{{ 'cert map=members' if postgresql__requires_certificates else 'scram-sha-256' }}"
 postgresql__partner: "{{ primacy_pair | default({}) }}"
+postgresql__source: "{{ primacy_source | default({}) }}"
 postgresql__partner_method: >-
   {{ 'cert map=primacy_partner' if postgresql__requires_certificates and postgresql__partner.offers_certificates else 'scram-sha-256' }}
 # pg_hba.conf includes these, so they are written before it.
 postgresql__bind_files: "{{ postgresql_hba_entries | primacy.primacy.ldap_bind_files }}"
 postgresql__all_roles: "{{ primacy_declared_roles + postgresql_pool_watch_roles }}"
-postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales }}"
+postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales + postgresql__source_locales }}"
+# Those of the data that a physical migration brought. A node that is built after its end needs them too.
+postgresql__source_locales: >-
+  {{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/adopted-locales').split()
+  if (postgresql_secrets_dir ~ '/adopted-locales') is file else [] }}
 postgresql__is_sized: "{{ primacy_is_sized | default(false) }}"
 # The dedicated variables that sizing.conf replaces, unless the inventory sets them. hostvars has no defaults of roles.
 postgresql__own_sizes: >-

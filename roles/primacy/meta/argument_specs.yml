@@ -421,6 +421,10 @@ argument_specs:
         type: str
         default: empty
         description: ARN of a KMS key in the copy's region and account. Set it if, and only if, `primacy_backup_kms_key` is set.
+      primacy_move_in:
+        type: bool
+        default: false
+        description: Build the cluster without a database, for a [physical migration](../how-to/migrate-physical.md).
       primacy_partner:
         type: dict
         description: >-

@@ -76,6 +76,19 @@ class SlotGivenUp(AgentError):
     )
 
 
+class SourcePromoted(AgentError):
+    """A server of a migration's source is a primary, although the switch has made this cluster the writer.
+
+    Both sides may accept writes, and nothing here can stop the source.
+    """
+
+    remedy = (
+        "Keep the clients from that server at once, and save what they have written there. Then make it a"
+        " standby of this cluster again, which needs pg_rewind or a new copy, or shut the source down and run"
+        " `primacy migrate finish`."
+    )
+
+
 class RegionRefused(AgentError):
     """A `failoverctl region` command was refused, or did not complete."""
 

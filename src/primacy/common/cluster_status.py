@@ -188,6 +188,7 @@ class PartnerStatus(TypedDict):
     permission_s: float | None
     ended: NotRequired[bool]
     wrote_last: NotRequired[bool]
+    is_source: NotRequired[bool]  # only if it is the source of a physical migration
     lag_s: NotRequired[float | None]  # added by the monitor and by `failoverctl status`
 
 

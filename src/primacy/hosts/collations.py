@@ -6,7 +6,7 @@ import json
 import os
 import shutil
 import tempfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -65,7 +65,7 @@ class InUse(TypedDict):
 def read(port: int, bin_dir: str = "", socket_dir: str = SOCKET_DIR) -> InUse:
     """Return the local server's collations that are in use and have a version. Raises Failure."""
 
-    def rows(query: str, database: str = "postgres") -> list[dict[str, Any]]:
+    def rows(query: str, database: str) -> list[dict[str, Any]]:
         done = psql(
             f"SELECT coalesce(json_agg(r), '[]') FROM ({query}) r",  # noqa: S608
             port=port,
@@ -78,9 +78,15 @@ def read(port: int, bin_dir: str = "", socket_dir: str = SOCKET_DIR) -> InUse:
         hint = "see `failoverctl status` and `journalctl -u primacy-postgresql` on this node."
         return list(json.loads(checked("PostgresqlSilent", hint, "psql", done)))
 
-    (server,) = rows(_SERVER)
+    return in_use(rows, _libc())
+
+
+def in_use(rows: Callable[[str, str], list[dict[str, Any]]], libc: str) -> InUse:
+    """Like `read`, for any server. `rows` runs a query in a database; `libc` is that of the server's host."""
+    (server,) = rows(_SERVER, "postgres")
     found = []
-    for database in rows(_DEFAULTS if server["number"] >= 150000 else _DEFAULTS_14.format(libc=_libc())):
+    defaults = _DEFAULTS if server["number"] >= 150000 else _DEFAULTS_14.format(libc=libc)
+    for database in rows(defaults, "postgres"):
         name = database["datname"]
         found.append(_collation(f"the default collation of database {name}", database))
         for used in rows(_USED, name) if database["datallowconn"] else ():
@@ -110,9 +116,9 @@ def changes(before: Mapping[str, str], now: Mapping[str, str]) -> str:
 
 def outdated(port: int, bin_dir: str = "", socket_dir: str = SOCKET_DIR) -> str:
     """Return a warning if the indexes were built with other versions than this host has. Raises Failure."""
-    in_use = read(port, bin_dir, socket_dir)["collations"]
-    recorded = {one["what"]: one["recorded"] for one in in_use if one["recorded"]}
-    if not (changed := changes(recorded, versions(in_use))):
+    used = read(port, bin_dir, socket_dir)["collations"]
+    recorded = {one["what"]: one["recorded"] for one in used if one["recorded"]}
+    if not (changed := changes(recorded, versions(used))):
         return ""
     message = (
         f"indexes on text may give wrong results, because the libraries changed the version of {changed}."
@@ -124,7 +130,7 @@ def outdated(port: int, bin_dir: str = "", socket_dir: str = SOCKET_DIR) -> str:
 def check_new_node(bin_dir: str, nodes: list[InUse]) -> None:
     """Raise Failure if this host sorts differently from the primary among `nodes`, or else from the first."""
     theirs = min(nodes, key=lambda node: node["is_standby"])["collations"]
-    if changed := changes(versions(theirs), _versions_here(bin_dir, theirs)):
+    if changed := changes_here(bin_dir, theirs):
         raise Failure(
             "CollationChanged",
             f"this host's libraries would change the version of {changed}. Indexes on text could give wrong"
@@ -132,6 +138,11 @@ def check_new_node(bin_dir: str, nodes: list[InUse]) -> None:
             "launch it from the other nodes' Debian release. To move to a new release, continue with"
             f" -e update_accept_collations=true, replace every node, and then REINDEX ({MANUAL}).",
         )
+
+
+def changes_here(bin_dir: str, theirs: list[Collation]) -> str:
+    """Describe the collations of another host whose version differs on this one; empty if there is none."""
+    return changes(versions(theirs), _versions_here(bin_dir, theirs))
 
 
 def _versions_here(bin_dir: str, collations: list[Collation]) -> dict[str, str]:

@@ -154,6 +154,11 @@ _ROWS = (
         "On an existing cluster, run `primacy move-secrets`; it changes no host.",
     ),
     (
+        "primacy_move_in",
+        Kind.APPLIED,
+        "No effect once the cluster has data. If you remove it before, the nodes create an empty database.",
+    ),
+    (
         "primacy_partner",
         Kind.APPLIED,
         "Restarts the agents one at a time; PostgreSQL keeps running. Detach the pair before you remove it.",

@@ -15,6 +15,8 @@ from . import aliases, defaults
 
 Values = Mapping[str, Any]
 
+MOVE_IN = "move-in.json"  # in the secrets directory, from the start of a physical migration until its end
+
 VARIABLES = (
     *("ha_stack", "postgresql_confined", "postgresql_iam_logins", "postgresql_roles"),
     *("postgresql_version", "primacy_backup", "primacy_check_port", "primacy_fencing"),
@@ -106,6 +108,7 @@ FEATURES = {
     ),
     "postgresql-13": Feature("PostgreSQL 13", _when("postgresql_version", lambda is_: str(is_) == "13")),
     "built-partner": Feature("a partner that is already built"),
+    "move-in": Feature("a physical migration in progress"),
     "migration": Feature("a migration or a blue/green upgrade in progress"),
     "old-pgbouncer": Feature("PgBouncer before 1.20"),
     "archive-command": Feature("one WAL archive of your own for all generations"),
@@ -125,6 +128,7 @@ def declared(values: Values) -> dict[str, str]:
 def built(secrets_dir: Path) -> dict[str, str]:
     """Return the features that the cluster still has, whatever the inventory says, each with the evidence."""
     records = {"partner": secrets_dir / "pair.json", "pacemaker": secrets_dir / "stack"}
+    records["move-in"] = secrets_dir / MOVE_IN
     return {name: f"recorded in {file}" for name, file in records.items() if file.is_file()}
 
 

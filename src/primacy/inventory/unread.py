@@ -26,7 +26,13 @@ def _words(name: str) -> str:
 OF_HOSTS = ("primacy_role", "primacy_private_ip", "primacy_instance")
 # Without an instance, they are misspelt settings.
 OF_INSTANCES = ("primacy_az", "primacy_data_volume_id", "primacy_tunnel")
-_WITH_DATA = ("postgresql_adopt_host", "restore_cluster", "primacy_partner", "primacy_copy_of")
+_WITH_DATA = (
+    "postgresql_adopt_host",
+    "restore_cluster",
+    "primacy_partner",
+    "primacy_copy_of",
+    "primacy_move_in",
+)
 OF_OWNERS = (
     "postgresql_roles",
     "postgresql_databases",

@@ -31,7 +31,7 @@ class PrimaryChange:
 
     def run(self, kind: str, **words: object) -> dict[str, Any]:
         """Return the command's result once clients reach the new primary. Raises AgentError."""
-        outcome = self._change(kind, words)
+        outcome = self.change(kind, words)
         waited_s = outcome.pop("reached_after_s", None)
         served_s = outcome.pop("served_s", 0.0)
         if "outage_s" in outcome:
@@ -55,7 +55,7 @@ class PrimaryChange:
             raise
         return None if waited_s is None else served_s + waited_s
 
-    def _change(self, kind: str, words: dict[str, object]) -> dict[str, Any]:
+    def change(self, kind: str, words: dict[str, object]) -> dict[str, Any]:
         """Repeat the command while it waits, and return its result."""
         began = self.now()
         least_bytes = math.inf

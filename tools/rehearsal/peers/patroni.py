@@ -9,7 +9,7 @@ import json
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +18,7 @@ from ec2_lab.image import recipe
 from rehearsal.aws import port_open
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.errors import BuildFailed
+from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
 
 VERSION = "4.1.5"
@@ -84,7 +85,9 @@ class Patroni:
         return wait_for("Patroni's cluster to be healthy", found, timeout_s=300, every_s=1)
 
     def members(self) -> list[dict[str, str]]:
-        said = (self._call(node, "/cluster") for node in self.cluster.lab.running("db"))
+        said = (
+            self._call(node, "/cluster") for node in self.cluster.lab.running("") if node in self.addresses
+        )
         return next((json.loads(text)["members"] for text in said if text.startswith('{"members"')), [])
 
     def query(self, node: str, statement: str) -> str:
@@ -109,13 +112,11 @@ class Patroni:
 @contextmanager
 def installed(cluster: Cluster) -> Iterator[dict[str, str]]:
     """Stop Primacy for good, install both programs, and open their ports. Yields their versions."""
-    lab, archive, nodes = cluster.lab, _download(), cluster.lab.running("db")
+    lab, nodes = cluster.lab, cluster.lab.running("db")
     cluster.order(cluster.primary(), "pause")
     for node in nodes:
         lab.execute(node, "sh", "-c", STOP_OURS, timeout_s=180)
-        with archive.open("rb") as packed:
-            unpack = f"mkdir -p {HOME} && tar -xC {HOME} && python3 -m compileall -q {HOME}/python"
-            subprocess.run(lab.command("exec", node, "--", "sh", "-c", unpack), stdin=packed, check=True)
+        copy_programs(lab, node)
     with ExitStack() as ports:
         for port in (PORT, API_PORT, ETCD_PORT, ETCD_PEER_PORT):
             ports.enter_context(port_open(lab, nodes[0], port))
@@ -123,9 +124,21 @@ def installed(cluster: Cluster) -> Iterator[dict[str, str]]:
         yield {"patroni": VERSION, "etcd": etcd}
 
 
+def copy_programs(lab: Lab, host: str) -> None:
+    with _download().open("rb") as packed:
+        unpack = f"mkdir -p {HOME} && tar -xC {HOME} && python3 -m compileall -q {HOME}/python"
+        subprocess.run(lab.command("exec", host, "--", "sh", "-c", unpack), stdin=packed, check=True)
+
+
 def start(cluster: Cluster, settings: str) -> Patroni:
     """Replace any earlier Patroni cluster by a new one in synchronous mode."""
-    lab, addresses = cluster.lab, cluster.nodes()
+    addresses = cluster.nodes()
+    return start_on(cluster, addresses, lambda node: configuration(node, addresses, settings))
+
+
+def start_on(cluster: Cluster, addresses: Mapping[str, str], configure: Callable[[str], object]) -> Patroni:
+    """Start etcd and Patroni on these hosts. `configure` returns a host's patroni.yml."""
+    lab = cluster.lab
     for node in addresses:
         lab.execute(node, "sh", "-c", REMOVE, timeout_s=120)
     peers = ",".join(f"{node}=http://{at}:{ETCD_PEER_PORT}" for node, at in addresses.items())
@@ -137,7 +150,7 @@ def start(cluster: Cluster, settings: str) -> Patroni:
             f" --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}"
         )
         files = {
-            f"{HOME}/patroni.yml": json.dumps(configuration(node, addresses, settings)),
+            f"{HOME}/patroni.yml": json.dumps(configure(node)),
             "/etc/systemd/system/peer-etcd.service": UNIT.format(etcd),
             "/etc/systemd/system/peer-patroni.service": UNIT.format(
                 f"{PYTHON} -m patroni {HOME}/patroni.yml"

@@ -117,6 +117,10 @@ primacy_pair_file: "{{ primacy_secrets_dir }}/pair.json"
 primacy_pair_record: "{{ lookup('ansible.builtin.file', primacy_pair_file) | from_json if primacy_pair_file is file else {} }}"
 primacy_pair: "{{ (primacy_pair_record.partner | default({}, true)) if primacy_partner | default({}) else {} }}"
 primacy_is_paired: "{{ primacy_partner | default({}) is truthy or primacy_pair_file is file }}"
+# The source of a physical migration as `primacy migrate start` described it, or empty.
+primacy_source_file: "{{ primacy_secrets_dir }}/move-in.json"
+primacy_source: "{{ lookup('ansible.builtin.file', primacy_source_file) | from_json if primacy_source_file is file else {} }}"
+primacy_awaits_source: "{{ primacy_move_in | bool and primacy_source_file is not file and primacy_identifier_file is not file }}"
 # Known after playbooks/internal/partner_status.yml.
 primacy_is_standby: "{{ hostvars['localhost'].partner_is_standby | default(false) }}"
 primacy_witness: >-
@@ -172,7 +176,8 @@ primacy_fence_acl_id: "{{ hostvars[primacy_controller].provision_fence_acl_id | 
 # (L6).
 primacy_bootstrap_token: >-
   {{ inventory_hostname | primacy.primacy.bootstrap_token(primacy_secrets_dir, generation=primacy_generation,
-  has_data=primacy_identifier_file is file or primacy_pair is truthy, adopt_host=postgresql_adopt_host | default('')) }}
+  has_data=primacy_identifier_file is file or primacy_pair is truthy or primacy_source is truthy or primacy_awaits_source,
+  adopt_host=postgresql_adopt_host | default('')) }}
 primacy_has_aws_s3: >-
   {{ (primacy_s3_import_buckets + primacy_s3_export_buckets) | length > 0
   or postgresql_extensions | default([], true) | map(attribute='name') | intersect(['aws_s3', 'aws_commons']) | length > 0 }}

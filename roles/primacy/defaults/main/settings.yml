@@ -101,6 +101,8 @@ primacy_backup_version_days: 0
 primacy_backup_window: ""
 primacy_backup_processes: 0
 primacy_s3_ca_file: ""
+# A physical migration (docs/how-to/migrate-physical.md).
+primacy_move_in: false
 # A second region (docs/how-to/second-region.md).
 primacy_partner: {}
 primacy_witness_region: ""

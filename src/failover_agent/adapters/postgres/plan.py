@@ -13,6 +13,7 @@ SUPERUSER = "postgres"
 REPLICATOR = "replicator"
 REWINDER = "rewinder"
 MIGRATOR = "primacy_migration"
+MOVER = "primacy_move_in"  # observes the source of a physical migration, with the rewind role's password
 RESERVED_FOR = "pg_use_reserved_connections"  # PostgreSQL's own role
 RESERVES_SINCE = 16
 
@@ -43,6 +44,8 @@ class PostgresPlan:
     replicas: tuple[str, ...] = ()  # their names
     cluster: str = ""
     partners: Mapping[str, str] = field(default_factory=dict)  # qualified name → address
+    # those of `partners` that are a migration's source: name → libpq's address, port and TLS settings
+    foreign: Mapping[str, str] = field(default_factory=dict)
     timeline_parity: int | None = None  # the parity of this cluster's timelines, if it has a partner (X4)
 
     @property
@@ -104,12 +107,13 @@ class PostgresPlan:
             )
         if upstream in self.partners:  # never the name of one of its synchronous standbys (X5)
             application_name = application_name.removesuffix(self.node) + qualified(self.cluster, self.node)
-        parts = [
-            f"host={address} port={self.replication_port} user={user} application_name={application_name}",
-            f"passfile={self.passfile} sslmode=verify-ca sslrootcert={self.tls_ca}",
-            _KEEPALIVE,
-        ]
-        if self.client_cert:
+        login = f"user={user} application_name={application_name} passfile={self.passfile}"
+        if upstream in self.foreign:
+            parts = [f"host={address} {self.foreign[upstream]} {login}", _KEEPALIVE]
+        else:
+            tls = f"sslmode=verify-ca sslrootcert={self.tls_ca}"
+            parts = [f"host={address} port={self.replication_port} {login} {tls}", _KEEPALIVE]
+        if self.client_cert and upstream not in self.foreign:
             parts.append(f"sslcert={self.client_cert} sslkey={self.client_cert.with_suffix('.key')}")
         if database:
             parts.append(f"dbname={database}")

@@ -99,6 +99,7 @@ class PartnerView:
     waited_s: float = 0.0  # how long this holder's lease has been in the state "taking over" (X2)
     # the step of an operator's `region` command that waits for the loop
     requested_step: str = field(default="", metadata={"alias": "order"})
+    is_foreign: bool = field(default=False, repr=False)  # it is the source of a migration (X9)
 
     @property
     def pairing(self) -> Pairing | None:

@@ -15,6 +15,7 @@ from failover_agent.errors import (
     NoWritePermission,
     PartnerDetached,
     PartnerUnreachable,
+    SourcePromoted,
     WitnessUnreachable,
 )
 
@@ -48,6 +49,10 @@ def problems(s: Snapshot) -> Iterator[AgentError]:
 
     if view is None:
         return
+    source_must_follow = view.is_foreign and view.pairing is not None and view.pairing.state == "standby"
+    if source_must_follow and view.holder is not None and view.holder.serving:
+        yield _about(SourcePromoted, view.holder.name, "a primary", "a standby of this cluster")
+
     has_ended = region_facts.the_pair_has_ended(s) or view.shows_end(item.pairing.term)
     if terms.is_detaching_alone(item.pairing, view) and not terms.partner_has_left(view):
         yield _about(DetachIncomplete, f"term {item.pairing.term}", "no cluster writes in it", "a writer")

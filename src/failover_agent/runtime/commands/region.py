@@ -13,12 +13,13 @@ from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import RegionRefused
 from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, Command, CommandContext, impossible
 from failover_agent.runtime.context import AgentContext
-from failover_agent.runtime.regions import membership, switching
+from failover_agent.runtime.regions import membership, moving_in, switching
 from failover_agent.runtime.regions.steps import Step, Steps
 
 STEPS: dict[str, tuple[str, Steps]] = {
     "attach": ("attach the partner", membership.attach),
     "detach": ("detach this cluster", membership.detach),
+    "look": ("read the partner's state", moving_in.look),
     "permission": ("tell the write permission", lambda step: step.regions.report_permission()),
     "switchover": ("switch over to the other region", switching.switch_over),
     "takeover": ("take over from the partner", switching.take_over),
@@ -67,8 +68,11 @@ class Region(Command):
                 error=RegionRefused,
             )
 
+        step = Step(self, call, call.context.regions)
+        if step.regions.partner.is_foreign:
+            moving_in.refuse_second_writer(step)
         _, run = STEPS[call.request.text("step")]
-        return {"ok": True, **run(Step(self, call, call.context.regions))}
+        return {"ok": True, **run(step)}
 
 
 COMMAND = Region()

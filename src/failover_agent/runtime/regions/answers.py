@@ -72,7 +72,7 @@ def partner_status(
         primary = view.holder
 
     left_s = max(0.0, view.permitted_until - context.ports.clock.now())
-    return {
+    status: PartnerStatus = {
         "cluster": view.cluster,
         "region": context.regions.partner.region,
         "state": _state(own),
@@ -90,6 +90,9 @@ def partner_status(
         "ended": own is not None and view.shows_end(own.term),
         "wrote_last": own is not None and wrote_last(own, view),
     }
+    if view.is_foreign:
+        status["is_source"] = True
+    return status
 
 
 def _state(pairing: Pairing | None) -> str:

@@ -44,8 +44,13 @@ class Partner:
     cluster: str
     region: str
     members: tuple[Member, ...]  # its members under their qualified names, without its replicas
-    peers: Peers  # its agents; they accept no request but `forward`
+    peers: Peers | None  # its agents; they accept no request but `forward`
     witness: LeaseStore | None
+    look: Callable[[], PartnerAnswer | Unknown] | None = None  # answers for a partner without agents (X9)
+
+    @property
+    def is_foreign(self) -> bool:
+        return self.look is not None
 
 
 class Regions:
@@ -86,7 +91,9 @@ class Regions:
         self._scope = {"boot_id": boot_id, "partner": partner.cluster, "witness": bool(partner.witness)}
         parity = terms.parity_of(cluster, partner.cluster)
         self._lock = threading.Lock()
-        self._view = PartnerView(partner.cluster, parity, has_witness=partner.witness is not None)
+        self._view = PartnerView(
+            partner.cluster, parity, has_witness=partner.witness is not None, is_foreign=partner.is_foreign
+        )
         self._answered_at = -math.inf
         self._lease_read_at = -math.inf
         self._holder_at = -math.inf
@@ -191,6 +198,8 @@ class Regions:
 
     def poll(self, *, wake: bool = False) -> PartnerAnswer | Unknown:
         """Ask the partner's holder, or else all its nodes. With `wake`, they read our lease at once."""
+        if self.partner.look:
+            return self._look_at_source(self.partner.look)
         answers: list[PartnerAnswer | Unknown] = []
 
         def ask(name: str) -> None:
@@ -207,8 +216,18 @@ class Regions:
         self._log_answer("partner", best)
         return best
 
+    def _look_at_source(self, look: Callable[[], PartnerAnswer | Unknown]) -> PartnerAnswer | Unknown:
+        sent_at = self._clock.now()
+        answer = look()
+        if isinstance(answer, PartnerAnswer):
+            self._accept(answer, sent_at)
+        self._log_answer("partner", answer)
+        return answer
+
     def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
         """Send the command `region` to a node of the partner."""
+        if self.partner.peers is None:
+            return Unknown("it has no agents")
         request = OperatorRequest("region", {**words, "from": self.cluster, "for": self.partner.cluster})
         return self.partner.peers.forward(name, request, within_s, again=words["step"] == "look")
 
@@ -227,10 +246,14 @@ class Regions:
         if theirs is not None and theirs.partner != self.cluster:
             return Unknown(f"{name}: its lease is paired with {theirs.partner}")
 
+        self._accept(answer, sent_at)
+        return answer
+
+    def _accept(self, answer: PartnerAnswer, sent_at: float) -> None:
         self._remember(answer, sent_at)
+        theirs = answer.lease.pairing if answer.lease else None
         if theirs is not None:  # a missing lease may have been a writer's (L6)
             self._learn(theirs.term, sent_at, is_taken=theirs.handed_at is None)
-        return answer
 
     def _remember(self, answer: PartnerAnswer, sent_at: float) -> None:
         with self._lock:

@@ -91,6 +91,8 @@ def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
             "lost_logical_slots": list(lost),
         }
 
+    if step.regions.partner.is_foreign:  # its operator promotes it
+        return result_so_far()
     primary = _await_primary(step, waits, result_so_far)
     return result_so_far() | {"primary": primary}
 

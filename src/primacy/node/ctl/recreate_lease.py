@@ -56,8 +56,8 @@ def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: 
         status = control.cluster()
         item = unclaimable(status, config.partition, config.timing().ttl_s, without, _recorded(store))
         item = item.but(clients=config.other_generation is None)  # T1
-        if config.partner:
-            item = paired(item, config.cluster, config.partner.cluster, term, status.get("partner"))
+        if config.partner_name:
+            item = paired(item, config.cluster, config.partner_name, term, status.get("partner"))
         if "active" in unit_states(("pacemaker.service",)).values():
             item = with_stack(item, "pacemaker")
         if not yes:

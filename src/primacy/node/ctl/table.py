@@ -129,6 +129,10 @@ def partner_lines(partner: PartnerStatus | None) -> list[str]:
     """Describe this cluster's part in its pair, the replication between the two, and the witness."""
     if not partner:
         return []
+    if partner.get("is_source"):
+        role = "the writer" if partner["state"] == "writer" else partner["state"]
+        stream = "[green]streaming[/]" if partner["streaming"] else "[red]not streaming[/]"
+        return [f"physical migration: this cluster is {role}, {stream}; see `primacy migrate status`"]
     other = f"[bold]{partner['cluster']}[/] in {partner['region']}"
     if partner["state"] in ("unattached", "detached"):
         lines = [f"[yellow]{partner['state']}[/]: no replication with the partner {other}"]

@@ -44,6 +44,9 @@ def node_of(settings: config.Config) -> Node:
 
 def refuse_pair(settings: config.Config) -> None:
     """Raise MigrationFailed in a pair: logical replication would not survive a change of region."""
+    if settings.source:
+        hint = "Nothing was changed. See `primacy migrate status --physical`."
+        raise MigrationFailed("Busy", "a physical migration is under way", hint)
     if settings.partner:
         message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
         hint = "Nothing was changed. Read `failoverctl explain NotInAPair` before you run `region detach`."

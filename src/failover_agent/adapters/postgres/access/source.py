@@ -21,6 +21,15 @@ from failover_agent.errors import PostgresFailed, SourceUnavailable
 
 CONNECT_S = 10
 STALL_S = 60.0
+# The source's timeline. A standby shows it to this role only in the names of its segments. Those that
+# its own rewind left behind have no history file.
+TIMELINE = """
+SELECT ('x' || left(CASE WHEN pg_is_in_recovery()
+         THEN (SELECT max(name) FROM pg_ls_dir('pg_wal', true, false) name
+                WHERE name ~ '^[0-9A-F]{24}$' AND (name ~ '^00000001'
+                   OR (pg_stat_file('pg_wal/' || left(name, 8) || '.history', true)).size IS NOT NULL))
+         ELSE pg_walfile_name(pg_current_wal_insert_lsn()) END, 8))::bit(32)::int
+"""
 # Classes of SQLSTATE: connection exceptions, a conflict with recovery, and operator intervention.
 # Of class 53, only a lack of file descriptors or memory: temp_file_limit would refuse every attempt.
 _PASSING_STATES = ("08", "40", "57", "53000", "53200")

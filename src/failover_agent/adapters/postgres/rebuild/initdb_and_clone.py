@@ -154,6 +154,7 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
             f"pg_basebackup from {upstream}: {done.error_line()}",
             hint=f"Check the free space next to {plan.data_dir}, and pg_hba.conf and the gate on {upstream}.",
         )
+    settings.drop_foreign_settings(plan, upstream, place)
     settings.put_standby_signal(plan, place)
     take_place(plan, place)
     forget_rewind(plan)

@@ -53,20 +53,11 @@ from primacy.common.wait import poll
 RECOVERY_STALL_S = 300.0
 SOURCE_TIMEOUT_S = 10
 CHECKPOINT_S = 60.0  # then the rewind is postponed, and waits again
-# The source's timeline. A standby shows it to this role only in the names of its segments. Those that
-# its own rewind left behind have no history file.
-_TIMELINE = """
-SELECT ('x' || left(CASE WHEN pg_is_in_recovery()
-         THEN (SELECT max(name) FROM pg_ls_dir('pg_wal', true, false) name
-                WHERE name ~ '^[0-9A-F]{24}$' AND (name ~ '^00000001'
-                   OR (pg_stat_file('pg_wal/' || left(name, 8) || '.history', true)).size IS NOT NULL))
-         ELSE pg_walfile_name(pg_current_wal_insert_lsn()) END, 8))::bit(32)::int
-"""
 # True once the control file names that timeline where pg_rewind looks for it; `%s`: from PostgreSQL 16.
 _HAS_CHECKPOINT = f"""
 SELECT CASE WHEN %s THEN NOT pg_is_in_recovery() OR greatest(timeline_id, min_recovery_end_timeline) >= t.id
             ELSE timeline_id >= t.id END
-  FROM pg_control_checkpoint(), pg_control_recovery(), ({_TIMELINE}) t (id)
+  FROM pg_control_checkpoint(), pg_control_recovery(), ({source.TIMELINE}) t (id)
 """  # noqa: S608  # of constants
 _NOT_RESTORED = re.compile(r'could not restore file "(\w+)" from archive')
 _NO_PRIVILEGE = "permission denied for function"  # the primary's agent grants it again within seconds
@@ -121,6 +112,7 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
         raise _not_begun(error) from error
 
     archive_status.leave_to_source(plan)
+    settings.drop_foreign_settings(plan, upstream, plan.data_dir)
     crash_point("overwritten-before-unmark")
     settings.put_standby_signal(plan)
     forget_rewind(plan)
@@ -375,7 +367,7 @@ def history_of(plan: PostgresPlan, upstream: str) -> tuple[int, str]:
     """The timeline of `upstream`, and its history file. Raises PostgresFailed."""
     read = "SELECT convert_from(pg_read_binary_file(%s), 'UTF8')"
     with source.connected(plan, upstream, "history") as server:
-        ((theirs,),) = server.rows(_TIMELINE)
+        ((theirs,),) = server.rows(source.TIMELINE)
         if theirs <= 1:
             return theirs, ""
         ((text,),) = server.rows(read, f"pg_wal/{theirs:08X}.history")

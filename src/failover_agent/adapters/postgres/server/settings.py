@@ -22,7 +22,7 @@ from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum
 from failover_agent.errors import PostgresFailed
 from primacy.common import files, programs
-from primacy.common.postgres_conf import assignments, escaped, quoted
+from primacy.common.postgres_conf import AUTO_CONF, assignments, escaped, quoted
 
 ASK_FILES_S = 5.0
 NOTHING_RAISED: Mapping[str, int | str] = MappingProxyType({})
@@ -174,6 +174,16 @@ def put_standby_signal(plan: PostgresPlan, data_dir: Path | None = None) -> None
     path = (data_dir or plan.data_dir) / plan.standby_signal.name
     with changing(path):
         files.write_if_other(path, "", owner=plan.user)
+
+
+def drop_foreign_settings(plan: PostgresPlan, upstream: str, data_dir: Path) -> None:
+    """Empty the postgresql.auto.conf that came from a migration's source. Raises PostgresFailed.
+
+    It is read last, so the source's archive_command and primary_conninfo would override ours (S7).
+    """
+    if upstream in plan.foreign:
+        with changing(data_dir / AUTO_CONF):
+            files.write_if_other(data_dir / AUTO_CONF, "", owner=plan.user)
 
 
 def take_standby_signal(plan: PostgresPlan) -> None:

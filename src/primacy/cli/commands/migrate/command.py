@@ -14,7 +14,7 @@ import click
 
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.remote import Json, Refused
-from primacy.cli.commands.migrate import generations, report, source, steps
+from primacy.cli.commands.migrate import generations, physical, report, source, steps
 from primacy.cli.commands.migrate.remote import LATER
 from primacy.cli.console import arguments, consent
 from primacy.cli.console.errors import Failure
@@ -36,7 +36,14 @@ with_timeout = click.option(
     default=10.0,
     show_default=True,
     metavar="SECONDS",
-    help="Give up, and admit the clients again, if the last commit has not arrived by then.",
+    help="Give up, and admit the clients again, if the last commit has not arrived by then. A physical"
+    " switch waits 300 s by default, for you to demote the source.",
+)
+with_physical = click.option(
+    "--physical",
+    "is_physical",
+    is_flag=True,
+    help="Move a whole cluster in by physical replication. After `start`, this is implied.",
 )
 without_source = click.option(
     "--source-is-gone", is_flag=True, help="The source is lost for good: clean up only the target."
@@ -62,7 +69,7 @@ def migrate() -> None:
     """Move databases in from another PostgreSQL, or to a new generation of nodes, while clients write.
 
     Run check, start, verify, switch and finish, in this order. The cluster does the work, and continues if
-    this command is interrupted.
+    this command is interrupted. With --physical, list all servers of the source in --from, and omit verify.
     """
 
 
@@ -70,10 +77,13 @@ def subcommand(body: Body) -> click.Command:
     """Register `body`, with --json and the same handling of failures as all others."""
 
     @functools.wraps(body)
-    def run(cluster: Cluster, /, as_json: bool, **params: Any) -> None:
+    def run(cluster: Cluster, /, as_json: bool, is_physical: bool, **params: Any) -> None:
         try:
             try:
-                answer, lines = body(cluster, **params)
+                if physical.is_meant(cluster, is_physical):
+                    answer, lines = physical.run(body.__name__, cluster, params)
+                else:
+                    answer, lines = body(cluster, **params)
             except KeyboardInterrupt:
                 raise Failure("Canceled", "interrupted", INTERRUPTED.get(body.__name__, LATER)) from None
         except Failure as failure:
@@ -90,7 +100,7 @@ def subcommand(body: Body) -> click.Command:
         sys.exit(0 if answer["ok"] else 1)
 
     with_json = click.option("--json", "as_json", is_flag=True, help="Print the answer as JSON.")
-    return migrate.command()(with_json(click.pass_obj(run)))
+    return migrate.command()(with_physical(with_json(click.pass_obj(run))))
 
 
 def with_description(body: Body) -> Body:

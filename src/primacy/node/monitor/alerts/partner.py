@@ -105,6 +105,15 @@ def _reported(error: str) -> Condition:
 
 ALERTS = (
     Alert(
+        "source-promoted",
+        "critical",
+        "The source of a physical migration has a primary again, so both sides may accept writes",
+        "Keep the clients from the source at once. Then run `primacy explain SourcePromoted`.",
+        "a-migration-is-stalled",
+        _reported("SourcePromoted"),
+        for_s=5,  # one look may span a `back` and the source's promotion
+    ),
+    Alert(
         "detach-incomplete",
         "critical",
         "A detach from a lost partner was interrupted, and neither cluster accepts writes",

@@ -1,0 +1,258 @@
+"""The verbs of `primacy migrate --physical`, which call `primacy.node.migrate.physical` on the nodes.
+
+Each can be repeated after an interruption. The source's superuser password travels on standard input, and
+is stored nowhere.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
+
+import click
+
+from primacy.cli.cluster import inventory, operations
+from primacy.cli.cluster.choose import choose
+from primacy.cli.cluster.connection import Cluster, Host
+from primacy.cli.cluster.remote import PYTHON, Json, Refused, answer_of
+from primacy.cli.commands.migrate import physical_record as record
+from primacy.cli.commands.migrate import physical_report, report, source
+from primacy.cli.console.errors import Failure
+from primacy.cli.console.text import progress
+from primacy.cli.playbook.run_ansible import play
+
+Outcome = tuple[Json, Iterable[str]]
+
+PROGRAM = (*PYTHON, "-m", "primacy.node.migrate.physical")
+CALL_S = 3000.0  # a checkpoint, or the catalogs of many databases
+FENCE_S = 300.0  # for the operator to demote the source
+POLL_S = 2.0
+PROBLEM_S = 90.0
+NOT_DONE = "Nothing was changed. Add --yes to do it."
+INTERRUPTED = {
+    "switch": "The switch may still complete, so do not promote the source. Run"
+    " `primacy migrate switch --yes` to continue, or `primacy migrate back --yes` to cancel it.",
+    "back": "Do not promote the source before `primacy migrate back --yes` has succeeded.",
+}
+# The parameters that only a logical migration has.
+LOGICAL = {
+    *("version", "databases", "no_reverse", "freeze_schema", "accept_definitions", "source_is_gone"),
+    *("remove_old", "no_verify", "keep_copy"),
+}
+
+
+def is_meant(cluster: Cluster, is_flagged: bool) -> bool:
+    """True if --physical is given, or such a migration is under way."""
+    return is_flagged or record.exists(cluster)
+
+
+def run(verb: str, cluster: Cluster, params: dict[str, Any]) -> Outcome:
+    context = click.get_current_context()
+    for option in context.command.params:
+        if option.name in LOGICAL and params.pop(option.name):
+            raise click.UsageError(f"{option.opts[0]} does not apply to a physical migration.")
+    if verb not in VERBS:
+        raise click.UsageError("A physical copy needs no comparison. See `primacy migrate status`.")
+    if context.get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT:
+        params["timeout_s"] = FENCE_S
+    if verb not in ("check", "start", "status") and not record.exists(cluster):
+        hint = "Run `primacy migrate start --physical --from SOURCE`."
+        raise Failure("NoMigration", "no physical migration is under way", hint)
+
+    try:
+        return VERBS[verb](cluster, **params)
+    except KeyboardInterrupt:
+        raise Failure(
+            "Canceled", "interrupted", INTERRUPTED.get(verb, "Repeat the command to continue.")
+        ) from None
+
+
+def check(cluster: Cluster, address: str | None, ignore: Sequence[str]) -> Outcome:
+    answer = _check(cluster, _request(cluster, address, ignore))
+    shown = {key: answer[key] for key in ("findings", "databases")}
+    return shown, (*report.findings(answer["findings"]), f"Can be moved: {', '.join(answer['databases'])}")
+
+
+def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run: bool) -> Outcome:
+    if dry_run:
+        return check(cluster, address, ignore)
+
+    findings = []
+    if address is not None or not record.exists(cluster):
+        request = _request(cluster, address, ignore)
+        findings = _check(cluster, request)["findings"]
+        progress("Creating this cluster's roles and replication slot on the source")
+        record.save(cluster, _call(cluster, cluster.nodes[0], "prepare", stdin=request))
+
+    progress("The nodes copy the source, also after Ctrl-C. `primacy migrate status` shows their progress.")
+    _apply(cluster)
+    done = "This cluster follows the source. Test the clients' logins, then run `primacy migrate switch`."
+    return {"findings": findings}, (*report.findings(findings), done)
+
+
+def _request(cluster: Cluster, address: str | None, ignore: Sequence[str]) -> str:
+    if address is None:
+        raise click.UsageError("Give --from, with all servers of the source.")
+    operations.require(cluster, "move-in")
+    return json.dumps(source.resolve(address) | record.passwords(cluster) | {"ignore": list(ignore)})
+
+
+def _check(cluster: Cluster, request: str) -> Json:
+    """Check on every node, and return one answer with the findings of all. Raises Failure for an error."""
+    progress("Checking the source from every node")
+    outcomes = _on_all(cluster, "check", request)
+    answers = [one.answer if isinstance(one, Refused) else one for one in outcomes]
+    checked = [one for one in answers if isinstance(one, dict) and "findings" in one]
+    findings = list({one["message"]: one for answer in checked for one in answer["findings"]}.values())
+
+    for outcome in outcomes:
+        if isinstance(outcome, Refused):
+            outcome.answer["findings"] = findings
+        if isinstance(outcome, Failure):
+            raise outcome
+    return checked[0] | {"findings": findings}
+
+
+def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
+    if not record.exists(cluster):
+        return {"phase": "none"}, ["There is no migration."]
+
+    as_json = click.get_current_context().params["as_json"]
+    healthy_at = time.monotonic()
+    shown: object = None
+    while True:
+        state = _on_holder(cluster, "status")
+        lines = list(physical_report.status(state))
+        if not state["problem"]:
+            healthy_at = time.monotonic()
+        is_settled = state["phase"] != "copying" or time.monotonic() - healthy_at > PROBLEM_S
+        if not watch and (is_settled or not wait):
+            return state | ({"ok": False, **state["problem"]} if state["problem"] else {}), lines
+
+        if watch:
+            physical_report.redraw([json.dumps(state)] if as_json else lines, clears=not as_json)
+        elif (nodes := physical_report.nodes(state)) != shown:
+            progress(f"{time.strftime('%X')}  {nodes}")
+            shown = nodes
+        time.sleep(POLL_S)
+
+
+def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
+    state = _on_holder(cluster, "status")
+    if state["clients_on"] == "source":  # otherwise clients are waiting, and nothing may hold them up
+        _require_databases(cluster, state)
+
+    node = choose(cluster).node
+    begun = _call(cluster, node, "begin", *([] if yes else ["--dry-run"]))
+    action = begun["action"]
+    if not yes:
+        plan = list(physical_report.action("The switch would wait until you demote the source", action))
+        plan = plan or ["The source has no primary. The switch would make this cluster the writer."]
+        return {"plan": plan, "action": action}, (*plan, NOT_DONE)
+
+    waits = f"Within {timeout_s:g} s, demote the source"
+    for line in (*begun.get("notes", ()), *physical_report.action(waits, action)):
+        progress(line)
+    words = (f"--token={begun['token']}", f"--timeout-s={timeout_s}")
+    with _unless_refused(INTERRUPTED["switch"]):
+        answer = _call(cluster, node, "complete", *words, timeout_s=timeout_s + CALL_S)
+    pause = "" if answer["pause_s"] is None else f" They were stopped for about {answer['pause_s']:.1f} s."
+    return answer, (
+        f"The clients are on the target, whose primary is {answer['primary']}.{pause}",
+        *answer["notes"],
+    )
+
+
+def _require_databases(cluster: Cluster, state: Json) -> None:
+    """Refuse if a node that streams cannot open one of the databases."""
+    streaming = {node["name"] for node in state["nodes"] if node["state"] == "streaming"}
+    for outcome in _on_all(cluster, "open", nodes=[node for node in cluster.nodes if node.name in streaming]):
+        if isinstance(outcome, Failure):
+            raise outcome
+
+
+def back(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:  # noqa: ARG001  # the agent has its own
+    if not yes:
+        plan = [
+            "Would stop this cluster's primary, or cancel a switch that has begun.",
+            "Clients would then wait until you promote the source, with the command that this one prints.",
+        ]
+        return {"plan": plan}, (*plan, NOT_DONE)
+
+    with _unless_refused(INTERRUPTED["back"]):
+        answer = _on_holder(cluster, "back")
+    lines = list(
+        physical_report.action("This cluster accepts no writes. Promote the source", answer["action"])
+    )
+    return answer, lines or ["The clients are on the source."]
+
+
+def finish(cluster: Cluster, yes: bool) -> Outcome:
+    described = record.read(cluster)
+    if not record.is_finishing(cluster):
+        _on_holder(cluster, "finish", *([] if yes else ["--dry-run"]))
+    if not yes:
+        plan = [
+            "Would end the source's access, after which `back` is impossible.",
+            "Would replace the replication passwords, and create the inventory's roles and databases.",
+        ]
+        return {"plan": plan}, (*plan, NOT_DONE)
+
+    record.begin_finishing(cluster)
+    _apply(cluster)
+    record.remove(cluster)
+    hosts = ", ".join(server["host"] for server in described["servers"])
+    notes = [f"Shut the source down, and never promote it: {hosts}. It no longer receives any WAL."]
+    return {"notes": notes}, ("The migration is finished.", *notes)
+
+
+def abort(cluster: Cluster, yes: bool) -> Outcome:
+    answer = _on_holder(cluster, "abort", *([] if yes else ["--dry-run"]))
+    if not yes:
+        plan = ["Would drop the replication slot on the source, and keep this cluster from being promoted."]
+        return {"plan": plan}, (*plan, NOT_DONE)
+
+    notes = list(physical_report.after_abort(answer, record.read(cluster)))
+    return answer | {"notes": notes}, ("The migration is aborted.", *notes)
+
+
+VERBS: dict[str, Callable[..., Outcome]] = {
+    verb.__name__: verb for verb in (check, start, status, switch, back, finish, abort)
+}
+
+
+def _apply(cluster: Cluster) -> None:
+    try:
+        play("site", cluster.inventory)
+    finally:
+        inventory.forget(cluster.inventory)
+
+
+@contextlib.contextmanager
+def _unless_refused(hint: str) -> Iterator[None]:
+    """Give this hint to a failure after which it is unknown what the node has done."""
+    try:
+        yield
+    except Refused:
+        raise
+    except Failure as failure:
+        raise failure.with_hint(hint) from None
+
+
+def _call(cluster: Cluster, node: Host, *words: str, stdin: str = "", timeout_s: float = CALL_S) -> Json:
+    return answer_of(cluster.run(node, (*PROGRAM, *words), timeout_s, stdin), "the migration")
+
+
+def _on_holder(cluster: Cluster, *words: str) -> Json:
+    return _call(cluster, choose(cluster).node, *words)
+
+
+def _on_all(
+    cluster: Cluster, step: str, stdin: str = "", nodes: Sequence[Host] | None = None
+) -> list[Json | Failure]:
+    asked = cluster.nodes if nodes is None else nodes
+    outcomes = dict(cluster.on_each(asked, lambda node: _call(cluster, node, step, stdin=stdin)))
+    return [outcomes[node] for node in asked]

@@ -1,0 +1,89 @@
+"""What `primacy migrate --physical` runs on a node, as root. It answers in JSON."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+from pathlib import Path
+
+from failover_agent import config, json_values, paths
+from failover_agent.errors import AgentError
+from primacy.node.control_client import ControlClient
+from primacy.node.migrate.physical import check, description, ending, progress, roles, survey, switch
+from primacy.node.migrate.physical.move import Move
+from primacy.node.migrate.physical.survey import Json
+
+
+def _check(settings: config.Config, *, prepares: bool) -> Json:
+    """Check the source that standard input names. If it `prepares`, also create the roles and the slot."""
+    request = json_values.decode_text(survey.Request, sys.stdin.read())
+    status = ControlClient(settings.run_dir / paths.CONTROL_SOCKET.name).cluster()
+    with survey.opened(request) as source:
+        found = survey.take(source)
+        findings = check.check(check.Case(settings, request, source, found, status["system_identifier"]))
+        answer: Json = {"findings": [finding.fields() for finding in findings]}
+        if errors := sum(finding.severity == "error" for finding in findings):
+            message = f"the checks found {errors} error(s)"
+            return answer | {
+                "ok": False,
+                "code": "CheckFailed",
+                "message": message,
+                "hint": "Follow each hint.",
+            }
+
+        if prepares:
+            answer["created_roles"] = roles.prepare(request, source, found)
+        if prepares and settings.source:
+            ending.resume(Move(settings))
+        described = description.describe(request, source, found)
+        return answer | {"databases": list(found.databases), "source": described}
+
+
+def _answer(args: argparse.Namespace) -> Json:
+    settings = config.load(args.config)
+    if args.step in ("check", "prepare"):
+        return _check(settings, prepares=args.step == "prepare")
+
+    move = Move(settings)
+    steps = {
+        "status": lambda: progress.status(move),
+        "open": lambda: switch.open_databases(move),
+        "begin": lambda: switch.begin(move, is_dry_run=args.dry_run),
+        "complete": lambda: switch.complete(move, args.token, args.timeout_s),
+        "back": lambda: switch.back(move),
+        "finish": lambda: ending.finish(move, is_dry_run=args.dry_run),
+        "abort": lambda: ending.abort(move, is_dry_run=args.dry_run),
+    }
+    return steps[args.step]()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m primacy.node.migrate.physical")
+    parser.add_argument("--config", type=Path, default=config.DEFAULT_PATH, help="the agent's settings")
+    steps = ("check", "prepare", "status", "open", "begin", "complete", "back", "finish", "abort")
+    parser.add_argument("step", choices=steps)
+    parser.add_argument("--dry-run", action="store_true", help="begin, finish, abort: only check")
+    parser.add_argument("--token", default="", help="complete: as `begin` returned it")
+    parser.add_argument("--timeout-s", type=float, default=300.0, help="complete: the wait for the fence")
+
+    try:
+        answer = {"ok": True} | _answer(parser.parse_args())
+    except AgentError as error:
+        name = error.fields()["error"]
+        answer = {"ok": False, "code": name, "message": str(error.args[0]), "hint": error.hint}
+    except json_values.NotUnderstood:  # its text may quote a password
+        hint = "Run `primacy apply`, so that the nodes have this command's release."
+        answer = {
+            "ok": False,
+            "code": "NotUnderstood",
+            "message": "the request is not understood",
+            "hint": hint,
+        }
+
+    print(json.dumps(answer))
+    sys.exit(0 if answer["ok"] else 1)
+
+
+if __name__ == "__main__":
+    main()

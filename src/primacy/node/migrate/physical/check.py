@@ -1,0 +1,333 @@
+"""`check --physical`: names all that would keep the source from moving in, and back. It changes nothing.
+
+It runs on every node, because each must reach the source and run its data.
+"""
+
+from __future__ import annotations
+
+import platform
+import re
+import shutil
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+from failover_agent.adapters.postgres.access.foreign import SLOT
+from failover_agent.adapters.postgres.plan import MOVER, REPLICATOR, REWINDER, SUPERUSER
+from failover_agent.adapters.postgres.rebuild.space import SPARE
+from failover_agent.config import Config
+from failover_agent.core.replication.slots import slot_name
+from primacy.common import scram
+from primacy.common.units import size
+from primacy.hosts import collations
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.physical import description
+from primacy.node.migrate.physical.survey import Address, Request, Source, Survey
+from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
+
+# Their errors name a loss or a risk that the operator can judge. The others would stop the move halfway.
+IGNORABLE = ("standbys", "collation", "unlogged", "logical_slots", "md5", "passwords", "disk")
+OLDEST = 14
+LOGICAL = "Move by logical replication instead: omit --physical."
+# The role is missing or has no password yet, but pg_hba.conf has let it try.
+_IS_ADMITTED = re.compile(
+    r'password authentication failed|role "\w+" does not exist|must be superuser or repl'
+)
+_BUILD = {"block_size": "8192", "segment_size": "131072", "wal_block_size": "8192"}
+
+Findings = Iterator[Finding]
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    config: Config
+    request: Request
+    source: Source
+    survey: Survey
+    own_identifier: str  # of the lease; empty if the cluster has no database
+
+    def setting(self, name: str, value: object, *, restarts: bool = False) -> str:
+        """Return how to change a setting on all of the source's servers."""
+        if self.survey.patroni is None:
+            then = "restart it, the standbys first" if restarts else "SELECT pg_reload_conf()"
+            return f"On each server of the source: ALTER SYSTEM SET {name} = '{value}'; then {then}."
+        restart = f" && patronictl restart {self.survey.settings['cluster_name']}" if restarts else ""
+        return f"Run: patronictl edit-config --force --pg {name}={value}{restart}"
+
+
+def check(case: Case) -> list[Finding]:
+    if unknown := sorted(set(case.request.ignore) - set(IGNORABLE)):
+        hint = f"Only these can be ignored: {', '.join(IGNORABLE)}."
+        raise MigrationFailed("Refused", f"the check {unknown[0]} cannot be ignored", hint)
+
+    parts = (_this_cluster, _build, _standbys, _names, _settings, _slot, _roles, _logins)
+    more = (_collations, _extensions, _storage, _losses, _clients)
+    return [_as_ignored(one, case.request) for part in (*parts, *more) for one in part(case)]
+
+
+def _as_ignored(finding: Finding, request: Request) -> Finding:
+    if finding.check in request.ignore:
+        return replace(finding, severity="warning")
+    if finding.severity == "error" and finding.check in IGNORABLE:
+        return replace(finding, hint=f"{finding.hint}\nTo accept this, add --ignore {finding.check}.")
+    return finding
+
+
+def _this_cluster(case: Case) -> Findings:
+    theirs = case.survey.servers[case.survey.primary]["system_identifier"]
+    begun = case.config.source.system_identifier if case.config.source else ""
+    if (begun and begun != theirs) or (not begun and case.own_identifier):
+        hint = (
+            "A physical migration needs a cluster without a database. Build one: set primacy_move_in: true in"
+            " a new inventory before its first `primacy apply`."
+        )
+        yield refusal("cluster", case.config.cluster, "already has other data", hint)
+
+
+def _build(case: Case) -> Findings:
+    ours = case.config.postgres.version
+    theirs = int(case.survey.settings["server_version_num"]) // 10000
+    if theirs != ours:
+        hint = f"Build the cluster with postgresql_version: {theirs}, and upgrade it afterwards. {LOGICAL}"
+        yield refusal("version", "the source", f"is PostgreSQL {theirs}, and this cluster {ours}", hint)
+
+    if theirs < OLDEST:
+        value = f"is PostgreSQL {theirs}, whose pg_rewind cannot rewind a node to a standby leader"
+        yield refusal("version", "the source", value, LOGICAL)
+
+    built_for = re.search(r" on (\w+)-", case.survey.servers[case.survey.primary]["version"])
+    if built_for and built_for[1] != platform.machine():
+        value = f"runs on {built_for[1]}, and this cluster on {platform.machine()}"
+        hint = f"Build the cluster with instances of the source's architecture. {LOGICAL}"
+        yield refusal("architecture", "the source", value, hint)
+
+    for name, value in _BUILD.items():
+        if case.survey.settings[name] != value:
+            yield refusal("architecture", name, f"is {case.survey.settings[name]}, not {value}", LOGICAL)
+
+
+def _standbys(case: Case) -> Findings:
+    """Name what might be a standby that is not listed. The switch would not fence it."""
+    known = {server.address for server in case.survey.servers} | {m.address for m in case.config.members}
+    hint = "Add it to --from, unless it can never be promoted, like a backup tool."
+    for server, row in case.survey.servers.items():
+        for standby in row["standbys"]:
+            if standby["address"] not in known:
+                value = f"streams from {server} to {standby['address'] or 'the same host'}, and is not listed"
+                yield refusal("standbys", f"standby {standby['name']}", value, hint)
+
+    for slot in case.survey.servers[case.survey.primary]["slots"]:
+        if slot["type"] == "physical" and not slot["active"] and slot["name"] != SLOT:
+            hint = "Start that standby, and list it in --from. If it is gone for good, remove its slot."
+            yield refusal("standbys", f"slot {slot['name']}", "is idle, so a standby may be down", hint)
+
+
+def _names(case: Case) -> Findings:
+    """A standby with a node's name would acknowledge this cluster's commits in its place (X5)."""
+    used = set()
+    for row in case.survey.servers.values():
+        conninfo = conninfo_to_dict(row["settings"].get("primary_conninfo", ""))
+        used |= {slot_name(str(conninfo.get("application_name", "")).lower())}
+        used |= {slot_name(one["name"].lower()) for one in row["standbys"]}
+        if case.survey.patroni is not None:  # only the slots on its standbys show the leader's name
+            used |= {slot_name(one["name"]) for one in row["slots"]}
+
+    for member in case.config.members:
+        if slot_name(member.name) in used:
+            hint = "Rename it: `name` in its patroni.yml, or application_name in its primary_conninfo."
+            yield refusal("names", f"the source's {member.name}", "has the name of a node here", hint)
+
+
+def _settings(case: Case) -> Findings:
+    for server, row in case.survey.servers.items():
+        if "on" not in (row["settings"]["data_checksums"], row["settings"]["wal_log_hints"]):
+            value = "has neither data checksums nor wal_log_hints, one of which pg_rewind needs"
+            yield refusal("hints", str(server), value, case.setting("wal_log_hints", "on", restarts=True))
+
+    # This cluster runs with the source's value. A clone takes two senders.
+    needed = 2 * max(len(case.survey.servers), len(case.config.members)) + 2
+    if int(case.survey.settings["max_wal_senders"]) < needed:
+        value = f"is {case.survey.settings['max_wal_senders']}, and {needed} are needed"
+        yield refusal(
+            "senders", "max_wal_senders", value, case.setting("max_wal_senders", needed, restarts=True)
+        )
+
+    if "repmgr" in case.survey.settings["shared_preload_libraries"]:
+        hint = "Before the switch, run `repmgr service pause`, and disable repmgrd on every server."
+        yield warning("repmgr", "repmgr", "is not loaded here, and must not promote a standby there", hint)
+
+
+def _slot(case: Case) -> Findings:
+    settings = case.survey.settings
+    slots = [slot["name"] for slot in case.survey.servers[case.survey.primary]["slots"]]
+    room = len({*slots, SLOT}) + 1  # pg_basebackup takes one too
+    if int(settings["max_replication_slots"]) < room:
+        hint = case.setting("max_replication_slots", room + 2, restarts=True)
+        yield refusal("slot", "max_replication_slots", f"leaves no room for the slot {SLOT}", hint)
+
+    if settings.get("max_slot_wal_keep_size") == "-1":
+        value = "is unlimited, so the source's disk may fill while the copy lasts or this cluster is down"
+        hint = f"Choose what its volume can spare. {case.setting('max_slot_wal_keep_size', '50GB')}"
+        yield warning("slot", "max_slot_wal_keep_size", value, hint)
+
+    patroni = case.survey.patroni
+    if patroni is None:
+        return
+    uses_slots = (patroni.get("postgresql") or {}).get("use_slots", True)
+    if SLOT not in (patroni.get("slots") or {}) or not uses_slots:
+        turn_on = "" if uses_slots else " --set postgresql.use_slots=true"
+        hint = f"Run: patronictl edit-config --force --set slots.{SLOT}.type=physical{turn_on}"
+        yield refusal("slot", f"slot {SLOT}", "is not declared in Patroni, which would drop it", hint)
+    if patroni.get("pause"):
+        yield refusal(
+            "patroni", "Patroni", "is paused, and would demote no primary", "Run: patronictl resume"
+        )
+
+
+def _roles(case: Case) -> Findings:
+    roles = case.survey.cluster["roles"]
+    if SUPERUSER in roles and not (roles[SUPERUSER]["superuser"] and roles[SUPERUSER]["login"]):
+        hint = f"The agents log in with it. On the source: ALTER ROLE {SUPERUSER} SUPERUSER LOGIN;"
+        yield refusal("roles", f"role {SUPERUSER}", "is not a superuser that can log in", hint)
+
+    for role in (REPLICATOR, REWINDER):
+        file, password = case.request.own_roles[role]
+        stored = roles.get(role, {}).get("password", "")
+        if stored.startswith("md5") or not password.isascii():
+            hint = (
+                "Give it an ASCII password with SCRAM. On the source, in psql:"
+                f" SET password_encryption = 'scram-sha-256'; \\password {role}"
+            )
+            yield refusal("roles", f"role {role}", "has a password that the nodes cannot use", hint)
+        elif stored and not scram.is_of(stored, password):
+            value = "exists with another password, and changing that would cut off the source's standbys"
+            yield refusal("roles", f"role {role}", value, _write_password(case, file))
+
+    for role, (file, password) in case.request.declared_roles.items():
+        stored = roles.get(role, {}).get("password", "")
+        if stored and not (password.isascii() and scram.is_of(stored, password)):
+            value = "is in postgresql_roles with another password, which `finish` would give it"
+            hint = f"{_write_password(case, file)} Or declare only roles that the source lacks."
+            yield refusal("passwords", f"role {role}", value, hint)
+
+    if md5 := sorted(name for name, role in roles.items() if role["login"] and role["password"][:3] == "md5"):
+        hint = "Set each password again. In psql: SET password_encryption = 'scram-sha-256'; \\password ROLE"
+        yield refusal("md5", f"roles {listed(md5)}", "have MD5 passwords, and cannot log in here", hint)
+
+
+def _write_password(case: Case, file: str) -> str:
+    return f"Write its current password into {case.request.secrets_dir}/passwords/{file}."
+
+
+def _logins(case: Case) -> Findings:
+    """Try the agents' logins, which tests pg_hba.conf even before the roles exist."""
+    sslmode = description.sslmode(case.source, case.survey)
+    if sslmode == "disable":
+        hint = "Set ssl = on, with a certificate, on every server of the source."
+        yield warning("tls", "the source", "is reached without TLS, so its data travels unencrypted", hint)
+
+    kind = "host" if sslmode == "disable" else "hostssl"
+    lines = "".join(
+        f"\n  {kind} {what} {member.address}/32 scram-sha-256"
+        for member in case.config.members
+        for what in (f"replication {REPLICATOR}", f"postgres {REWINDER},{MOVER}")
+    )
+    where = "pg_hba.conf" if case.survey.patroni is None else "postgresql.pg_hba in Patroni's configuration"
+    for server in case.survey.servers:
+        if why := _why_not_admitted(case, server, sslmode):
+            hint = f"Put these lines first in {where} on every server, and reload:{lines}"
+            yield refusal("hba", str(server), why, hint)
+            return
+
+
+def _why_not_admitted(case: Case, server: Address, sslmode: str) -> str:
+    for role, owner in ((REPLICATOR, REPLICATOR), (REWINDER, REWINDER), (MOVER, REWINDER)):
+        login = {"user": role, "password": case.request.own_roles[owner][1], "sslmode": sslmode}
+        try:
+            case.source.connect(server, **login, replication=str(role == REPLICATOR).lower()).close()
+        except psycopg.Error as error:
+            if not _IS_ADMITTED.search(str(error)):
+                return f"refuses role {role}: {one_line(error).rpartition('FATAL: ')[2]}"
+    return ""
+
+
+def _collations(case: Case) -> Findings:
+    if changed := collations.changes_here(str(case.config.postgres.bin_dir), case.survey.collations):
+        hint = (
+            f"Reindexing here would break the way back. {LOGICAL} Or run CREATE EXTENSION amcheck in each"
+            " database, and after the copy, on a node: pg_amcheck -U postgres --all. Switch only if it finds"
+            " nothing."
+        )
+        yield refusal("collation", "indexes on text", f"may be corrupt here, which changes {changed}", hint)
+
+
+def _extensions(case: Case) -> Findings:
+    installation = case.config.postgres.bin_dir.parent
+    controls = (
+        Path(f"/usr/share/postgresql/{installation.name}/extension"),
+        installation / "share/extension",
+    )
+    hint = (
+        "Add its package to postgresql_extension_packages, and run `primacy apply`. Or drop it on the source."
+    )
+
+    def is_there(library: str) -> bool:
+        path = installation / "lib" / library.removeprefix("$libdir/")  # an absolute one stays as it is
+        return path.is_file() or Path(f"{path}.so").is_file()
+
+    for library in description.preloaded(case.survey):
+        if not is_there(library):
+            yield refusal("extensions", f"library {library}", "is preloaded, and not installed here", hint)
+
+    for database, row in case.survey.databases.items():
+        absent = [
+            name for name in row["extensions"] if not any((d / f"{name}.control").is_file() for d in controls)
+        ]
+        absent = absent or [library for library in row["libraries"] if not is_there(library)]
+        if absent:
+            yield refusal(
+                "extensions", f"database {database}", f"uses {listed(absent)}, not installed here", hint
+            )
+
+
+def _storage(case: Case) -> Findings:
+    data_dir = case.config.postgres.data_dir
+    volume = data_dir.parent.parent
+    for location in map(Path, case.survey.cluster["tablespaces"]):
+        is_beside_data = location.is_relative_to(volume) and not location.is_relative_to(data_dir)
+        if not is_beside_data and not location.is_dir():
+            hint = "Create it for the user postgres on every node, and add it to postgresql_writable_paths."
+            yield refusal("tablespaces", f"tablespace in {location}", "has no directory here", hint)
+
+    needed = int(case.survey.cluster["bytes"] * (1 + SPARE))
+    free = shutil.disk_usage(data_dir.parent).free
+    is_begun = any(data_dir.parent.iterdir())  # then the agent reports a lack of space
+    if free < needed and not is_begun:
+        hint = "Raise primacy_data_volume_gib, and run `primacy apply`."
+        yield refusal("disk", "the data volume", f"has {size(free)} free, and needs {size(needed)}", hint)
+
+
+def _losses(case: Case) -> Findings:
+    databases = case.survey.databases
+    if unlogged := [f"{name}.{table}" for name, row in databases.items() for table in row["unlogged"]]:
+        hint = "To keep the rows, run on the source: ALTER TABLE name SET LOGGED;"
+        yield refusal("unlogged", f"unlogged tables {listed(unlogged)}", "are empty after the switch", hint)
+
+    slots = case.survey.servers[case.survey.primary]["slots"]
+    if logical := [slot["name"] for slot in slots if slot["type"] == "logical"]:
+        hint = "Their consumers need new slots here, and a new copy. Set postgresql_wal_level: logical."
+        yield refusal("logical_slots", f"logical slots {listed(logical)}", "do not move", hint)
+
+
+def _clients(case: Case) -> Findings:
+    hint = (
+        "Clients need TLS, a role other than postgres, and an address in the VPC or in primacy_client_cidrs."
+        " Declare other rules in postgresql_hba_entries. Test the logins on the nodes before the switch."
+    )
+    yield warning("clients", "pg_hba.conf", "is not copied", hint)
+    if sessions := case.survey.cluster["unfit_sessions"]:
+        hint = "Let them use TLS, and a role other than postgres."
+        yield warning("clients", f"sessions of {listed(sessions)}", "would be refused here", hint)

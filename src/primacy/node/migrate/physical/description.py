@@ -1,0 +1,61 @@
+"""Describes the source for the controller, which configures the nodes from it (`move-in.json`)."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import asdict
+
+from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
+from primacy.common import quoting
+from primacy.hosts import collations, inspect_server
+from primacy.node.migrate.physical.survey import Json, Request, Source, Survey
+
+# Beyond `inspect_server.NOT_CARRIED`: what the agent depends on, or names the source's files.
+_NOT_CARRIED = re.compile(
+    r"allow_alter_system|(config|hba|ident|promote_trigger)_file|data_directory|fsync|full_page_writes|krb_.*"
+    r"|hot_standby|listen_addresses|port|max_slot_wal_keep_size|restart_after_crash|sync_replication_slots"
+    r"|synchronized_standby_slots|wal_(level|log_hints|keep_size|receiver_.*|retrieve_.*)|password_encryption"
+    r"|repmgr\..*"
+)
+_PRELOADS = ("shared_preload_libraries", "session_preload_libraries")
+_LEFT_BEHIND = "repmgr"
+
+
+def describe(request: Request, source: Source, survey: Survey) -> Json:
+    # A standby needs at least its primary's values, and each side is the other's standby in turn.
+    equal = {name: survey.settings[name] for name in REQUIRED.values()}
+    locales = [one["locale"] for one in survey.collations if one["provider"] == collations.LIBC]
+    facts = {"settings": survey.cluster["configured"], "locales": [*survey.cluster["locales"], *locales]}
+    return {
+        "system_identifier": survey.servers[survey.primary]["system_identifier"],
+        "servers": [asdict(server) for server in survey.servers],
+        "sslmode": sslmode(source, survey),
+        "authority": request.source_ca,
+        "trusts_system": source.trusts_system,
+        "is_patroni": survey.patroni is not None,
+        "locales": inspect_server.undeclared_locales([], facts),
+        "equal_settings": equal,
+        "settings": _carried(survey) | equal,
+    }
+
+
+def sslmode(source: Source, survey: Survey) -> str:
+    """Return the operator's mode. One that may fall back is fixed at what the servers offer now."""
+    if source.sslmode not in ("allow", "prefer"):
+        return source.sslmode
+    return "require" if all(row["settings"]["ssl"] == "on" for row in survey.servers.values()) else "disable"
+
+
+def preloaded(survey: Survey) -> list[str]:
+    return [library for name in _PRELOADS for library in _libraries(survey, name)]
+
+
+def _libraries(survey: Survey, setting: str) -> list[str]:
+    names = quoting.list_elements(survey.cluster["configured"].get(setting, ""))
+    return [name for name in names if name and name != _LEFT_BEHIND]
+
+
+def _carried(survey: Survey) -> dict[str, str]:
+    configured = survey.cluster["configured"]
+    carried = inspect_server.carried(configured, list(filter(_NOT_CARRIED.fullmatch, configured)))
+    return carried | {name: ",".join(_libraries(survey, name)) for name in _PRELOADS if name in carried}

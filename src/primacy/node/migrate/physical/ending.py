@@ -1,0 +1,93 @@
+"""`finish` and `abort` of a physical migration. Both can be repeated."""
+
+from __future__ import annotations
+
+import contextlib
+
+from failover_agent.adapters.postgres.access.foreign import SLOT
+from failover_agent.adapters.postgres.plan import MOVER
+from failover_agent.errors import AgentError, BackupsOff
+from failover_agent.killpoints import crash_point
+from primacy.node.backup import settings as backup_settings
+from primacy.node.backup.repository import Repository
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.physical import actions, switch
+from primacy.node.migrate.physical.move import Move
+from primacy.node.migrate.physical.survey import Json
+
+_DROP_SLOT = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s"
+
+
+def finish(move: Move, *, is_dry_run: bool = False) -> Json:
+    """End the pair on the primary. The source stays a standby, which keeps it from writing."""
+    own = move.pairing()
+    if own.is_attached:
+        if own.state != "writer":
+            hint = "Run `primacy migrate switch` first, or end the migration there with `abort`."
+            raise MigrationFailed("Refused", "the clients are on the source", hint)
+        if primaries := move.primaries():
+            hint = "It may have commits that this cluster lacks. See `primacy explain SourcePromoted`."
+            raise MigrationFailed("Refused", f"{primaries[0]} is a primary too", hint)
+        _require_backup(move)
+    if is_dry_run:
+        return {}
+
+    move.control.order("region", step="detach", as_writer=True)
+    crash_point("move-detached")
+    _drop_slots(move)  # the source is about to be shut down, so a slot that stays does no harm
+    with move.session(move.config.node) as connection:
+        if connection.execute("SELECT to_regrole(%s)", (MOVER,)).fetchone() != (None,):
+            connection.execute(
+                f"SET session_replication_role = replica; DROP OWNED BY {MOVER}; DROP ROLE {MOVER}"
+            )
+    return {}
+
+
+def _require_backup(move: Move) -> None:
+    """A standby cluster takes no backups, and one from before a `back` lacks the WAL of the source's turn."""
+    try:
+        backups = Repository(backup_settings.load()).catalog().all_backups()
+    except BackupsOff:
+        return
+    handover = move.handover()
+    if not any(backup.ended >= (handover.at if handover else 0) for backup in backups):
+        hint = "It begins by itself. Repeat this when `primacy backup status` shows it."
+        raise MigrationFailed("NotReady", "this cluster has no backup since the switch", hint)
+
+
+def abort(move: Move, *, is_dry_run: bool = False) -> Json:
+    """Keep this cluster from ever being promoted, and stop retaining WAL on the source."""
+    own = move.pairing()
+    before = move.handover()
+    is_handed = before is not None and before.follows_upon(own)
+    if own.state != "standby" or (is_handed and not move.primaries()):
+        hint = "Run `primacy migrate back` first, or end the migration here with `finish`."
+        raise MigrationFailed("Refused", "the clients are on the target", hint)
+    if is_dry_run:
+        return {}
+
+    if is_handed:  # the source was promoted by hand before a node was, and the agents wait for that reason
+        move.record(before, "aborted", own.term + 1)
+    switch.rule_out_promotion(move, "aborted")
+    with contextlib.suppress(AgentError):
+        move.control.order("region", step="look")  # or else a poll under way might create the slot again
+    return {"slots_left": _drop_slots(move), "action": actions.promotion(move)}
+
+
+def resume(move: Move) -> None:
+    """Undo an abort."""
+    before = move.handover()
+    if before and before.state == "aborted":
+        move.record(before, "canceled", before.term)
+
+
+def _drop_slots(move: Move) -> list[str]:
+    """Return the servers on which the slot may still exist."""
+    left = []
+    for name, server in move.addresses.items():
+        try:
+            with move.session(name) as connection:
+                connection.execute(_DROP_SLOT, (SLOT,))
+        except MigrationFailed:
+            left.append(server.host)
+    return left

@@ -1,0 +1,240 @@
+"""Reads from the source's servers, with the operator's login, all that `check` judges and `start` records."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import socket
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+from psycopg.rows import dict_row
+
+from primacy.common import session_options
+from primacy.common.database_names import CONNECTABLE
+from primacy.hosts import collations
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.upgrade.findings import one_line
+
+Json = dict[str, Any]
+Connection = psycopg.Connection[Any]
+
+CONNECT_S = 10
+APPLICATION = "primacy-migrate"
+# Patroni keeps a copy of its cluster's settings in every data directory.
+PATRONI = "SELECT convert_from(pg_read_binary_file('patroni.dynamic.json', 0, 1 << 20, true), 'UTF8')"
+_SERVER = """
+SELECT pg_is_in_recovery() AS in_recovery, version() AS version,
+       (SELECT system_identifier::text FROM pg_control_system()) AS system_identifier,
+       coalesce((SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()), false) AS ssl,
+       (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings,
+       (SELECT coalesce(json_agg(json_build_object('name', r.application_name,
+                                                   'address', host(r.client_addr))), '[]')
+          FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid)
+         WHERE a.datid IS NULL AND r.state IN ('streaming', 'catchup')) AS standbys,
+       (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'type', slot_type,
+                                                   'active', active)), '[]')
+          FROM pg_replication_slots WHERE NOT temporary) AS slots
+"""
+# Patroni passes some settings on the command line. The files also have those that this session overrides.
+_CLUSTER = """
+SELECT (SELECT coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') FROM pg_settings
+          LEFT JOIN (SELECT lower(name), setting FROM pg_file_settings WHERE applied) f (key, filed)
+            ON source = 'client' AND key = lower(name)
+         WHERE source IN ('configuration file', 'command line') OR filed IS NOT NULL) AS configured,
+       (SELECT json_object_agg(rolname, json_build_object('password', coalesce(rolpassword, ''),
+                                                          'login', rolcanlogin, 'superuser', rolsuper))
+          FROM pg_authid) AS roles,
+       (SELECT json_agg(DISTINCT locale) FROM pg_database, unnest(ARRAY[datcollate, datctype]) locale)
+         AS locales,
+       (SELECT coalesce(json_agg(pg_tablespace_location(oid)), '[]') FROM pg_tablespace
+         WHERE pg_tablespace_location(oid) ~ '^/') AS tablespaces,
+       (SELECT sum(pg_database_size(oid))::bigint FROM pg_database) AS bytes,
+       ARRAY(SELECT DISTINCT concat(usename, ' from ', host(client_addr)) FROM pg_stat_activity
+               LEFT JOIN pg_stat_ssl USING (pid)
+              WHERE backend_type = 'client backend' AND application_name !~* '^(primacy|patroni)'
+                AND NOT client_addr << '127.0.0.0/8' AND client_addr <> '::1'
+                AND (NOT ssl OR usename = 'postgres') ORDER BY 1) AS unfit_sessions
+"""
+_DATABASE = """
+SELECT ARRAY(SELECT extname::text FROM pg_extension) AS extensions,
+       ARRAY(SELECT DISTINCT probin FROM pg_proc
+              WHERE prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')) AS libraries,
+       ARRAY(SELECT oid::regclass::text FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r')
+         AS unlogged
+"""
+# Before PostgreSQL 15, only a named collation shows the version of the C library.
+_LIBC = """
+SELECT max(pg_collation_actual_version(oid)) FROM (SELECT oid FROM pg_collation
+ WHERE collprovider = 'c' AND collcollate !~ '^(C|POSIX)([.]|$)' LIMIT 1) one
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """What `check` and `start` read on standard input."""
+
+    source: str = field(repr=False)  # a connection string with all servers, and a superuser's password
+    source_ca: str = ""  # PEM
+    ignore: tuple[str, ...] = ()
+    secrets_dir: str = ""  # on the controller, for hints
+    # By role, for the cluster's own and for the inventory's: the name of its password file, and the password.
+    own_roles: dict[str, tuple[str, str]] = field(default_factory=dict, repr=False)
+    declared_roles: dict[str, tuple[str, str]] = field(default_factory=dict, repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class Address:
+    host: str
+    address: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True, slots=True)
+class Survey:
+    servers: dict[Address, Json]  # the rows of _SERVER
+    primary: Address
+    cluster: Json  # the row of _CLUSTER
+    databases: dict[str, Json]  # the rows of _DATABASE
+    collations: list[collations.Collation]
+    patroni: Json | None  # its dynamic configuration
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """The primary's current settings."""
+        return dict(self.servers[self.primary]["settings"])
+
+
+class Source:
+    """Opens sessions on each of the servers that `--from` lists."""
+
+    def __init__(self, request: Request, authority: str) -> None:
+        self._fields: Json = dict(conninfo_to_dict(request.source))
+        self.servers = _addresses(self._fields)
+        for key in ("host", "hostaddr", "port", "dbname", "target_session_attrs", "load_balance_hosts"):
+            self._fields.pop(key, None)
+        if request.source_ca:
+            self._fields["sslrootcert"] = authority
+
+    @property
+    def sslmode(self) -> str:
+        default = "verify-full" if self.trusts_system else "prefer"
+        return str(self._fields.get("sslmode", default))
+
+    @property
+    def trusts_system(self) -> bool:
+        return self._fields.get("sslrootcert") == "system"
+
+    def connect(self, server: Address, **changes: Any) -> Connection:
+        """Raises psycopg.Error."""
+        where = {"host": server.host, "hostaddr": server.address, "port": server.port, "dbname": "postgres"}
+        own = {"application_name": APPLICATION, "options": session_options.options()}
+        fields: Json = {"connect_timeout": CONNECT_S, **self._fields, **where, **own, **changes}
+        return psycopg.connect(**fields, autocommit=True)
+
+    @contextlib.contextmanager
+    def as_superuser(self, server: Address, database: str = "postgres") -> Iterator[Connection]:
+        """Raises MigrationFailed, also for the statements of the block."""
+        try:
+            with contextlib.closing(self.connect(server, dbname=database)) as connection:
+                if connection.info.parameter_status("is_superuser") != "on":
+                    hint = (
+                        "A physical migration creates roles, and reads all settings. Log in as a superuser."
+                    )
+                    raise MigrationFailed("BadSource", f"{connection.info.user} is not a superuser", hint)
+                yield connection
+        except psycopg.Error as error:
+            hint = (
+                "Every node must reach every server of the source, and its database postgres. Check the"
+                " routes, the source's security group and pg_hba.conf, and the password."
+            )
+            raise MigrationFailed("BadSource", f"{server}: {one_line(error)}", hint) from None
+
+
+@contextlib.contextmanager
+def opened(request: Request) -> Iterator[Source]:
+    with tempfile.NamedTemporaryFile("w", prefix="source-ca-") as authority:
+        authority.write(request.source_ca)
+        authority.flush()
+        yield Source(request, authority.name)
+
+
+def _addresses(fields: Json) -> list[Address]:
+    hosts = str(fields.get("host") or fields["hostaddr"]).split(",")
+    addresses = str(fields.get("hostaddr") or fields["host"]).split(",")
+    ports = str(fields.get("port") or "").split(",")
+    if len(ports) == 1:
+        ports *= len(hosts)
+    if not len(hosts) == len(addresses) == len(ports) or not all(p.isdecimal() or not p for p in ports):
+        raise MigrationFailed("BadSource", "--from needs one port, or one for each host", "Correct --from.")
+
+    found = [
+        Address(h, _resolved(a), int(p or 5432)) for h, a, p in zip(hosts, addresses, ports, strict=True)
+    ]
+    if len({one.address for one in found}) < len(found):
+        hint = "List each server once, by its own address and not by a load balancer's or a virtual one."
+        raise MigrationFailed("BadSource", "two of the servers in --from have the same address", hint)
+    return found
+
+
+def _resolved(host: str) -> str:
+    try:
+        return socket.gethostbyname(host)
+    except (OSError, UnicodeError) as error:
+        hint = "List the source's servers by their private IPv4 addresses."
+        raise MigrationFailed("BadSource", f"a node cannot resolve {host}: {error}", hint) from None
+
+
+def take(source: Source) -> Survey:
+    """Raises MigrationFailed unless the servers are one primary and its standbys."""
+    servers = {}
+    for server in source.servers:
+        with source.as_superuser(server) as connection:
+            (servers[server],) = _rows(connection, _SERVER)
+    primary = _primary(servers)
+
+    with source.as_superuser(primary) as connection:
+        (cluster,) = _rows(connection, _CLUSTER)
+        names = [row["datname"] for row in _rows(connection, CONNECTABLE)]
+        patroni = patroni_settings(connection)
+        is_supported = connection.info.server_version >= 130000
+        (libc,) = (connection.execute(_LIBC).fetchone() if is_supported else None) or (None,)
+
+    def rows(query: str, database: str) -> list[Json]:
+        with source.as_superuser(primary, database) as connection:
+            return _rows(connection, query)
+
+    in_use = collations.in_use(rows, f"glibc {libc or 'unknown'}")["collations"] if is_supported else []
+    return Survey(
+        servers, primary, cluster, {name: rows(_DATABASE, name)[0] for name in names}, in_use, patroni
+    )
+
+
+def patroni_settings(connection: Connection) -> Json | None:
+    """Return Patroni's dynamic configuration; None if Patroni does not run this server."""
+    (text,) = connection.execute(PATRONI).fetchone() or (None,)
+    return dict(json.loads(text)) if text else None
+
+
+def _primary(servers: dict[Address, Json]) -> Address:
+    if len({row["system_identifier"] for row in servers.values()}) > 1:
+        found = ", ".join(f"{server} has {row['system_identifier']}" for server, row in servers.items())
+        hint = "List one primary and its physical standbys."
+        raise MigrationFailed("BadSource", f"the servers have different system identifiers: {found}", hint)
+
+    primaries = [server for server, row in servers.items() if not row["in_recovery"]]
+    if len(primaries) != 1:
+        hint = "List the primary and all its standbys. During a failover, wait and repeat the command."
+        raise MigrationFailed("BadSource", f"{len(primaries)} of the servers in --from are primaries", hint)
+    return primaries[0]
+
+
+def _rows(connection: Connection, query: str) -> list[Json]:
+    return connection.cursor(row_factory=dict_row).execute(query).fetchall()

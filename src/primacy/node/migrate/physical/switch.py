@@ -1,0 +1,264 @@
+"""`switch` and `back` of a physical migration (X9). Either may be killed after any line, and repeated.
+
+    begin: "switching" ──▶ complete: the source is fenced ──▶ "handed" ──▶ the agents promote a node
+                 └──▶ a timeout, or `back`: "canceled" ──▶ the operator may promote the source
+
+Both arrows out of "switching" are conditional writes of one item, so only one is ever taken.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Iterator
+
+import psycopg
+
+from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
+from failover_agent.adapters.postgres.plan import MOVER
+from failover_agent.core.model import Fork, Unknown
+from failover_agent.core.regions.source import NAME, Handover, SourceServer, State
+from failover_agent.errors import AgentError
+from failover_agent.killpoints import crash_point
+from primacy.common.cluster_status import ClusterStatus
+from primacy.common.database_names import CONNECTABLE
+from primacy.common.units import size
+from primacy.common.wait import poll, wait_until
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.physical import actions, fence
+from primacy.node.migrate.physical.move import START, Move, answering
+from primacy.node.migrate.physical.survey import Json
+from primacy.node.primary_change import PrimaryChange
+from primacy.node.upgrade.findings import one_line
+
+EVERY_S = 0.1
+WHILE_PRIMARY_S = 0.25  # between two looks at a source that still writes
+CATCH_UP_S = 15.0  # for a burst of WAL to be replayed before the switch is refused
+SERVES_S = 180.0
+FOLLOWS_S = 30.0  # Patroni and PostgreSQL try again every 10 and 5 s
+NOTHING_CHANGED = "Nothing was changed."
+_SETTINGS = "SELECT " + ", ".join(f"current_setting('{name}')::int" for name in REQUIRED.values())
+
+
+def open_databases(move: Move) -> Json:
+    """Log in to each database on this node. A standby streams even if it lacks a database's locale."""
+    name = "postgres"
+    try:
+        with session.connect(move.plan, MOVER) as connection:
+            names = [row[0] for row in connection.execute(CONNECTABLE)]
+        for name in names:
+            session.connect(move.plan, MOVER, database=name).close()
+    except psycopg.Error as error:
+        message = f"{move.config.node} cannot open the database {name}: {one_line(error)}"
+        hint = f"{NOTHING_CHANGED} See `primacy migrate status`. For a missing locale, repeat `start`."
+        raise MigrationFailed("NotReady", message, hint) from None
+    return {}
+
+
+def begin(move: Move, *, is_dry_run: bool = False) -> Json:
+    """Check that both sides are ready, and return the operator's action and the `token` for `complete`."""
+    own = move.pairing()
+    before = move.handover()
+    if own.state != "standby" or (before and before.follows_upon(own)):
+        return {"token": "", "action": None}
+    if before and before.state == "aborted":
+        raise MigrationFailed("NoMigration", "the migration was aborted", START)
+
+    servers = move.servers()
+    primary = next((one for one in answering(servers) if one.is_primary), None)
+    action = None
+    if primary:  # or else an earlier run has got further, and clients are waiting
+        _require_ready(move, servers, primary)
+        action = actions.demotion(move, primary.name)
+    if is_dry_run:
+        return {"token": "", "action": action}
+
+    notes = _checkpoint(move, primary.name) if primary else []
+    begun = move.record(before, "switching", own.term + 1)
+    if begun is None:
+        raise _busy()
+    crash_point("move-begun")
+    return {"token": begun.token, "action": action, "notes": notes}
+
+
+def _require_ready(move: Move, servers: fence.Seen, primary: SourceServer) -> None:
+    for why, remedy in _obstacles(move, servers, primary):
+        raise MigrationFailed("NotReady", why, f"{NOTHING_CHANGED} {remedy}")
+
+
+def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterator[tuple[str, str]]:
+    for name, one in servers.items():
+        if isinstance(one, Unknown):
+            remedy = "Start it. If it is gone for good, repeat `primacy migrate start` without it."
+            yield f"{name} does not answer, so it could not be fenced ({one.why})", remedy
+        elif one.is_primary and one is not primary:
+            yield f"both {primary.name} and {name} are primaries", "Repair the source first."
+
+    patroni, _ = move.patroni(primary.name)
+    if patroni and patroni.get("pause"):
+        yield "Patroni is paused, and would demote no primary", "Run: patronictl resume"
+
+    status = move.control.cluster()
+    if status["paused"]:
+        yield "failover is paused in this cluster", "Run `primacy resume`."
+    streaming = [m["name"] for m in status["members"] if m["state"] == "streaming" and not m.get("replica")]
+    if status["holder"] not in streaming or len(streaming) < min(fence.COPIES, len(move.plan.members)):
+        yield "too few nodes of this cluster stream", "Wait for `primacy migrate status --wait`."
+    if obstacle := move.control.order("region", step="look").get("obstacle"):
+        yield obstacle["why"], f"In this cluster, {obstacle['remedy']}."
+
+    yield from _higher_settings(move, streaming)
+    if not wait_until(lambda: _is_caught_up(move, primary.name, status["holder"]), CATCH_UP_S, 0.5):
+        why = f"{status['holder']} has more than {size(move.config.lag_limit_bytes)} of WAL left to replay"
+        yield why, "Wait for `primacy migrate status --wait`, or for less load."
+
+
+def _higher_settings(move: Move, nodes: list[str]) -> Iterator[tuple[str, str]]:
+    """A standby stops replaying at a primary's higher value, which would close the way back."""
+    values = {}
+    for name in (*nodes, *move.addresses):
+        with move.session(name) as connection:
+            values[name] = dict(
+                zip(REQUIRED.values(), connection.execute(_SETTINGS).fetchone() or (), strict=True)
+            )
+
+    for setting in REQUIRED.values():
+        ours = max(values[name][setting] for name in nodes)
+        for name in move.addresses:
+            if values[name][setting] < ours:
+                why = f"{setting} is {ours} here, and only {values[name][setting]} on {name}"
+                yield why, f"Set it to {ours} there, and restart that server."
+
+
+def _is_caught_up(move: Move, primary: str, leader: str) -> bool:
+    theirs, ours = move.observe(primary, leader).values()
+    if isinstance(theirs, Unknown) or isinstance(ours, Unknown):
+        return False
+    return theirs.server.received_lsn - ours.server.replayed_lsn <= move.config.lag_limit_bytes
+
+
+def _checkpoint(move: Move, primary: str) -> list[str]:
+    """Shorten the source's shutdown, for which the clients wait. Patroni's demotion takes no checkpoint."""
+    with move.session(primary) as connection:
+        try:
+            connection.execute("CHECKPOINT")
+        except psycopg.errors.InsufficientPrivilege:  # before PostgreSQL 15
+            return ["For a shorter pause, run CHECKPOINT on the source's primary first."]
+    return []
+
+
+def complete(move: Move, token: str, timeout_s: float) -> Json:
+    """Wait for the fence, hand the term over, and return once this cluster serves."""
+    mine = move.handover()
+    wrote_at = None
+    if token and mine and mine.token == token:
+        end, wrote_at = _await_fence(move, mine, timeout_s)
+        crash_point("move-fenced")
+        move.record(mine, "handed", mine.term, end)
+        crash_point("move-handed")
+
+    own = move.pairing()
+    now = move.handover()
+    if own.state == "standby" and not (now and now.follows_upon(own)):
+        raise _busy()
+
+    with contextlib.suppress(AgentError):  # the standby leader also polls
+        move.control.order("region", step="look")
+    primary = _await_primary(move)
+    pause_s = None if wrote_at is None else round(time.monotonic() - wrote_at, 2)
+    crash_point("move-serves")
+    return {"primary": primary, "pause_s": pause_s, "notes": _await_copies(move)}
+
+
+def _await_fence(move: Move, mine: Handover, timeout_s: float) -> tuple[Fork, float | None]:
+    """Return the end of the source's WAL, and when it last had a primary. A timeout cancels the switch."""
+    wrote_at = None
+    primary = ""
+    why = ""
+    for _ in poll(timeout_s, EVERY_S):
+        if primary and any(one.is_primary for one in answering(move.observe(primary))):
+            wrote_at = time.monotonic()
+            time.sleep(WHILE_PRIMARY_S - EVERY_S)
+            continue
+
+        servers = move.servers()
+        primary = next((one.name for one in answering(servers) if one.is_primary), "")
+        why = fence.why_not_fenced(servers, move.names(servers), move.plan.members)
+        if not why:
+            end = fence.end_of(servers)
+            why = fence.why_too_few_copies(move.observe(*move.plan.members), end)
+            if not why:
+                return end, wrote_at
+
+    if move.record(mine, "canceled", mine.term) is None:
+        raise _busy()
+    crash_point("move-canceled")
+    hint = "Run `primacy migrate switch --yes` again, or `primacy migrate back --yes` to write on the source."
+    message = f"the switch was canceled after {timeout_s:g} s, and nothing was promoted: {why}"
+    raise MigrationFailed("NotReady", message, hint)
+
+
+def _await_primary(move: Move) -> str:
+    for _ in poll(SERVES_S, EVERY_S):
+        with contextlib.suppress(AgentError):
+            status = move.control.cluster()
+            if status.get("clients") and any(member["state"] == "running" for member in status["members"]):
+                return status["holder"]
+    hint = (
+        "Do not promote the source: the agents complete the switch. `primacy status` shows what they await."
+    )
+    raise MigrationFailed("NotReady", f"this cluster has the term, but no primary after {SERVES_S:g} s", hint)
+
+
+def _await_copies(move: Move) -> list[str]:
+    """Wait until a failover would lose nothing, and the source follows. Returns what has not happened."""
+    notes = []
+    for _ in poll(FOLLOWS_S, 2 * EVERY_S):
+        with contextlib.suppress(AgentError):
+            notes = list(_missing_copies(move, move.control.cluster()))
+            if not notes:
+                break
+    return notes
+
+
+def _missing_copies(move: Move, status: ClusterStatus) -> Iterator[str]:
+    if status["sync"] and not status["sync"]["members"] and len(move.plan.members) > 1:
+        yield "No standby acknowledges commits yet. See `primacy status`."
+    if not (status.get("partner") or {"streaming": False})["streaming"]:
+        yield (
+            "The source does not stream from this cluster yet, which `back` needs. Its log says why: it must"
+            f" reach port {move.plan.replication_port} of the nodes with TLS, and log in with a password."
+        )
+
+
+def back(move: Move) -> Json:
+    """Stop writing here, or cancel a switch. Returns the operator's action only once that is safe."""
+    own = move.pairing()
+    before = move.handover()
+    if before and before.follows_upon(own):
+        _await_primary(move)
+        own = move.pairing()
+    if not own.is_attached:
+        raise MigrationFailed("NoMigration", "the migration is finished", "There is no way back.")
+
+    if own.state != "standby":
+        PrimaryChange(move.control).change("region", {"step": "switchover", "to": NAME, "as_writer": True})
+        crash_point("move-returned")
+    rule_out_promotion(move, "aborted" if before and before.state == "aborted" else "canceled")
+    return {"action": actions.promotion(move)}
+
+
+def rule_out_promotion(move: Move, state: State) -> None:
+    """Make sure that no switch which has begun can promote this standby cluster. Raises MigrationFailed."""
+    before = move.handover()  # first: a switch that completes after this read also fails the write below
+    own = move.pairing()
+    if own.state != "standby" or (before and before.follows_upon(own)):
+        raise _busy()
+    if move.record(before, state, own.term + 1) is None:
+        raise _busy()
+
+
+def _busy() -> MigrationFailed:
+    hint = "Do not promote the source. See `primacy migrate status`, and then repeat the command."
+    return MigrationFailed("Busy", "another `switch` or `back` has overtaken this command", hint)
