@@ -37,6 +37,7 @@ nav:
       - how-to/databases.md
       - how-to/s3-import-export.md
       - how-to/migrate.md
+      - how-to/migrate-physical.md
       - how-to/adopt-and-remove.md
   - Protect:
       - how-to/backup-and-pitr.md

@@ -37,14 +37,6 @@ POINTS = {
     "stopped-before-term": "the primary has stopped for a region switchover, the term is still its own",
     "term-before-release": "the cluster is about to begin or stop writing, the lease does not say so",
     "term-released-before-claim": "the write that begins or ends a term was sent, no node was notified",
-    # `primacy migrate --physical`, whose program on a node has these points
-    "move-begun": "the switch is recorded, the operator was not asked to demote the source",
-    "move-fenced": "the source follows this cluster, the term is still the source's",
-    "move-canceled": "the switch is canceled, the operator was not told",
-    "move-handed": "the term is given to this cluster, no agent was notified",
-    "move-serves": "this cluster serves, the operator was not told",
-    "move-returned": "the term is the source's again, the operator was not told to promote it",
-    "move-detached": "the lease no longer names the source, its slot and its role remain",
     # where Pacemaker decides
     "stack-switched": "the lease names the new stack, no node was notified",
     "ordered-before-done": "Pacemaker's request is recorded, but not executed",
@@ -124,7 +116,7 @@ POINTS = {
     "rewound-before-notes": "the directory is consistent, the state file still says rewinding",
     "rewound-before-start": "the directory is consistent, and nothing runs",
 }
-# The same for failover-migration.service, which the simulation does not run.
+# The same for the programs of `primacy migrate`, which the simulation does not run.
 OF_MIGRATION = {
     "aside-before-copy": "the cluster's empty database has another name, no copy is recorded",
     "slot-before-subscription": "the source has a publication and a slot, nothing subscribes",
@@ -135,6 +127,14 @@ OF_MIGRATION = {
     "reversed-before-enable": "the forward slot is gone, the reverse subscription is disabled",
     "unsubscribed-before-slots": "the migration is ending, its slots and publications remain",
     "discarded-before-roles": "`abort` has dropped the copies, the roles are still the source's",
+    # `primacy migrate --physical`
+    "move-begun": "the switch is recorded, the operator was not asked to demote the source",
+    "move-fenced": "the source follows this cluster, the term is still the source's",
+    "move-canceled": "the switch is canceled, the operator was not told",
+    "move-handed": "the term is given to this cluster, no agent was notified",
+    "move-serves": "this cluster serves, the operator was not told",
+    "move-returned": "the term is the source's again, the operator was not told to promote it",
+    "move-detached": "the lease no longer names the source, its slot and its role remain",
 }
 
 

@@ -82,7 +82,11 @@ def _configuration(name: str, at: dict[str, str]) -> dict:
     plain = patroni.configuration(name, at, "defaults")
     own = plain["postgresql"]
     del own["pg_hba"]
-    own["parameters"] |= {"ssl": "on", "ssl_cert_file": f"{HOME}/server.crt", "ssl_key_file": f"{HOME}/server.key"}
+    own["parameters"] |= {
+        "ssl": "on",
+        "ssl_cert_file": f"{HOME}/server.crt",
+        "ssl_key_file": f"{HOME}/server.key",
+    }
     for login in own["authentication"].values():
         login["password"] = PASSWORDS[login["username"]]
     plain["bootstrap"]["dcs"]["postgresql"]["pg_hba"] = hba(at)

@@ -119,6 +119,11 @@ def _standbys(case: Case) -> Findings:
                 value = f"streams from {server} to {standby['address'] or 'the same host'}, and is not listed"
                 yield refusal("standbys", f"standby {standby['name']}", value, hint)
 
+    listed_hosts = {server.address for server in case.survey.servers}
+    streams = (standby for row in case.survey.servers.values() for standby in row["standbys"])
+    if sum(standby["address"] in listed_hosts for standby in streams) >= len(listed_hosts):
+        yield refusal("standbys", "a standby", "shares the address of a listed server", hint)
+
     for slot in case.survey.servers[case.survey.primary]["slots"]:
         if slot["type"] == "physical" and not slot["active"] and slot["name"] != SLOT:
             hint = "Start that standby, and list it in --from. If it is gone for good, remove its slot."

@@ -1,0 +1,243 @@
+"""A plain primary with a standby beside two real agents, and the operator who moves it in.
+
+db1 10.9.0.1 ── db2 10.9.0.2
+ └── 10.9.1.1 ── 10.9.1.2, 10.9.1.3: the source's servers, and the API
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+import yaml
+
+from failover_agent import killpoints
+from rehearsal.clients.history import Ack
+from tests.contract.failover.test_agents import ROOT, World
+from tests.contract.namespaces import entered
+from tests.contract.postgres_nodes import MEMBERS, USER, newest_bin_dir, until
+from tests.support.certificates import Authority
+
+ADDRESSES = ("10.9.1.2", "10.9.1.3")
+PASSWORDS = {"postgres": "a superuser's", "replicator": "replication-secret", "rewinder": "rewind-secret"}
+SETTINGS = """
+ssl = on
+wal_log_hints = on
+shared_buffers = 16MB
+max_connections = 30
+wal_retrieve_retry_interval = 200ms
+max_slot_wal_keep_size = 1GB
+work_mem = 5MB
+fsync = off
+"""
+HBA = """
+local all all trust
+host all client all trust
+hostssl all,replication all 10.9.0.0/16 scram-sha-256
+"""
+
+
+@dataclass(frozen=True)
+class Server:
+    address: str
+    home: Path
+
+    @property
+    def data(self) -> Path:
+        return self.home / "data"
+
+    def shell(self, command: str) -> None:
+        """Run a command as this server's user, with its programs and its socket."""
+        path = f"{newest_bin_dir()}:{os.environ['PATH']}"
+        env = {"PATH": path, "HOME": str(self.home), "PGHOST": str(self.home), "PGDATA": str(self.data)}
+        subprocess.run(("sh", "-ec", command), user=USER, group=USER, env=env, cwd=self.home, check=True)
+
+    def start(self) -> None:
+        (self.data / "postmaster.pid").unlink(missing_ok=True)  # it may name a zombie
+        (self.home / ".s.PGSQL.5432.lock").unlink(missing_ok=True)
+        self.shell(f"pg_ctl -s -t 120 -l log -o '-h {self.address} -k {self.home}' start")
+
+    def stop(self, mode: str = "fast") -> None:
+        if (self.data / "postmaster.pid").exists():
+            self.shell(f"pg_ctl -s -t 120 -m {mode} stop")
+
+    def sql(self, statement: str, database: str = "postgres") -> Any:
+        with psycopg.connect(host=str(self.home), user=USER, dbname=database, autocommit=True) as connection:
+            cursor = connection.execute(statement)
+            return cursor.fetchall() if cursor.description else None
+
+
+@pytest.fixture
+def servers(world: World) -> Iterator[tuple[Server, Server]]:
+    """The source, whose postgresql.auto.conf would harm a node. The agents have not been started."""
+    subprocess.run(("ip", "address", "add", f"{ADDRESSES[1]}/32", "dev", "lo"), check=True)
+    for name in world.nodes:  # `world` prints them, even if no agent has run
+        (world.place / f"{name}.log").touch()
+    authority = Authority(world.place / "source-ca")
+    primary, standby = both = tuple(Server(address, world.place / address) for address in ADDRESSES)
+    for server in both:
+        server.home.mkdir()
+        (server.home / ".pgpass").write_text(f"*:*:*:replicator:{PASSWORDS['replicator']}\n")
+        for file in authority.certificate(server.address, server.address):
+            shutil.copy(file, server.home / f"server{file.suffix}")
+        subprocess.run(("chown", "-R", f"{USER}:", server.home), check=True)
+        subprocess.run(("chmod", "-R", "go=", server.home), check=True)
+
+    try:
+        primary.shell("initdb -N --locale=C.UTF-8 >/dev/null")
+        with (primary.data / "postgresql.conf").open("a") as conf:
+            conf.write(f"{SETTINGS}ssl_cert_file = '../server.crt'\nssl_key_file = '../server.key'\n")
+        (primary.data / "pg_hba.conf").write_text(HBA)
+        primary.start()
+        primary.sql(f"ALTER ROLE postgres PASSWORD $${PASSWORDS['postgres']}$$")
+        primary.sql(f"CREATE ROLE replicator LOGIN REPLICATION PASSWORD '{PASSWORDS['replicator']}'")
+        primary.sql("CREATE ROLE client LOGIN; CREATE TABLE t (i bigint); GRANT ALL ON t TO client")
+        primary.sql("ALTER SYSTEM SET archive_command = 'the source''s'")
+        standby.shell(f"pg_basebackup -N -R -c fast -h {primary.address} -U replicator -D data")
+        standby.start()
+        yield primary, standby
+    finally:
+        for server in both:
+            server.stop("immediate")
+            print(f"--- {server.address}", (server.home / "log").read_text()[-2500:], sep="\n")
+
+
+@dataclass(frozen=True)
+class Operator:
+    """Does on a node what `primacy migrate --physical` does, and on the source what that prints."""
+
+    world: World
+    servers: tuple[Server, ...]
+
+    def request(self, **changes: object) -> dict[str, object]:
+        hosts = ",".join(server.address for server in self.servers)
+        password = PASSWORDS["postgres"].replace("'", "\\'")
+        return {
+            "source": f"host={hosts} user=postgres password='{password}' sslmode=verify-full",
+            "source_ca": (self.world.place / "source-ca/ca.crt").read_text(),
+            "secrets_dir": "/secrets",
+            "own_roles": {role: (role, PASSWORDS[role]) for role in ("replicator", "rewinder")},
+        } | changes
+
+    def begin(self, *words: str, die_at: str = "") -> subprocess.Popen[str]:
+        program = (sys.executable, "-m", "primacy.node.migrate.physical")
+        argv = (*program, f"--config={self.world.configs['db1']}", *words)
+        env = {**os.environ, "PYTHONPATH": str(ROOT / "src"), killpoints.VARIABLE: die_at}
+        with entered(self.world.nodes["db1"].namespace):
+            return subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=env)
+
+    def attempt(self, *words: str, stdin: object = None) -> dict[str, Any]:
+        return json.loads(self.begin(*words).communicate(json.dumps(stdin))[0])
+
+    def run(self, *words: str, stdin: object = None) -> dict[str, Any]:
+        answer = self.attempt(*words, stdin=stdin)
+        assert answer["ok"], answer
+        return answer
+
+    def killed(self, point: str, *words: str) -> None:
+        process = self.begin(*words, die_at=point)
+        assert (process.communicate()[0], process.returncode) == ("", -signal.SIGKILL)
+
+    def build(self) -> None:
+        """Start the agents without a bootstrap token."""
+        for name, node in self.world.nodes.items():
+            (node.plan.state_dir / "bootstrap-token").unlink()
+            with (node.plan.config_file.parent / "pg_hba.conf").open("a") as hba:
+                hba.write("host all client all trust\nhostssl replication all 10.9.1.0/24 scram-sha-256\n")
+            self.world.start(name)
+        until(lambda: [m["role"] for m in self.world.status("db1")["members"]] == ["absent"] * 2)
+
+    def configure(self, described: dict[str, Any]) -> None:
+        """Give the agents their source, as site.yml does."""
+        source = {key: described[key] for key in ("system_identifier", "servers", "sslmode")}
+        source["sslrootcert"] = str(self.world.place / "source-ca/ca.crt")
+        for name, file in self.world.configs.items():
+            file.write_text(
+                yaml.safe_dump(yaml.safe_load(file.read_text()) | {"source": source, "mode": "quorum"})
+            )
+            self.world.agents[name].terminate()
+            self.world.agents[name].wait()
+            self.world.start(name)
+
+    def move_in(self) -> None:
+        self.build()
+        self.configure(self.run("prepare", stdin=self.request())["source"])
+        self.await_streaming()
+
+    def await_streaming(self) -> None:
+        until(lambda: [m["state"] for m in self.world.status("db1")["members"]] == ["streaming"] * 2)
+
+    def do(self, action: dict[str, Any]) -> Server:
+        (server,) = (server for server in self.servers if server.address == action["on"])
+        for command in action["commands"]:
+            server.shell(f"{command} >/dev/null")
+        return server
+
+    def demote(self, action: dict[str, Any]) -> None:
+        server = self.do(action)
+        server.stop()
+        server.start()
+
+    def switch(self) -> dict[str, Any]:
+        begun = self.run("begin")
+        if begun["action"]:
+            self.demote(begun["action"])
+        return self.run("complete", f"--token={begun['token']}")
+
+    def restart_source(self) -> None:
+        for server in self.servers:
+            server.stop("immediate")
+        for server in self.servers:
+            server.start()
+
+
+@contextmanager
+def clients() -> Iterator[list[Ack]]:
+    """Insist on writing to every server of both sides. Yields the acknowledgements."""
+    acks: list[Ack] = []
+    ids = count()
+    done = threading.Event()
+    insert = "INSERT INTO t VALUES (%s) RETURNING ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
+
+    def write(host: str) -> None:
+        login = {
+            "host": host,
+            "user": "client",
+            "dbname": "postgres",
+            "sslmode": "disable",
+            "connect_timeout": 2,
+        }
+        while not done.wait(0.2):
+            with (
+                suppress(psycopg.Error),
+                psycopg.connect(**login, autocommit=True, tcp_user_timeout=3000) as session,
+            ):
+                while not done.wait(0.1):
+                    row, sent = next(ids), time.time()
+                    with suppress(psycopg.errors.ReadOnlySqlTransaction):
+                        (timeline,) = session.execute(insert, (row,)).fetchone()
+                        acks.append(Ack(host, row, sent, time.time(), host, timeline))
+
+    threads = [threading.Thread(target=write, args=(host,)) for host in (*ADDRESSES, *MEMBERS.values())]
+    for thread in threads:
+        thread.start()
+    try:
+        yield acks
+    finally:
+        done.set()
+        for thread in threads:
+            thread.join()

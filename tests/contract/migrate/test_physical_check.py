@@ -1,0 +1,133 @@
+"""`check --physical` names each trap before anything changes, and its remedy removes the finding."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+import pytest
+import yaml
+
+from failover_agent import config, json_values
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.physical import check, description, roles, survey
+from primacy.node.upgrade.findings import Finding
+from tests.contract.failover.test_agents import World, world
+from tests.contract.namespaces import entered
+from tests.contract.postgres_nodes import until
+
+from .physical_source import HBA, PASSWORDS, Operator, Server, servers
+
+__all__ = ["servers", "world"]
+pytestmark = pytest.mark.lab
+
+Servers = tuple[Server, Server]
+
+
+def on_a_node(
+    operator: Operator, work: Callable[[check.Case], object], own_identifier: str = "", **changes: object
+):
+    settings = config.parse(yaml.safe_load(operator.world.configs["db1"].read_text()), where="db1")
+    request = json_values.decode(survey.Request, operator.request(**changes))
+    with entered(operator.world.nodes["db1"].namespace), survey.opened(request) as source:
+        return work(check.Case(settings, request, source, survey.take(source), own_identifier))
+
+
+def errors(operator: Operator, **changes: object) -> dict[str, Finding]:
+    return {one.check: one for one in on_a_node(operator, check.check, **changes) if one.severity == "error"}
+
+
+def reload(server: Server, hba: str) -> None:
+    (server.data / "pg_hba.conf").write_text(hba)
+    server.sql("SELECT pg_reload_conf()")
+
+
+def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Servers) -> None:
+    primary, standby = servers
+    operator = Operator(world, servers)
+    assert errors(operator) == {}
+    assert errors(operator, own_identifier="1").keys() == {"cluster"}
+    assert errors(Operator(world, (primary,))).keys() == {"standbys"}
+
+    for statement in (
+        "CREATE UNLOGGED TABLE cache ()",
+        "SET password_encryption = md5; CREATE ROLE old LOGIN PASSWORD 'old'",
+        "CREATE ROLE app LOGIN PASSWORD 'theirs'",
+        "ALTER ROLE replicator PASSWORD 'theirs'",
+        "SELECT pg_create_physical_replication_slot('of_a_stopped_standby')",
+        "CREATE FUNCTION f() RETURNS int LANGUAGE c AS '$libdir/plpgsql',"
+        " 'plpgsql_validator'; UPDATE pg_proc SET probin = '$libdir/absent' WHERE proname = 'f'",
+        "ALTER SYSTEM SET wal_log_hints = off",
+        "ALTER SYSTEM SET wal_level = logical",
+        "ALTER SYSTEM SET max_wal_senders = 4",
+    ):
+        primary.sql(statement)
+    [(has_checksums,)] = primary.sql("SELECT current_setting('data_checksums')::bool")
+    (primary.data / "patroni.dynamic.json").write_text('{"pause": true}')
+    primary.stop()
+    primary.start()
+    primary.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
+    primary.sql("SELECT pg_create_physical_replication_slot('db2')")
+    reload(standby, "local all all trust\nhostssl all postgres all scram-sha-256\n")
+    declared = {"declared_roles": {"app": ("app", "the inventory's")}}
+    before = primary.sql("SELECT count(*) FROM pg_authid")
+
+    found = errors(operator, **declared)
+
+    assert found.keys() == {
+        *("unlogged", "md5", "passwords", "roles", "standbys", "extensions", "senders", "slot", "patroni"),
+        *("logical_slots", "names", "hba", *([] if has_checksums else ["hints"])),
+    }
+    assert primary.sql("SELECT count(*) FROM pg_authid") == before
+    assert "/secrets/passwords/replicator" in found["roles"].hint
+    assert not any(secret in str(found) for secret in (*PASSWORDS.values(), "the inventory's"))
+    assert errors(operator, ignore=check.IGNORABLE, **declared).keys() == found.keys() - set(check.IGNORABLE)
+
+    lines = "\n".join(found["hba"].hint.splitlines()[1:])
+    reload(standby, f"{lines}\nlocal all all trust\nhostssl all postgres all scram-sha-256\n")
+    until(lambda: "hba" not in errors(operator))
+    reload(standby, HBA)
+
+
+def test_a_source_that_is_not_one_primary_with_a_superuser_is_refused(world: World, servers: Servers) -> None:
+    operator = Operator(world, servers)
+    wrong_password = re.sub("password='.*' ", "password=hunter2 ", str(operator.request()["source"]))
+    other_authority = (world.place / "ca.crt").read_text()
+    for who, changes in (
+        (Operator(world, servers[1:]), {}),
+        (Operator(world, (servers[0], servers[0])), {}),
+        (operator, {"source": f"host={servers[0].address} user=client"}),
+        (operator, {"source": wrong_password}),
+        (operator, {"source_ca": other_authority}),
+    ):
+        with pytest.raises(MigrationFailed) as refused:
+            errors(who, **changes)
+        assert (refused.value.name, "hunter2" in str(refused.value)) == ("BadSource", False)
+
+
+def test_start_keeps_the_sources_passwords_and_carries_only_harmless_settings(
+    world: World, servers: Servers
+) -> None:
+    primary, _ = servers
+    operator = Operator(world, servers)
+    stored = "SELECT rolpassword FROM pg_authid WHERE rolname = 'replicator'"
+    before = primary.sql(stored)
+    own = operator.request()["own_roles"] | {"primacy_pgbouncer": ("pgbouncer-auth", "of the pooler")}
+
+    def prepare(case: check.Case) -> list[str]:
+        return roles.prepare(case.request, case.source, case.survey)
+
+    created = on_a_node(operator, prepare, own_roles=own)
+
+    assert {"rewinder", "primacy_move_in", "primacy_monitor", "primacy_pgbouncer"} <= set(created)
+    assert (on_a_node(operator, prepare, own_roles=own), primary.sql(stored), errors(operator)) == (
+        [],
+        before,
+        {},
+    )
+    described = on_a_node(operator, lambda case: description.describe(case.request, case.source, case.survey))
+    assert (described["settings"]["work_mem"], described["equal_settings"]["max_wal_senders"]) == (
+        "5120",
+        "10",
+    )
+    assert described["settings"].keys().isdisjoint({"archive_command", "fsync", "listen_addresses", "ssl"})
