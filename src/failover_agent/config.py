@@ -116,7 +116,7 @@ class SourceServerPart(Part):
 
 
 class SourcePart(Part):
-    """The servers that a physical migration moves in from. They take the place of a partner (X9)."""
+    """The servers that a physical migration moves in from. They take the place of a partner (X10)."""
 
     system_identifier: str
     servers: Annotated[tuple[SourceServerPart, ...], Field(min_length=1)]

@@ -1,4 +1,4 @@
-"""Answers for the source of a physical migration, from DynamoDB and from SQL on its servers (X9)."""
+"""Answers for the source of a physical migration, from DynamoDB and from SQL on its servers (X10)."""
 
 from __future__ import annotations
 

@@ -211,7 +211,7 @@ def clients() -> Iterator[list[Ack]]:
     acks: list[Ack] = []
     ids = count()
     done = threading.Event()
-    insert = "INSERT INTO t VALUES (%s) RETURNING ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
+    insert = "INSERT INTO t VALUES (%s) RETURNING left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 
     def write(host: str) -> None:
         login = {
@@ -230,7 +230,7 @@ def clients() -> Iterator[list[Ack]]:
                     row, sent = next(ids), time.time()
                     with suppress(psycopg.errors.ReadOnlySqlTransaction):
                         (timeline,) = session.execute(insert, (row,)).fetchone()
-                        acks.append(Ack(host, row, sent, time.time(), host, timeline))
+                        acks.append(Ack(host, row, sent, time.time(), host, int(timeline, 16)))
 
     threads = [threading.Thread(target=write, args=(host,)) for host in (*ADDRESSES, *MEMBERS.values())]
     for thread in threads:

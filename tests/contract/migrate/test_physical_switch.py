@@ -1,4 +1,4 @@
-"""A physical migration has at most one writer, and loses no commit, wherever it is interrupted (X9)."""
+"""A physical migration has at most one writer, and loses no commit, wherever it is interrupted (X10)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A Patroni cluster on hosts of its own, set up as its owners would: passwords, TLS and a strict pg_hba.conf."""
+"""A Patroni cluster on hosts of its own, as its owners would set it up: passwords, TLS and pg_hba.conf."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
 apt-get -q update
 apt-get -q -y --no-install-recommends install postgresql-{POSTGRES}
 install -d -o postgres -g postgres /srv/postgresql
-printf '#!/bin/sh\\nexec {patroni.PYTHON} {HOME}/ctl.py -c {HOME}/patroni.yml "$@"\\n' >/usr/local/bin/patronictl
+printf '#!/bin/sh\\nexec {patroni.PYTHON} {HOME}/ctl.py -c {HOME}/patroni.yml "$@"\\n' \\
+  >/usr/local/bin/patronictl
 chmod 755 /usr/local/bin/patronictl
 """
 CTL = "from patroni.ctl import ctl\nctl()\n"

@@ -96,7 +96,7 @@ def clients(source: Patroni) -> Recorder:
 
 
 def pause_since(recorder: Recorder, source: Patroni, since: float) -> float:
-    """Wait for writes, check that none is lost and no two servers wrote at once, and return the longest gap."""
+    """Wait for writes, check for lost ones and for two writers, and return the longest gap."""
     now = time.time()
     wait_for("writes", lambda: recorder.acked_since(now), 180)
     acks = recorder.acks()
@@ -211,7 +211,7 @@ def test_a_patroni_cluster_moves_in_and_back_and_in_again_and_loses_no_commit(tm
         print(f"pauses in seconds: {pauses}")
         assert operator.cluster.primary() != primary
         assert as_app(source, f"SELECT length(lo_get({large_object}))") == "5000000"
-        assert as_app(source, f"SELECT n FROM meanwhile_{tables}") == str(tables)
+        assert as_app(source, f"SELECT n FROM meanwhile_{tables}") == str(tables)  # noqa: S608
 
         lab.fault("start", primary)
         operator.cluster.wait_until_healthy(2)

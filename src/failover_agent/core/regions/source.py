@@ -1,4 +1,4 @@
-"""The source of a physical migration, presented as a partner that has no agents (X9). Pure.
+"""The source of a physical migration, presented as a partner that has no agents (X10). Pure.
 
 The source keeps no term, and none is ever derived from what its servers do: a revived source would otherwise
 make this cluster discard its commits. Its part in the pair is the opposite of the one in this cluster's own

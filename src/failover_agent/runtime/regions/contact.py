@@ -46,7 +46,7 @@ class Partner:
     members: tuple[Member, ...]  # its members under their qualified names, without its replicas
     peers: Peers | None  # its agents; they accept no request but `forward`
     witness: LeaseStore | None
-    look: Callable[[], PartnerAnswer | Unknown] | None = None  # answers for a partner without agents (X9)
+    look: Callable[[], PartnerAnswer | Unknown] | None = None  # answers for a partner without agents (X10)
 
     @property
     def is_foreign(self) -> bool:

@@ -1,4 +1,4 @@
-"""The `region` commands while the partner is the source of a migration, which obeys no term (X9)."""
+"""The `region` commands while the partner is the source of a migration, which obeys no term (X10)."""
 
 from __future__ import annotations
 

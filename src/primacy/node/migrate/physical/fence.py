@@ -1,4 +1,4 @@
-"""Decides whether the source can no longer write, and this cluster has all that it wrote (X9). Pure.
+"""Decides whether the source can no longer write, and this cluster has all that it wrote (X10). Pure.
 
 A stopped server proves nothing, and neither does one in recovery: a failover of the source looks the same.
 The fence is that every server is set up to follow this cluster, which also survives its restart.

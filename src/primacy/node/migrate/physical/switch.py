@@ -1,4 +1,4 @@
-"""`switch` and `back` of a physical migration (X9). Either may be killed after any line, and repeated.
+"""`switch` and `back` of a physical migration (X10). Either may be killed after any line, and repeated.
 
     begin: "switching" ──▶ complete: the source is fenced ──▶ "handed" ──▶ the agents promote a node
                  └──▶ a timeout, or `back`: "canceled" ──▶ the operator may promote the source
