@@ -127,7 +127,7 @@ OF_MIGRATION = {
     "reversed-before-enable": "the forward slot is gone, the reverse subscription is disabled",
     "unsubscribed-before-slots": "the migration is ending, its slots and publications remain",
     "discarded-before-roles": "`abort` has dropped the copies, the roles are still the source's",
-    # `primacy migrate --physical`
+    # a physical migration
     "move-begun": "the switch is recorded, the operator was not asked to demote the source",
     "move-fenced": "the source follows this cluster, the term is still the source's",
     "move-canceled": "the switch is canceled, the operator was not told",

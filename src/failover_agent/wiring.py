@@ -253,7 +253,7 @@ def make_partner(
 def make_source(config: Config, credentials: aws.CredentialsAhead) -> Partner | None:
     if (source := open_source(config, postgres_plan(config), credentials)) is None:
         return None
-    return Partner(config.partner_name, config.store.region, (), None, None, source.look)
+    return Partner(config.partner_name, config.store.region, (), None, None, source.answer)
 
 
 def make_pooler(config: Config, clock: SystemClock) -> Pooler:

@@ -38,6 +38,8 @@ EXCEPTIONS = {
     "src/primacy/hosts/pool_watch/login.py": "an ordinary role",
     "src/primacy/hosts/pool_watch/pooler.py": "PgBouncer's console",
     "src/primacy/node/migrate/stall.py": "only names programs",
+    "src/primacy/node/migrate/physical/actions.py": "only prints commands for the operator",
+    "src/primacy/node/migrate/physical/check.py": "connects through `survey.Source`, which has them",
     "src/primacy/node/upgrade/check.py": "only names programs",
     "src/primacy/node/upgrade/rehearsal.py": "uses pg_upgrade's PGOPTIONS",
     "src/primacy/cli/commands/ctl.py": "the user's own session",

@@ -15,7 +15,7 @@
     entries: "{{ backup__files + backup__units }}"
     units: >-
       {{ [{'name': 'failover-backup.timer'}, {'name': 'failover-backup-ledger.timer'}]
-      + ([{'name': 'failover-backup.path'}] if primacy_pair else []) }}
+      + ([{'name': 'failover-backup.path'}] if primacy_has_terms else []) }}
   register: backup__written
 
 - name: Stop watching for a new term # noqa: command-instead-of-module
@@ -23,4 +23,4 @@
     rm -f /etc/systemd/system/paths.target.wants/failover-backup.path
     systemctl stop 'failover-backup.pat[h]' && systemctl daemon-reload
   changed_when: true
-  when: primacy_pair is falsy and '/etc/systemd/system/failover-backup.path' in backup__written.changed_paths
+  when: not primacy_has_terms and '/etc/systemd/system/failover-backup.path' in backup__written.changed_paths

@@ -37,5 +37,5 @@ backup__units:
   - path: /etc/systemd/system/failover-backup-ledger.timer
     content: "{{ lookup('ansible.builtin.template', 'failover-backup.timer.j2', template_vars={'backup__ledger': true}) }}"
   - path: /etc/systemd/system/failover-backup.path
-    state: "{{ 'file' if primacy_pair | default({}) else 'absent' }}"
+    state: "{{ 'file' if primacy_has_terms | default(false) else 'absent' }}"
     content: "{{ lookup('ansible.builtin.file', 'failover-backup.path') }}\n"

@@ -750,6 +750,16 @@ groups:
       summary: A migration's replication slot has little of max_slot_wal_keep_size left
       description: Raise max_slot_wal_keep_size on the side that serves the clients.
       runbook: docs/how-to/runbook.md#a-migration-is-stalled
+  - alert: PrimacySourcePromoted
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="source-promoted"}[5m])) == 1
+    labels:
+      name: source-promoted
+      severity: critical
+      source: monitor
+    annotations:
+      summary: The source of a physical migration has a primary again, so both sides may accept writes
+      description: Keep the clients from the source at once. Then run `primacy explain SourcePromoted`.
+      runbook: docs/how-to/runbook.md#a-migration-is-stalled
   - alert: PrimacyDetachIncomplete
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="detach-incomplete"}[5m])) == 1
     labels:

@@ -39,7 +39,7 @@ class MigrationSource:
         # One for each server, so that one that hangs leaves the others their threads.
         self._pools = {name: TimeoutPool("source", most=4) for name in (*plan.foreign, *plan.members)}
 
-    def look(self) -> PartnerAnswer | Unknown:
+    def answer(self) -> PartnerAnswer | Unknown:
         """Return what a partner would answer. That needs no server, so neither does the write permission."""
         item = self._store.read()
         if isinstance(item, Unknown):
@@ -59,9 +59,11 @@ class MigrationSource:
 
     def observe(self, names: Iterable[str], needs: Fork | None = None) -> dict[str, SourceServer | Unknown]:
         """Ask these servers or members at once. With `needs`, their slot retains the WAL from there."""
-        asked = list(names)
-        with ThreadPoolExecutor(len(asked)) as threads:
-            return dict(zip(asked, threads.map(lambda name: self._in_time(name, needs), asked), strict=True))
+        wanted = list(names)
+        with ThreadPoolExecutor(len(wanted)) as threads:
+            return dict(
+                zip(wanted, threads.map(lambda name: self._in_time(name, needs), wanted), strict=True)
+            )
 
     def _in_time(self, name: str, needs: Fork | None) -> SourceServer | Unknown:
         try:

@@ -52,7 +52,7 @@ OPERATIONS = {
     "major-upgrade": Operation("a major upgrade", "primacy upgrade"),
     "blue-green": Operation("a blue/green upgrade", "primacy migrate start --to-version N"),
     "migrate": Operation("a migration from another server", "primacy migrate start --from SOURCE"),
-    "move-in": Operation("a physical migration", "primacy migrate start --physical --from SOURCE"),
+    "physical-migration": Operation("a physical migration", "primacy migrate start --physical --from SOURCE"),
     "restore-in-place": Operation("an in-place restore", "primacy restore --in-place"),
     "restore": Operation("a restore into a new cluster", "primacy restore --into INVENTORY"),
     "rotate-certificates": Operation("replacing the certificates", "primacy rotate certificates"),
@@ -78,7 +78,6 @@ _DETACH_MEANWHILE = (
 _LEAVE_PACEMAKER = ("set `primacy_ha_stack: agents`", "run `primacy change-stack`")
 _STOP_INSTANCE = "set `primacy_fencing.method: stop-instance`"
 _NAT = ("set `primacy_egress: nat-instances`, or nat-gateway",)
-_END_MOVE = ("run `primacy migrate finish`",)
 _BACKUPS = "set `primacy_backup: true`"
 _WHOLE_SUBNET = "a network ACL isolates a whole subnet"
 
@@ -121,20 +120,30 @@ _OPERATIONS = (
         _DETACH_MEANWHILE,
     ),
     Cell(
-        "move-in", "partner", "NotInAPair", Basis.PRECONDITION,
+        "physical-migration", "partner", "NotInAPair", Basis.PRECONDITION,
         "the source takes the partner's place",
         ("remove `primacy_partner`", "add the partner after `primacy migrate finish`"),
     ),
     Cell(
-        "move-in", "pacemaker", "PacemakerDecides", Basis.UNSUPPORTED,
+        "physical-migration", "postgresql-13", "CheckFailed", Basis.POSTGRESQL,
+        "its pg_rewind cannot rewind to a standby leader",
+        ("use a logical migration, which can also change the version",),
+        ("src/primacy/node/migrate/physical/check.py", "cannot rewind a node to a standby leader"),
+    ),
+    Cell(
+        "physical-migration", "pacemaker", "PacemakerDecides", Basis.UNSUPPORTED,
         "Pacemaker knows nothing of a standby cluster",
         (*_LEAVE_PACEMAKER, "change back after `primacy migrate finish`"),
     ),
     *(
-        Cell(operation, "move-in", "MigrationInProgress", Basis.POSTGRESQL, reason, _END_MOVE)
+        Cell(
+            operation, "move-in", "MigrationInProgress", Basis.POSTGRESQL, reason,
+            ("run `primacy migrate finish`",),
+            ("src/primacy/inventory/features.py", 'records["move-in"]'),
+        )
         for operation, reason in (
             ("major-upgrade", "physical replication needs one major version on both sides"),
-            ("restore-in-place", "the source could no longer follow, which closes the way back"),
+            ("blue-green", "the source is a physical copy, and cannot follow the new generation"),
             ("remove", "without agents, nothing keeps the two sides from both writing"),
             ("stop", "the other side's replication slot would keep all its WAL meanwhile"),
         )
@@ -259,9 +268,10 @@ _FEATURES = (
          "add the partner again"),
     ),
     Cell(
-        "partner", "move-in", "MigrationInProgress", Basis.PRECONDITION,
+        "partner", "move-in", "ConfigRefused", Basis.PRECONDITION,
         "the source has the partner's place",
         ("remove `primacy_partner`", "add the partner after `primacy migrate finish`"),
+        ("src/failover_agent/config.py", "source takes the place of partner"),
     ),
     Cell(
         "partner", "postgresql-13", "PartnerRefused", Basis.POSTGRESQL,

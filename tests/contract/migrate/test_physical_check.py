@@ -69,14 +69,14 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
     primary.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
     primary.sql("SELECT pg_create_physical_replication_slot('db2')")
     reload(standby, "local all all trust\nhostssl all postgres all scram-sha-256\n")
-    declared = {"declared_roles": {"app": ("app", "the inventory's")}}
+    declared = {"declared_roles": {"app": ("app", "the inventory's")}, "declared_owners": {"postgres": "app"}}
     before = primary.sql("SELECT count(*) FROM pg_authid")
 
     found = errors(operator, **declared)
 
     assert found.keys() == {
         *("unlogged", "md5", "passwords", "roles", "standbys", "extensions", "senders", "slot", "patroni"),
-        *("logical_slots", "names", "hba", *([] if has_checksums else ["hints"])),
+        *("logical_slots", "names", "hba", "owners", *([] if has_checksums else ["hints"])),
     }
     assert primary.sql("SELECT count(*) FROM pg_authid") == before
     assert "/secrets/passwords/replicator" in found["roles"].hint

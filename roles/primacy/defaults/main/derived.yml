@@ -121,6 +121,7 @@ primacy_is_paired: "{{ primacy_partner | default({}) is truthy or primacy_pair_f
 primacy_source_file: "{{ primacy_secrets_dir }}/move-in.json"
 primacy_source: "{{ lookup('ansible.builtin.file', primacy_source_file) | from_json if primacy_source_file is file else {} }}"
 primacy_awaits_source: "{{ primacy_move_in | bool and primacy_source_file is not file and primacy_identifier_file is not file }}"
+primacy_has_terms: "{{ primacy_pair is truthy or primacy_source is truthy }}" # another cluster follows this one, or leads it
 # Known after playbooks/internal/partner_status.yml.
 primacy_is_standby: "{{ hostvars['localhost'].partner_is_standby | default(false) }}"
 primacy_witness: >-
@@ -176,7 +177,7 @@ primacy_fence_acl_id: "{{ hostvars[primacy_controller].provision_fence_acl_id | 
 # (L6).
 primacy_bootstrap_token: >-
   {{ inventory_hostname | primacy.primacy.bootstrap_token(primacy_secrets_dir, generation=primacy_generation,
-  has_data=primacy_identifier_file is file or primacy_pair is truthy or primacy_source is truthy or primacy_awaits_source,
+  has_data=primacy_identifier_file is file or primacy_has_terms or primacy_awaits_source,
   adopt_host=postgresql_adopt_host | default('')) }}
 primacy_has_aws_s3: >-
   {{ (primacy_s3_import_buckets + primacy_s3_export_buckets) | length > 0

@@ -19,8 +19,8 @@ from failover_agent.runtime.regions.steps import Step, Steps
 STEPS: dict[str, tuple[str, Steps]] = {
     "attach": ("attach the partner", membership.attach),
     "detach": ("detach this cluster", membership.detach),
-    "look": ("read the partner's state", moving_in.look),
     "permission": ("tell the write permission", lambda step: step.regions.report_permission()),
+    "refresh": ("read the partner's state", moving_in.refresh),
     "switchover": ("switch over to the other region", switching.switch_over),
     "takeover": ("take over from the partner", switching.take_over),
 }

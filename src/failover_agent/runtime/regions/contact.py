@@ -46,11 +46,11 @@ class Partner:
     members: tuple[Member, ...]  # its members under their qualified names, without its replicas
     peers: Peers | None  # its agents; they accept no request but `forward`
     witness: LeaseStore | None
-    look: Callable[[], PartnerAnswer | Unknown] | None = None  # answers for a partner without agents (X10)
+    answer: Callable[[], PartnerAnswer | Unknown] | None = None  # answers for a partner without agents (X10)
 
     @property
     def is_foreign(self) -> bool:
-        return self.look is not None
+        return self.answer is not None
 
 
 class Regions:
@@ -198,8 +198,8 @@ class Regions:
 
     def poll(self, *, wake: bool = False) -> PartnerAnswer | Unknown:
         """Ask the partner's holder, or else all its nodes. With `wake`, they read our lease at once."""
-        if self.partner.look:
-            return self._look_at_source(self.partner.look)
+        if self.partner.answer:
+            return self._poll_source(self.partner.answer)
         answers: list[PartnerAnswer | Unknown] = []
 
         def ask(name: str) -> None:
@@ -216,9 +216,9 @@ class Regions:
         self._log_answer("partner", best)
         return best
 
-    def _look_at_source(self, look: Callable[[], PartnerAnswer | Unknown]) -> PartnerAnswer | Unknown:
+    def _poll_source(self, ask: Callable[[], PartnerAnswer | Unknown]) -> PartnerAnswer | Unknown:
         sent_at = self._clock.now()
-        answer = look()
+        answer = ask()
         if isinstance(answer, PartnerAnswer):
             self._accept(answer, sent_at)
         self._log_answer("partner", answer)

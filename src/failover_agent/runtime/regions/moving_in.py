@@ -39,7 +39,7 @@ def _require_silence(step: Step) -> None:
     raise step.refused(why, "a source that is lost", hint)
 
 
-def look(step: Step) -> dict[str, object]:
+def refresh(step: Step) -> dict[str, object]:
     """Read the partner's state now, not at the next poll. Returns why this cluster would not serve (X7)."""
     step.regions.poll()
     found = step.regions.obstacle(step.context.settings.most_members)

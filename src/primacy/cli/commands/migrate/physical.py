@@ -1,4 +1,4 @@
-"""The verbs of `primacy migrate --physical`, which call `primacy.node.migrate.physical` on the nodes.
+"""The verbs of a physical migration, which call `primacy.node.migrate.physical` on the nodes.
 
 Each can be repeated after an interruption. The source's superuser password travels on standard input, and
 is stored nowhere.
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
@@ -23,6 +24,7 @@ from primacy.cli.commands.migrate import physical_report, report, source
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
 from primacy.cli.playbook.run_ansible import play
+from primacy.common.wait import poll
 
 Outcome = tuple[Json, Iterable[str]]
 
@@ -80,6 +82,9 @@ def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run:
     if dry_run:
         return check(cluster, address, ignore)
 
+    if record.is_finishing(cluster):
+        raise Failure("Busy", "the migration is being finished", "Run `primacy migrate finish --yes` again.")
+
     findings = []
     if address is not None or not record.exists(cluster):
         request = _request(cluster, address, ignore)
@@ -96,8 +101,8 @@ def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run:
 def _request(cluster: Cluster, address: str | None, ignore: Sequence[str]) -> str:
     if address is None:
         raise click.UsageError("Give --from, with all servers of the source.")
-    operations.require(cluster, "move-in")
-    return json.dumps(source.resolve(address) | record.passwords(cluster) | {"ignore": list(ignore)})
+    operations.require(cluster, "physical-migration")
+    return json.dumps(source.resolve(address) | record.of_inventory(cluster) | {"ignore": list(ignore)})
 
 
 def _check(cluster: Cluster, request: str) -> Json:
@@ -123,21 +128,21 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
     as_json = click.get_current_context().params["as_json"]
     healthy_at = time.monotonic()
     shown: object = None
-    while True:
+    for _ in poll(math.inf, POLL_S):
         state = _on_holder(cluster, "status")
         lines = list(physical_report.status(state))
         if not state["problem"]:
             healthy_at = time.monotonic()
         is_settled = state["phase"] != "copying" or time.monotonic() - healthy_at > PROBLEM_S
         if not watch and (is_settled or not wait):
-            return state | ({"ok": False, **state["problem"]} if state["problem"] else {}), lines
+            break
 
         if watch:
             physical_report.redraw([json.dumps(state)] if as_json else lines, clears=not as_json)
         elif (nodes := physical_report.nodes(state)) != shown:
             progress(f"{time.strftime('%X')}  {nodes}")
             shown = nodes
-        time.sleep(POLL_S)
+    return state | ({"ok": False, **state["problem"]} if state["problem"] else {}), lines
 
 
 def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
@@ -210,12 +215,19 @@ def finish(cluster: Cluster, yes: bool) -> Outcome:
 
 
 def abort(cluster: Cluster, yes: bool) -> Outcome:
-    answer = _on_holder(cluster, "abort", *([] if yes else ["--dry-run"]))
+    described = record.read(cluster)
+    try:
+        answer = _on_holder(cluster, "abort", *([] if yes else ["--dry-run"]))
+    except Refused as refused:
+        if refused.name != "NoMigration":
+            raise
+        # `start` has prepared the source, and not yet the nodes.
+        answer = {"action": None, "slots_left": [server["host"] for server in described["servers"]]}
     if not yes:
         plan = ["Would drop the replication slot on the source, and keep this cluster from being promoted."]
         return {"plan": plan}, (*plan, NOT_DONE)
 
-    notes = list(physical_report.after_abort(answer, record.read(cluster)))
+    notes = list(physical_report.after_abort(answer, described))
     return answer | {"notes": notes}, ("The migration is aborted.", *notes)
 
 
@@ -253,6 +265,6 @@ def _on_holder(cluster: Cluster, *words: str) -> Json:
 def _on_all(
     cluster: Cluster, step: str, stdin: str = "", nodes: Sequence[Host] | None = None
 ) -> list[Json | Failure]:
-    asked = cluster.nodes if nodes is None else nodes
-    outcomes = dict(cluster.on_each(asked, lambda node: _call(cluster, node, step, stdin=stdin)))
-    return [outcomes[node] for node in asked]
+    chosen = cluster.nodes if nodes is None else nodes
+    outcomes = dict(cluster.on_each(chosen, lambda node: _call(cluster, node, step, stdin=stdin)))
+    return [outcomes[node] for node in chosen]

@@ -21,7 +21,7 @@ LOCALES = "adopted-locales"  # it outlasts the migration, like SETTINGS
 # The password files of the cluster's own roles. A pooler's exist only if the cluster has it.
 SHARED = {"replicator": "replication", "rewinder": "rewind"}
 OF_POOLERS = {"primacy_pgbouncer": "pgbouncer-auth", "primacy_pool_watch": "pool-watch"}
-_ROLES = "{'roles': postgresql_roles | default(none), 'primacy_app_user': primacy_app_user | default(none)}"
+_DECLARED = ("postgresql_roles", "postgresql_databases", "primacy_app_user", "primacy_app_database")
 
 
 def exists(cluster: Cluster) -> bool:
@@ -65,8 +65,8 @@ def remove(cluster: Cluster) -> None:
     remove_durably(cluster.secrets_dir / FINISHING)
 
 
-def passwords(cluster: Cluster) -> Json:
-    """Return the passwords of the cluster's own and of the declared roles, as fields of a request."""
+def of_inventory(cluster: Cluster) -> Json:
+    """Return the fields of a node's request that have the cluster's roles, passwords and databases."""
 
     def of(files: dict[str, str]) -> dict[str, tuple[str, str]]:
         paths = {role: _password_file(cluster, name) for role, name in files.items()}
@@ -78,20 +78,30 @@ def passwords(cluster: Cluster) -> Json:
     if missing := [name for role, name in SHARED.items() if not own.get(role, ("", ""))[1]]:
         message = f"{_password_file(cluster, missing[0])} is missing or empty"
         raise Failure("NotReady", message, "Run `primacy apply` first.")
-    declared = of(_declared_roles(cluster))
-    return {"secrets_dir": str(cluster.secrets_dir), "own_roles": own, "declared_roles": declared}
+
+    roles, owners = _declared(cluster)
+    declared = {"declared_roles": of(roles), "declared_owners": owners}
+    return {"secrets_dir": str(cluster.secrets_dir), "own_roles": own, **declared}
 
 
-def _declared_roles(cluster: Cluster) -> dict[str, str]:
-    """Return the password file of each role in postgresql_roles that has one."""
+def _declared(cluster: Cluster) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the password file of each declared role that has one, and each declared database's owner."""
     args = (cluster.nodes[0].name, *WITH_COLLECTION, *inventory_options(cluster.inventory))
-    values, output = render("", _ROLES, args, {}, inventory.RENDER_TIMEOUT_S)
+    expression = "{" + ", ".join(f"'{name}': {name} | default(none)" for name in _DECLARED) + "}"
+    values, output = render("", expression, args, {}, inventory.RENDER_TIMEOUT_S)
     if values is None:
-        message = f"Ansible could not read postgresql_roles:\n{output.strip()[:1500]}"
+        message = f"Ansible could not read the roles and databases:\n{output.strip()[:1500]}"
         raise InventoryUnreadable("InventoryUnreadable", message, NAME_IT)
-    if values["roles"] is None:
-        return {defaults.setting(values, "primacy_app_user"): "app"}
-    return {str(role["name"]): role["password_file"] for role in values["roles"] if role.get("password_file")}
+
+    user = defaults.setting(values, "primacy_app_user")
+    roles = values["postgresql_roles"]
+    if roles is None:
+        roles = [{"name": user, "password_file": "app"}]
+    databases = values["postgresql_databases"]
+    if databases is None:
+        databases = [{"name": defaults.setting(values, "primacy_app_database"), "owner": user}]
+    files = {str(role["name"]): role["password_file"] for role in roles if role.get("password_file")}
+    return files, {str(one["name"]): str(one["owner"]) for one in databases if one.get("owner")}
 
 
 def _password_file(cluster: Cluster, name: str) -> Path:

@@ -69,7 +69,7 @@ def after_abort(answer: Json, described: Json) -> Iterator[str]:
         yield "Keep Patroni from creating the slot again:"
         yield f"  patronictl edit-config --force --set slots.{SLOT}=null"
     for host in answer["slots_left"]:
-        yield f"On {host}, which did not answer:"
+        yield f"On {host}, if the slot still exists:"
         yield f"  SELECT pg_drop_replication_slot('{SLOT}');"
 
     if roles := ", ".join(role for role in described["created_roles"] if role != "postgres"):

@@ -1,4 +1,4 @@
-"""What `primacy migrate --physical` runs on a node, as root. It answers in JSON."""
+"""The program that a physical migration runs on a node, as root. It answers in JSON."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ def demotion(move: Move, name: str) -> Json:
         f"{psql} -c \"ALTER SYSTEM SET primary_slot_name = '{slot}'\"",
         f"touch {shlex.quote(f'{data_dir}/standby.signal')}",
     ]
-    then = "Then restart PostgreSQL there. Its ~/.pgpass needs the password of replicator, for the way back."
+    then = "Then restart PostgreSQL there. To follow, it needs the password of replicator in ~/.pgpass."
     return {"on": move.addresses[name].host, "commands": commands, "then": then}
 
 

@@ -29,7 +29,7 @@ from primacy.node.migrate.physical.survey import Address, Request, Source, Surve
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
 
 # Their errors name a loss or a risk that the operator can judge. The others would stop the move halfway.
-IGNORABLE = ("standbys", "collation", "unlogged", "logical_slots", "md5", "passwords", "disk")
+IGNORABLE = ("standbys", "collation", "unlogged", "logical_slots", "md5", "passwords", "owners", "disk")
 OLDEST = 14
 LOGICAL = "Move by logical replication instead: omit --physical."
 # The role is missing or has no password yet, but pg_hba.conf has let it try.
@@ -63,7 +63,7 @@ def check(case: Case) -> list[Finding]:
         hint = f"Only these can be ignored: {', '.join(IGNORABLE)}."
         raise MigrationFailed("Refused", f"the check {unknown[0]} cannot be ignored", hint)
 
-    parts = (_this_cluster, _build, _standbys, _names, _settings, _slot, _roles, _logins)
+    parts = (_this_cluster, _build, _standbys, _names, _settings, _slot, _roles, _owners, _logins)
     more = (_collations, _extensions, _storage, _losses, _clients)
     return [_as_ignored(one, case.request) for part in (*parts, *more) for one in part(case)]
 
@@ -111,11 +111,11 @@ def _build(case: Case) -> Findings:
 
 def _standbys(case: Case) -> Findings:
     """Name what might be a standby that is not listed. The switch would not fence it."""
-    known = {server.address for server in case.survey.servers} | {m.address for m in case.config.members}
+    expected = {server.address for server in case.survey.servers} | {m.address for m in case.config.members}
     hint = "Add it to --from, unless it can never be promoted, like a backup tool."
     for server, row in case.survey.servers.items():
         for standby in row["standbys"]:
-            if standby["address"] not in known:
+            if standby["address"] not in expected:
                 value = f"streams from {server} to {standby['address'] or 'the same host'}, and is not listed"
                 yield refusal("standbys", f"standby {standby['name']}", value, hint)
 
@@ -223,6 +223,14 @@ def _roles(case: Case) -> Findings:
         yield refusal("md5", f"roles {listed(md5)}", "have MD5 passwords, and cannot log in here", hint)
 
 
+def _owners(case: Case) -> Findings:
+    for database, declared in case.request.declared_owners.items():
+        if (owner := case.survey.cluster["owners"].get(database, declared)) != declared:
+            value = f"belongs to {owner}, and `finish` would give it to {declared}"
+            hint = f"Declare it in postgresql_databases with owner: {owner}."
+            yield refusal("owners", f"database {database}", value, hint)
+
+
 def _write_password(case: Case, file: str) -> str:
     return f"Write its current password into {case.request.secrets_dir}/passwords/{file}."
 
@@ -262,9 +270,9 @@ def _why_not_admitted(case: Case, server: Address, sslmode: str) -> str:
 def _collations(case: Case) -> Findings:
     if changed := collations.changes_here(str(case.config.postgres.bin_dir), case.survey.collations):
         hint = (
-            f"Reindexing here would break the way back. {LOGICAL} Or run CREATE EXTENSION amcheck in each"
-            " database, and after the copy, on a node: pg_amcheck -U postgres --all. Switch only if it finds"
-            " nothing."
+            f"Reindexing here would corrupt them on the source. {LOGICAL} Or run CREATE EXTENSION amcheck in"
+            " each database, and after the copy, on a node: pg_amcheck -U postgres --all. Switch only if it"
+            " finds nothing."
         )
         yield refusal("collation", "indexes on text", f"may be corrupt here, which changes {changed}", hint)
 

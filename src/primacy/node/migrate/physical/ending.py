@@ -46,7 +46,7 @@ def finish(move: Move, *, is_dry_run: bool = False) -> Json:
 def _require_backup(move: Move) -> None:
     """A standby cluster takes no backups, and one from before a `back` lacks the WAL of the source's turn."""
     try:
-        backups = Repository(backup_settings.load()).catalog().all_backups()
+        backups = Repository(backup_settings.load()).catalog(all_wal=False).all_backups()
     except BackupsOff:
         return
     handover = move.handover()
@@ -57,6 +57,9 @@ def _require_backup(move: Move) -> None:
 
 def abort(move: Move, *, is_dry_run: bool = False) -> Json:
     """Keep this cluster from ever being promoted, and stop retaining WAL on the source."""
+    if not move.has_begun():
+        return {} if is_dry_run else _abort_before_the_copy(move)
+
     own = move.pairing()
     before = move.handover()
     is_handed = before is not None and before.follows_upon(own)
@@ -70,8 +73,13 @@ def abort(move: Move, *, is_dry_run: bool = False) -> Json:
         move.record(before, "aborted", own.term + 1)
     switch.rule_out_promotion(move, "aborted")
     with contextlib.suppress(AgentError):
-        move.control.order("region", step="look")  # or else a poll under way might create the slot again
+        move.control.order("region", step="refresh")  # or else a poll under way might create the slot again
     return {"slots_left": _drop_slots(move), "action": actions.promotion(move)}
+
+
+def _abort_before_the_copy(move: Move) -> Json:
+    move.record(move.handover(), "aborted", 0)
+    return {"slots_left": _drop_slots(move), "action": None}
 
 
 def resume(move: Move) -> None:

@@ -41,6 +41,10 @@ class Move:
         self._store = open_store(config.partition, **config.store.model_dump(), timeout_s=STORE_S)
         self._source = MigrationSource(self.plan, config.source.system_identifier, self._store)
 
+    def has_begun(self) -> bool:
+        """False if the cluster is known to have no lease yet."""
+        return self._store.read() is not None
+
     def pairing(self) -> Pairing:
         """Return this cluster's part, by a consistent read of its lease."""
         item = self._store.read()
@@ -83,12 +87,12 @@ class Move:
 
     def names(self, servers: fence.Seen) -> fence.Names:
         """Return which server each host and port means that the source's standbys follow."""
-        known = {(host, s.port): name for name, s in self.addresses.items() for host in (s.host, s.address)}
+        names = {(host, s.port): name for name, s in self.addresses.items() for host in (s.host, s.address)}
         for one in answering(servers):
-            for host, port in () if one.follows_us else set(one.upstreams) - set(known):
+            for host, port in () if one.follows_us else set(one.upstreams) - set(names):
                 with contextlib.suppress(OSError, UnicodeError, KeyError):
-                    known[host, port] = known[socket.gethostbyname(host), port]
-        return known
+                    names[host, port] = names[socket.gethostbyname(host), port]
+        return names
 
     @contextlib.contextmanager
     def session(self, name: str) -> Iterator[foreign.Connection]:

@@ -53,6 +53,7 @@ SELECT (SELECT coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') F
          AS locales,
        (SELECT coalesce(json_agg(pg_tablespace_location(oid)), '[]') FROM pg_tablespace
          WHERE pg_tablespace_location(oid) ~ '^/') AS tablespaces,
+       (SELECT json_object_agg(datname, pg_get_userbyid(datdba)) FROM pg_database) AS owners,
        (SELECT sum(pg_database_size(oid))::bigint FROM pg_database) AS bytes,
        ARRAY(SELECT DISTINCT concat(usename, ' from ', host(client_addr)) FROM pg_stat_activity
                LEFT JOIN pg_stat_ssl USING (pid)
@@ -76,7 +77,7 @@ SELECT max(pg_collation_actual_version(oid)) FROM (SELECT oid FROM pg_collation
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """What `check` and `start` read on standard input."""
+    """The standard input of `check` and `start`."""
 
     source: str = field(repr=False)  # a connection string with all servers, and a superuser's password
     source_ca: str = ""  # PEM
@@ -85,6 +86,7 @@ class Request:
     # By role, for the cluster's own and for the inventory's: the name of its password file, and the password.
     own_roles: dict[str, tuple[str, str]] = field(default_factory=dict, repr=False)
     declared_roles: dict[str, tuple[str, str]] = field(default_factory=dict, repr=False)
+    declared_owners: dict[str, str] = field(default_factory=dict)  # by database
 
 
 @dataclass(frozen=True, slots=True)

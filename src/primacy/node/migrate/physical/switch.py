@@ -105,7 +105,7 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
     streaming = [m["name"] for m in status["members"] if m["state"] == "streaming" and not m.get("replica")]
     if status["holder"] not in streaming or len(streaming) < min(fence.COPIES, len(move.plan.members)):
         yield "too few nodes of this cluster stream", "Wait for `primacy migrate status --wait`."
-    if obstacle := move.control.order("region", step="look").get("obstacle"):
+    if obstacle := move.control.order("region", step="refresh").get("obstacle"):
         yield obstacle["why"], f"In this cluster, {obstacle['remedy']}."
 
     yield from _higher_settings(move, streaming)
@@ -115,7 +115,7 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
 
 
 def _higher_settings(move: Move, nodes: list[str]) -> Iterator[tuple[str, str]]:
-    """A standby stops replaying at a primary's higher value, which would close the way back."""
+    """A standby stops replaying at a primary's higher value, after which `back` would be impossible."""
     values = {}
     for name in (*nodes, *move.addresses):
         with move.session(name) as connection:
@@ -150,12 +150,12 @@ def _checkpoint(move: Move, primary: str) -> list[str]:
 
 def complete(move: Move, token: str, timeout_s: float) -> Json:
     """Wait for the fence, hand the term over, and return once this cluster serves."""
-    mine = move.handover()
+    begun = move.handover()
     wrote_at = None
-    if token and mine and mine.token == token:
-        end, wrote_at = _await_fence(move, mine, timeout_s)
+    if token and begun and begun.token == token:
+        end, wrote_at = _await_fence(move, begun, timeout_s)
         crash_point("move-fenced")
-        move.record(mine, "handed", mine.term, end)
+        move.record(begun, "handed", begun.term, end)
         crash_point("move-handed")
 
     own = move.pairing()
@@ -164,39 +164,43 @@ def complete(move: Move, token: str, timeout_s: float) -> Json:
         raise _busy()
 
     with contextlib.suppress(AgentError):  # the standby leader also polls
-        move.control.order("region", step="look")
+        move.control.order("region", step="refresh")
     primary = _await_primary(move)
     pause_s = None if wrote_at is None else round(time.monotonic() - wrote_at, 2)
     crash_point("move-serves")
     return {"primary": primary, "pause_s": pause_s, "notes": _await_copies(move)}
 
 
-def _await_fence(move: Move, mine: Handover, timeout_s: float) -> tuple[Fork, float | None]:
+def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, float | None]:
     """Return the end of the source's WAL, and when it last had a primary. A timeout cancels the switch."""
     wrote_at = None
-    primary = ""
-    why = ""
-    for _ in poll(timeout_s, EVERY_S):
-        if primary and any(one.is_primary for one in answering(move.observe(primary))):
-            wrote_at = time.monotonic()
-            time.sleep(WHILE_PRIMARY_S - EVERY_S)
-            continue
-
+    for left_s in poll(timeout_s, EVERY_S):
         servers = move.servers()
-        primary = next((one.name for one in answering(servers) if one.is_primary), "")
         why = fence.why_not_fenced(servers, move.names(servers), move.plan.members)
         if not why:
             end = fence.end_of(servers)
             why = fence.why_too_few_copies(move.observe(*move.plan.members), end)
             if not why:
                 return end, wrote_at
+        if primary := next((one.name for one in answering(servers) if one.is_primary), ""):
+            wrote_at = _await_demotion(move, primary, left_s)
 
-    if move.record(mine, "canceled", mine.term) is None:
+    if move.record(begun, "canceled", begun.term) is None:
         raise _busy()
     crash_point("move-canceled")
     hint = "Run `primacy migrate switch --yes` again, or `primacy migrate back --yes` to write on the source."
     message = f"the switch was canceled after {timeout_s:g} s, and nothing was promoted: {why}"
     raise MigrationFailed("NotReady", message, hint)
+
+
+def _await_demotion(move: Move, primary: str, timeout_s: float) -> float:
+    """Ask only the primary, which is cheaper for a source that still serves. Returns when it last was one."""
+    wrote_at = time.monotonic()
+    for _ in poll(timeout_s, WHILE_PRIMARY_S):
+        if not any(one.is_primary for one in answering(move.observe(primary))):
+            break
+        wrote_at = time.monotonic()
+    return wrote_at
 
 
 def _await_primary(move: Move) -> str:

@@ -1,0 +1,144 @@
+"""`primacy migrate --physical` against scripted nodes. tests/contract and tests/lab have real ones."""
+
+import json
+
+import pytest
+from click.testing import CliRunner
+
+from primacy.cli.cluster.connection import Cluster, Result
+from primacy.cli.cluster.inventory import Host, Inventory
+from primacy.cli.commands.migrate import physical, physical_record
+from primacy.cli.console.errors import Failure, Interrupted
+from primacy.cli.main import main
+
+FROM = ("--physical", "--from", "postgresql://postgres:hunter2@10.0.1.5,10.0.2.5")
+SOURCE = {
+    "servers": [{"host": "10.0.1.5"}],
+    "is_patroni": True,
+    "locales": ["de_DE.UTF-8"],
+    "settings": {"work_mem": "5120"},
+}
+PROMOTE = {"on": "", "commands": ["patronictl promote-cluster shop --force"]}
+
+
+class Nodes:
+    def __init__(self, secrets):
+        self.secrets = secrets
+        self.calls = []
+        self.plays = []  # whether site.yml found a source
+        self.play_fails = False
+        self.answers = {
+            "check": {"findings": [], "databases": ["shop"], "source": SOURCE},
+            "prepare": {"source": SOURCE, "created_roles": ["primacy_move_in"]},
+            "status": {"clients_on": "neither"},
+            "begin": {"token": "7", "action": None},
+            "back": {"action": PROMOTE},
+            "finish": {},
+        }
+
+    def run(self, host, argv, _timeout_s=0, stdin=""):
+        if argv[0] == "failoverctl":
+            return Result(host.name, 0, b'{"holder": "db1"}', "")
+        step = argv[len(physical.PROGRAM)]
+        self.calls.append((step, " ".join(argv), stdin))
+        answer = self.answers.get((host.name, step), self.answers.get(step))
+        if isinstance(answer, BaseException):
+            raise answer
+        answer = {"ok": True} | answer
+        return Result(host.name, int(not answer["ok"]), json.dumps(answer).encode(), "")
+
+    def play(self, *_):
+        self.plays.append((self.secrets / "move-in.json").exists())
+        if self.play_fails:
+            raise Failure("Canceled", "site.yml was interrupted", "Repeat the command.")
+
+
+@pytest.fixture
+def nodes(monkeypatch, tmp_path):
+    nodes = Nodes(tmp_path)
+    (tmp_path / "passwords").mkdir()
+    for name in ("replication", "rewind", "app"):
+        (tmp_path / "passwords" / name).write_text(f"of {name}\n")
+    hosts = tuple(Host(name, "db", "i-1", "", "running", (), 1) for name in ("db1", "db2"))
+    monkeypatch.setattr(
+        "primacy.cli.cluster.inventory.read", lambda _: Inventory("shop", "eu", tmp_path, hosts)
+    )
+    monkeypatch.setattr(Cluster, "run", lambda _, *args: nodes.run(*args))
+    monkeypatch.setattr(physical, "play", nodes.play)
+    monkeypatch.setattr(physical_record, "render", lambda *_: (dict.fromkeys(physical_record._DECLARED), ""))
+    return nodes
+
+
+def migrate(*args):
+    return CliRunner().invoke(main, ["migrate", *args], catch_exceptions=False)
+
+
+@pytest.mark.guard
+def test_the_superusers_password_reaches_the_nodes_only_on_standard_input_and_is_not_kept(nodes):
+    done = migrate("start", *FROM)
+
+    assert (done.exit_code, nodes.plays) == (0, [True])
+    assert all("hunter2" in stdin and "hunter2" not in argv for _, argv, stdin in nodes.calls)
+    kept = [file.read_text() for file in nodes.secrets.rglob("*") if file.is_file()]
+    assert "hunter2" not in "".join((done.output, *kept))
+    assert json.loads(nodes.calls[0][2])["declared_roles"] == {"app": ["app", "of app"]}
+
+
+def test_an_error_that_only_one_node_finds_keeps_the_source_unchanged(nodes):
+    finding = {"severity": "error", "check": "hba", "message": "refuses db2", "hint": "Admit it."}
+    failed = {"ok": False, "code": "CheckFailed", "message": "1 error", "hint": "", "findings": [finding]}
+    nodes.answers["db2", "check"] = failed
+
+    done = migrate("start", *FROM, "--json")
+
+    assert (done.exit_code, json.loads(done.stdout)["findings"]) == (1, [finding])
+    assert ({step for step, *_ in nodes.calls}, nodes.plays) == ({"check"}, [])
+
+
+def test_an_interrupted_start_and_finish_continue_without_options(nodes):
+    nodes.play_fails = True
+    assert migrate("start", *FROM).exit_code == 1
+    nodes.play_fails = False
+    assert migrate("start").exit_code == 0
+
+    nodes.play_fails = True
+    assert migrate("finish", "--yes").exit_code == 1
+    (nodes.secrets / "passwords/replication").write_text("generated anew")
+    nodes.play_fails = False
+    assert migrate("finish", "--yes").exit_code == 0
+
+    assert nodes.plays == [True, True, False, False]
+    assert sorted(file.name for file in nodes.secrets.iterdir()) == [
+        "adopted-locales",
+        "adopted.conf",
+        "passwords",
+    ]
+    assert sorted(file.name for file in (nodes.secrets / "passwords").iterdir()) == ["app", "replication"]
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("verb", ["switch", "back", "finish", "abort"])
+def test_without_yes_a_verb_changes_nothing(nodes, verb):
+    nodes.answers["abort"] = {}
+    migrate("start", *FROM)
+    nodes.calls.clear()
+
+    assert migrate(verb).exit_code == 0
+    assert all(step == "status" or "--dry-run" in argv for step, argv, _ in nodes.calls)
+    assert nodes.plays == [True]
+
+
+@pytest.mark.guard
+def test_back_names_the_promotion_only_when_a_node_has_confirmed_it(nodes):
+    migrate("start", *FROM)
+    assert PROMOTE["commands"][0] in migrate("back", "--yes").stdout
+
+    nodes.answers["back"] = Interrupted("db1", "the connection was lost")
+    done = migrate("back", "--yes")
+
+    assert (done.exit_code != 0, "patronictl" in done.output) == (True, False)
+
+
+@pytest.mark.parametrize("words", [("check", *FROM, "--database=shop"), ("verify", "--physical")])
+def test_what_only_a_logical_migration_has_is_refused(nodes, words):
+    assert (migrate(*words).exit_code, nodes.calls) == (2, [])
