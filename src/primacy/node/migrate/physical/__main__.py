@@ -68,7 +68,7 @@ def main() -> None:
     parser.add_argument("--timeout-s", type=float, default=300.0, help="complete: the wait for the fence")
 
     try:
-        answer = {"ok": True} | _answer(parser.parse_args())
+        answer: Json = {"ok": True} | _answer(parser.parse_args())
     except AgentError as error:
         name = error.fields()["error"]
         answer = {"ok": False, "code": name, "message": str(error.args[0]), "hint": error.hint}
