@@ -94,13 +94,8 @@ failover_agent__generations: >-
 failover_agent__partner: >-
   {{ {'partner': {'cluster': primacy_pair.cluster, 'region': primacy_pair.region, 'network': primacy_pair.network,
   'members': primacy_pair.members, 'witness': primacy_witness or none}} if primacy_pair | default({}) else {} }}
-failover_agent__source: >-
-  {{ {'source': {'system_identifier': primacy_source.system_identifier, 'servers': primacy_source.servers,
-  'sslmode': primacy_source.sslmode, 'sslrootcert': failover_agent__source_ca[0].path if failover_agent__source_ca
-  else 'system' if primacy_source.trusts_system else ''}} if primacy_source | default({}) else {} }}
-failover_agent__source_ca: >-
-  {{ [{'path': '/etc/primacy/tls/source-ca.crt', 'content': primacy_source.authority}]
-  if (primacy_source | default({})).authority | default('') else [] }}
+failover_agent__source: "{{ {'source': primacy_source.agent} if primacy_source | default({}) else {} }}"
+failover_agent__source_ca: "{{ primacy_source.files if primacy_source | default({}) else [] }}"
 # Removed once the controller has recorded the cluster (L6).
 failover_agent__token:
   path: /etc/primacy/secrets/bootstrap-token

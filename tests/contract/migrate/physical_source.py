@@ -163,8 +163,7 @@ class Operator:
 
     def configure(self, described: dict[str, Any]) -> None:
         """Give the agents their source, as site.yml does."""
-        source = {key: described[key] for key in ("system_identifier", "servers", "sslmode")}
-        source["sslrootcert"] = str(self.world.place / "source-ca/ca.crt")
+        source = described["agent"] | {"sslrootcert": str(self.world.place / "source-ca/ca.crt")}
         for name, file in self.world.configs.items():
             file.write_text(
                 yaml.safe_dump(yaml.safe_load(file.read_text()) | {"source": source, "mode": "quorum"})

@@ -38,6 +38,11 @@ SETTINGS = {
     "primacy_backup": True,
     "primacy_pooler": "pgbouncer",
     "ha_stack": "agents",
+    # As `primacy init` writes them:
+    "primacy_sizing": "auto",
+    "primacy_secrets": "secrets-manager",
+    "primacy_monitoring": ["cloudwatch"],
+    "failover_agent_max_staleness_s": 30,
     "postgresql_roles": [
         {"name": "app", "password_file": "app"},
         {"name": "reports", "password_file": "reports"},
@@ -162,6 +167,19 @@ def back(operator: Operator, source: Patroni) -> float:
     return told_at
 
 
+def through_the_pooler(cluster: Cluster) -> str:
+    return cluster.lab.execute(
+        cluster.app, "psql", "-XAtc", "SELECT pg_is_in_recovery()", "service=pool"
+    ).strip()
+
+
+def is_archiving(cluster: Cluster) -> bool:
+    return (
+        cluster.query(cluster.primary(), "SELECT last_archived_wal ~ '^[0-9A-F]{24}' FROM pg_stat_archiver")
+        == "t"
+    )
+
+
 def is_ordinary(operator: Operator, source: Patroni) -> None:
     cluster = operator.cluster
     primary = cluster.primary()
@@ -169,10 +187,12 @@ def is_ordinary(operator: Operator, source: Patroni) -> None:
     roles = "SELECT string_agg(rolname, ' ') FROM pg_roles WHERE rolname IN ('reports', 'primacy_move_in')"
     assert cluster.query(primary, roles) == "reports"
     assert cluster.query(primary, "SHOW archive_command") != "/bin/false"
-    assert cluster.lab.execute(cluster.app, "psql", "-XAtc", "SELECT 1", "service=pool").strip() == "1"
+    assert through_the_pooler(cluster) == "f"
     slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'primacy_partner'"
     wait_for("the source's slot to go", lambda: cluster.query(primary, slots) == "0", 120)
     assert {source.query(name, "SELECT pg_is_in_recovery()") for name in source.addresses} == {"t"}
+    operator.run("restart", "--pending", "--yes")
+    assert cluster.query(cluster.primary(), "SHOW max_wal_senders") == "20"
     operator.run("doctor")
     assert operator.migrate("status")["phase"] == "none"
 
@@ -196,12 +216,14 @@ def test_a_patroni_cluster_moves_in_and_back_and_in_again_and_loses_no_commit(tm
             began = time.time()
             assert json.loads(operator.output(switch(operator, source)))["notes"] == []
             pauses["switch"] = pause_since(recorder, source, began)
+            assert through_the_pooler(operator.cluster) == "f"
+            wait_for("WAL to be archived", lambda: is_archiving(operator.cluster), 180, every_s=2)
 
             began = time.time()
             back(operator, source)
             pauses["back"] = pause_since(recorder, source, began)
             source.healthy_leader()
-            operator.migrate("status", "--wait")
+            operator.migrate("status", "--wait", must=False)
 
             began = time.time()
             primary = json.loads(operator.output(switch(operator, source)))["primary"]

@@ -13,7 +13,8 @@ from primacy.cli.main import main
 
 FROM = ("--physical", "--from", "postgresql://postgres:hunter2@10.0.1.5,10.0.2.5")
 SOURCE = {
-    "servers": [{"host": "10.0.1.5"}],
+    "agent": {"servers": [{"host": "10.0.1.5"}]},
+    "networks": ["10.0.1.5/32"],
     "is_patroni": True,
     "locales": ["de_DE.UTF-8"],
     "settings": {"work_mem": "5120"},
@@ -34,6 +35,7 @@ class Nodes:
             "begin": {"token": "7", "action": None},
             "back": {"action": PROMOTE},
             "finish": {},
+            "disconnect": {},
         }
 
     def run(self, host, argv, _timeout_s=0, stdin=""):

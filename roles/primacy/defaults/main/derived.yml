@@ -177,8 +177,7 @@ primacy_fence_acl_id: "{{ hostvars[primacy_controller].provision_fence_acl_id | 
 # (L6).
 primacy_bootstrap_token: >-
   {{ inventory_hostname | primacy.primacy.bootstrap_token(primacy_secrets_dir, generation=primacy_generation,
-  has_data=primacy_identifier_file is file or primacy_has_terms or primacy_awaits_source,
-  adopt_host=postgresql_adopt_host | default('')) }}
+  has_data=primacy_identifier_file is file or primacy_has_terms or primacy_awaits_source, adopt_host=postgresql_adopt_host | default('')) }}
 primacy_has_aws_s3: >-
   {{ (primacy_s3_import_buckets + primacy_s3_export_buckets) | length > 0
   or postgresql_extensions | default([], true) | map(attribute='name') | intersect(['aws_s3', 'aws_commons']) | length > 0 }}

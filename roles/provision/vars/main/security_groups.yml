@@ -2,7 +2,8 @@
 # The groups as src/primacy/controller/network/groups.py takes them.
 provision_security_groups: >-
   {{ provision_all_groups | rejectattr('name', 'in', provision_needless_groups)
-  | primacy.primacy.security_groups(provision_scrapers, primacy_monitor_port | int, provision_partner_rules + provision_source_rules) }}
+  | primacy.primacy.security_groups(provision_scrapers, primacy_monitor_port | int, provision_outside_rules) }}
+provision_outside_rules: "{{ provision_partner_rules + provision_source_rules }}"
 # By address, because a rule cannot name a security group of another region.
 provision_partner_rules: >-
   {{ [{'proto': 'tcp', 'ports': [failover_agent_replication_port | int, provision_peer_port],
@@ -10,8 +11,7 @@ provision_partner_rules: >-
 # The source of a physical migration follows this cluster after the switch.
 provision_source_rules: >-
   {{ [{'proto': 'tcp', 'ports': [failover_agent_replication_port | int],
-  'from': primacy_source.servers | map(attribute='address') | map('regex_replace', '$', '/32') | list}]
-  if primacy_source | default({}) else [] }}
+  'from': primacy_source.networks}] if primacy_source | default({}) else [] }}
 # mon1's subnet, not its security group: groups are deleted in any order. Scrapes also need a certificate.
 provision_scrapers: >-
   {%- set subnet = provision_subnets | rejectattr('public') | selectattr('az', 'eq', provision_host_azs.mon1) | last -%}

@@ -25,7 +25,7 @@ Serials = dict[str, list[Any]]  # file: [serial, digest]
 RECORD = "pair.json"
 NAME = "cluster-name"  # in a cluster whose CA has another cluster's name
 # ca.crt comes last: a directory without it is new, so an interrupted copy is repeated.
-INHERITED = ("adopted.conf", "postgres.keytab", "ca-chain.crt", "ca.key", "ca.crt")
+INHERITED = ("adopted.conf", "adopted-locales", "postgres.keytab", "ca-chain.crt", "ca.key", "ca.crt")
 
 
 def of_directory(root: Path) -> Files:

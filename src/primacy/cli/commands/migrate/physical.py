@@ -208,9 +208,13 @@ def finish(cluster: Cluster, yes: bool) -> Outcome:
 
     record.begin_finishing(cluster)
     _apply(cluster)
+    _on_holder(cluster, "disconnect", *(f"--network={network}" for network in described["networks"]))
     record.remove(cluster)
-    hosts = ", ".join(server["host"] for server in described["servers"])
-    notes = [f"Shut the source down, and never promote it: {hosts}. It no longer receives any WAL."]
+    hosts = ", ".join(record.hosts(described))
+    notes = [
+        f"Shut the source down, and never promote it: {hosts}. It no longer receives any WAL.",
+        "When it suits you, `primacy restart --pending` applies the settings that had to equal the source's.",
+    ]
     return {"notes": notes}, ("The migration is finished.", *notes)
 
 
@@ -222,7 +226,7 @@ def abort(cluster: Cluster, yes: bool) -> Outcome:
         if refused.name != "NoMigration":
             raise
         # `start` has prepared the source, and not yet the nodes.
-        answer = {"action": None, "slots_left": [server["host"] for server in described["servers"]]}
+        answer = {"action": None, "slots_left": record.hosts(described)}
     if not yes:
         plan = ["Would drop the replication slot on the source, and keep this cluster from being promoted."]
         return {"plan": plan}, (*plan, NOT_DONE)

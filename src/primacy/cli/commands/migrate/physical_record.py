@@ -38,6 +38,10 @@ def read(cluster: Cluster) -> Json:
     )
 
 
+def hosts(described: Json) -> list[str]:
+    return [server["host"] for server in described["agent"]["servers"]]
+
+
 def save(cluster: Cluster, prepared: Json) -> None:
     """Record the source as a node has described it. The settings come first: the record starts the copy."""
     described = dict(prepared["source"])

@@ -76,4 +76,4 @@ def after_abort(answer: Json, described: Json) -> Iterator[str]:
         pooler = "DROP SCHEMA primacy_pgbouncer CASCADE; " if "primacy_pgbouncer" in roles else ""
         yield "On the source's primary, in the database postgres, and unless its standbys use these roles:"
         yield f"  {pooler}DROP OWNED BY {roles}; DROP ROLE {roles};"
-    yield "Then remove this cluster, which has a copy of the data: `primacy teardown`."
+    yield "Then remove this cluster and its copy: `primacy teardown -e teardown_final_snapshot=false`."

@@ -44,6 +44,8 @@ def _answer(args: argparse.Namespace) -> Json:
     settings = config.load(args.config)
     if args.step in ("check", "prepare"):
         return _check(settings, prepares=args.step == "prepare")
+    if args.step == "disconnect":  # the settings no longer name the source
+        return ending.disconnect(settings, args.network)
 
     move = Move(settings)
     steps = {
@@ -61,9 +63,21 @@ def _answer(args: argparse.Namespace) -> Json:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m primacy.node.migrate.physical")
     parser.add_argument("--config", type=Path, default=config.DEFAULT_PATH, help="the agent's settings")
-    steps = ("check", "prepare", "status", "open", "begin", "complete", "back", "finish", "abort")
+    steps = (
+        "check",
+        "prepare",
+        "status",
+        "open",
+        "begin",
+        "complete",
+        "back",
+        "finish",
+        "disconnect",
+        "abort",
+    )
     parser.add_argument("step", choices=steps)
     parser.add_argument("--dry-run", action="store_true", help="begin, finish, abort: only check")
+    parser.add_argument("--network", action="append", default=[], help="disconnect: a server of the source")
     parser.add_argument("--token", default="", help="complete: as `begin` returned it")
     parser.add_argument("--timeout-s", type=float, default=300.0, help="complete: the wait for the fence")
 

@@ -19,6 +19,7 @@ _NOT_CARRIED = re.compile(
 )
 _PRELOADS = ("shared_preload_libraries", "session_preload_libraries")
 _LEFT_BEHIND = "repmgr"
+AUTHORITY = "/etc/primacy/tls/source-ca.crt"
 
 
 def describe(request: Request, source: Source, survey: Survey) -> Json:
@@ -26,16 +27,20 @@ def describe(request: Request, source: Source, survey: Survey) -> Json:
     equal = {name: survey.settings[name] for name in REQUIRED.values()}
     locales = [one["locale"] for one in survey.collations if one["provider"] == collations.LIBC]
     facts = {"settings": survey.cluster["configured"], "locales": [*survey.cluster["locales"], *locales]}
+    trusted = "system" if source.trusts_system else ""
     return {
-        "system_identifier": survey.servers[survey.primary]["system_identifier"],
-        "servers": [asdict(server) for server in survey.servers],
-        "sslmode": sslmode(source, survey),
-        "authority": request.source_ca,
-        "trusts_system": source.trusts_system,
+        "agent": {  # `source` in agent.yml
+            "system_identifier": survey.servers[survey.primary]["system_identifier"],
+            "servers": [asdict(server) for server in survey.servers],
+            "sslmode": sslmode(source, survey),
+            "sslrootcert": AUTHORITY if request.source_ca else trusted,
+        },
+        "files": [{"path": AUTHORITY, "content": request.source_ca}] if request.source_ca else [],
+        "networks": [f"{server.address}/32" for server in survey.servers],
         "is_patroni": survey.patroni is not None,
         "locales": inspect_server.undeclared_locales([], facts),
         "equal_settings": equal,
-        "settings": _carried(survey) | equal,
+        "settings": _carried(survey),
     }
 
 

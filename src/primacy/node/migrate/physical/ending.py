@@ -4,18 +4,27 @@ from __future__ import annotations
 
 import contextlib
 
+import psycopg
+
+from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.foreign import SLOT
 from failover_agent.adapters.postgres.plan import MOVER
+from failover_agent.config import Config
 from failover_agent.errors import AgentError, BackupsOff
 from failover_agent.killpoints import crash_point
+from failover_agent.plans import postgres_plan
 from primacy.node.backup import settings as backup_settings
 from primacy.node.backup.repository import Repository
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import actions, switch
 from primacy.node.migrate.physical.move import Move
 from primacy.node.migrate.physical.survey import Json
+from primacy.node.upgrade.findings import one_line
 
 _DROP_SLOT = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s"
+_END_STREAMS = (
+    "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE client_addr <<= ANY (%s::inet[])"
+)
 
 
 def finish(move: Move, *, is_dry_run: bool = False) -> Json:
@@ -41,6 +50,16 @@ def finish(move: Move, *, is_dry_run: bool = False) -> Json:
                 f"SET session_replication_role = replica; DROP OWNED BY {MOVER}; DROP ROLE {MOVER}"
             )
     return {}
+
+
+def disconnect(config: Config, networks: list[str]) -> Json:
+    """End the source's streams, which outlast the changes of pg_hba.conf and of the security group."""
+    try:
+        with session.connect(postgres_plan(config), MOVER) as connection:
+            return {"ended": len(connection.execute(_END_STREAMS, (networks,)).fetchall())}
+    except psycopg.Error as error:
+        hint = "Repeat the command when `primacy status` shows a primary."
+        raise MigrationFailed("NotReady", f"{config.node}: {one_line(error)}", hint) from None
 
 
 def _require_backup(move: Move) -> None:

@@ -244,7 +244,7 @@ def back(move: Move) -> Json:
         _await_primary(move)
         own = move.pairing()
     if not own.is_attached:
-        raise MigrationFailed("NoMigration", "the migration is finished", "There is no way back.")
+        raise MigrationFailed("NoMigration", "the migration is finished", "The source no longer follows.")
 
     if own.state != "standby":
         PrimaryChange(move.control).change("region", {"step": "switchover", "to": NAME, "as_writer": True})
