@@ -16,7 +16,7 @@ from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import until
 
-from .physical_source import HBA, PASSWORDS, Operator, Server, servers
+from .physical_source import PASSWORDS, Operator, Server, servers
 
 __all__ = ["servers", "world"]
 pytestmark = pytest.mark.lab
@@ -84,9 +84,9 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
     assert errors(operator, ignore=check.IGNORABLE, **declared).keys() == found.keys() - set(check.IGNORABLE)
 
     lines = "\n".join(found["hba"].hint.splitlines()[1:])
+    lines = lines.replace("10.9.0.1/", "10.9.1.1/")  # here, db1 has a second interface towards the source
     reload(standby, f"{lines}\nlocal all all trust\nhostssl all postgres all scram-sha-256\n")
-    until(lambda: "hba" not in errors(operator))
-    reload(standby, HBA)
+    until(lambda: "hba" not in errors(operator), 30)
 
 
 def test_a_source_that_is_not_one_primary_with_a_superuser_is_refused(world: World, servers: Servers) -> None:
