@@ -68,7 +68,7 @@ class MigrationSource:
     def _in_time(self, name: str, needs: Fork | None) -> SourceServer | Unknown:
         try:
             return self._pools[name].call(lambda: self._observe(name, needs), REQUEST_S)
-        except (psycopg.Error, AgentError, CallTimedOut) as error:
+        except (psycopg.Error, AgentError, CallTimedOut, ValueError) as error:  # the last: a damaged history
             return Unknown(" ".join(str(error.args[0]).split()))
 
     def _observe(self, name: str, needs: Fork | None) -> SourceServer | Unknown:

@@ -60,6 +60,7 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
         "ALTER SYSTEM SET wal_log_hints = off",
         "ALTER SYSTEM SET wal_level = logical",
         "ALTER SYSTEM SET max_wal_senders = 4",
+        "ALTER SYSTEM SET hot_standby = off",
     ):
         primary.sql(statement)
     [(has_checksums,)] = primary.sql("SELECT current_setting('data_checksums')::bool")
@@ -68,6 +69,7 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
     primary.start()
     primary.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
     primary.sql("SELECT pg_create_physical_replication_slot('db2')")
+    standby.sql("ALTER SYSTEM SET primary_conninfo = 'host=10.9.1.2 user=client sslmode=verify-full'")
     reload(standby, "local all all trust\nhostssl all postgres all scram-sha-256\n")
     declared = {"declared_roles": {"app": ("app", "the inventory's")}, "declared_owners": {"postgres": "app"}}
     before = primary.sql("SELECT count(*) FROM pg_authid")
@@ -76,7 +78,15 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
 
     assert found.keys() == {
         *("unlogged", "md5", "passwords", "roles", "standbys", "extensions", "senders", "slot", "patroni"),
-        *("logical_slots", "names", "hba", "owners", *([] if has_checksums else ["hints"])),
+        *(
+            "logical_slots",
+            "names",
+            "hba",
+            "owners",
+            "hot_standby",
+            "reverse",
+            *([] if has_checksums else ["hints"]),
+        ),
     }
     assert primary.sql("SELECT count(*) FROM pg_authid") == before
     assert "/secrets/passwords/replicator" in found["roles"].hint
@@ -87,6 +97,24 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
     lines = lines.replace("10.9.0.1/", "10.9.1.1/")  # here, db1 has a second interface towards the source
     reload(standby, f"{lines}\nlocal all all trust\nhostssl all postgres all scram-sha-256\n")
     until(lambda: "hba" not in errors(operator), 30)
+
+
+def test_a_source_that_this_node_could_not_run_is_named(world: World, servers: Servers) -> None:
+    def check_another_source(case: check.Case) -> dict[str, str]:
+        found = case.survey
+        found.servers[found.primary]["version"] = "PostgreSQL 12.1 on s390x-ibm-linux-gnu"
+        found.servers[found.primary]["settings"]["server_version_num"] = "120001"
+        found.cluster.update(tablespaces=["/of/the/source"], bytes=1 << 60)
+        found.cluster["configured"]["shared_preload_libraries"] = "repmgr, absent"
+        found.collations.append(
+            {"what": "x", "provider": "c", "locale": "de_DE", "version": "2.17", "recorded": None}
+        )
+        return {one.check: one.object for one in check.check(case) if one.severity == "error"}
+
+    named = on_a_node(Operator(world, servers), check_another_source)
+
+    assert named.keys() == {"version", "architecture", "tablespaces", "disk", "extensions", "collation"}
+    assert named["extensions"] == "library absent"
 
 
 def test_a_source_that_is_not_one_primary_with_a_superuser_is_refused(world: World, servers: Servers) -> None:

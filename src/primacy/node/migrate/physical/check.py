@@ -29,7 +29,17 @@ from primacy.node.migrate.physical.survey import Address, Request, Source, Surve
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
 
 # Their errors name a loss or a risk that the operator can judge. The others would stop the move halfway.
-IGNORABLE = ("standbys", "collation", "unlogged", "logical_slots", "md5", "passwords", "owners", "disk")
+IGNORABLE = (
+    "standbys",
+    "collation",
+    "unlogged",
+    "logical_slots",
+    "md5",
+    "passwords",
+    "owners",
+    "disk",
+    "reverse",
+)
 OLDEST = 14
 LOGICAL = "Move by logical replication instead: omit --physical."
 # The role is missing or has no password yet, but pg_hba.conf has let it try.
@@ -64,7 +74,7 @@ def check(case: Case) -> list[Finding]:
         raise MigrationFailed("Refused", f"the check {unknown[0]} cannot be ignored", hint)
 
     parts = (_this_cluster, _build, _standbys, _names, _settings, _slot, _roles, _owners, _logins)
-    more = (_collations, _extensions, _storage, _losses, _clients)
+    more = (_reverse, _collations, _extensions, _storage, _losses, _clients)
     return [_as_ignored(one, case.request) for part in (*parts, *more) for one in part(case)]
 
 
@@ -151,6 +161,10 @@ def _settings(case: Case) -> Findings:
         if "on" not in (row["settings"]["data_checksums"], row["settings"]["wal_log_hints"]):
             value = "has neither data checksums nor wal_log_hints, one of which pg_rewind needs"
             yield refusal("hints", str(server), value, case.setting("wal_log_hints", "on", restarts=True))
+
+        if row["settings"]["hot_standby"] != "on":
+            value = "has hot_standby = off, so it could not show the switch that it follows"
+            yield refusal("hot_standby", str(server), value, case.setting("hot_standby", "on", restarts=True))
 
     # This cluster runs with the source's value. A clone takes two senders.
     needed = 2 * max(len(case.survey.servers), len(case.config.members)) + 2
@@ -267,6 +281,35 @@ def _why_not_admitted(case: Case, server: Address, sslmode: str) -> str:
     return ""
 
 
+def _reverse(case: Case) -> Findings:
+    """Name what would keep the source from following this cluster, which `back` needs."""
+    for server, row in case.survey.servers.items():
+        if row["settings"]["recovery_target_timeline"] != "latest":
+            hint = case.setting("recovery_target_timeline", "latest", restarts=True)
+            yield refusal("reverse", str(server), "would not follow the timeline of the switch", hint)
+
+        # Patroni follows with the login of its standbys. For a plain server, `switch` prints one.
+        login = conninfo_to_dict(row["settings"]["primary_conninfo"])
+        if case.survey.patroni is None or not row["in_recovery"] or not login:
+            continue
+        where = "In postgresql.authentication.replication of every patroni.yml"
+        if (
+            not case.survey.cluster["roles"]
+            .get(login.get("user"), {})
+            .get("password", "")
+            .startswith("SCRAM")
+        ):
+            hint = f"{where}, set a password, and give it to the role with SCRAM."
+            yield refusal(
+                "reverse", f"role {login.get('user')}", "has no password that the nodes accept", hint
+            )
+        if (sslmode := login.get("sslmode")) in ("disable", "verify-ca", "verify-full"):
+            hint = (
+                f"{where}, set sslmode: require. Or add {case.request.secrets_dir}/ca.crt to its sslrootcert."
+            )
+            yield refusal("reverse", "Patroni", f"would connect to the nodes with sslmode={sslmode}", hint)
+
+
 def _collations(case: Case) -> Findings:
     if changed := collations.changes_here(str(case.config.postgres.bin_dir), case.survey.collations):
         hint = (
@@ -317,7 +360,7 @@ def _storage(case: Case) -> Findings:
 
     needed = int(case.survey.cluster["bytes"] * (1 + SPARE))
     free = shutil.disk_usage(data_dir.parent).free
-    is_begun = any(data_dir.parent.iterdir())  # then the agent reports a lack of space
+    is_begun = case.config.source is not None  # then the agent reports a lack of space
     if free < needed and not is_begun:
         hint = "Raise primacy_data_volume_gib, and run `primacy apply`."
         yield refusal("disk", "the data volume", f"has {size(free)} free, and needs {size(needed)}", hint)
