@@ -208,6 +208,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("no-write-permission", paired("writer", permission_s=0), paired("writer", permission_s=0.1)),
     ("detach-incomplete", problem("DetachIncomplete"), problem("PartnerDetached")),
     ("slot-given-up", problem("SlotGivenUp"), problem("PartnerDetached")),
+    ("source-promoted", problem("SourcePromoted"), problem("PartnerDetached")),
     ("writer-unreachable", paired("standby", reachable=False), paired("writer", reachable=False)),
     ("partner-unreachable", paired("writer", reachable=False), paired("detached", reachable=False)),
     ("witness-unreachable", paired("standby", witness="unreachable"), paired("standby", witness="none")),
