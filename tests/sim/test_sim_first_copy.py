@@ -30,6 +30,7 @@ def test_only_a_new_standby_cluster_is_excused() -> None:
 
         assert run.heals(pair)
         built = [seen(one)["first_copy"] for one in pair.clusters]
+        assert standby.item().epoch == 1, "which tells the first leader's standbys from later ones"
         pair.close()
 
     assert (unattached, built) == ([False, True], [False, False])

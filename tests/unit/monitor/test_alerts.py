@@ -181,6 +181,11 @@ def empty(*, first_copy: bool) -> Seen:
     return but("status", member("db1", state="absent"), partner=partner)
 
 
+def cloning(base: Seen | None = None, *, epoch: int, elapsed_s: float = 600) -> Seen:
+    work = {"name": "clone", "elapsed_s": elapsed_s}
+    return member("db2", but("status", base or follows(), epoch=epoch), state="clone 5 %", work=work)
+
+
 def probed(*, pooler: bool = False, **outcomes: float | str) -> Seen:
     """Each observer's probes of db1 took this long, or ended with this error."""
     connections = {}
@@ -204,6 +209,9 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("no-primary", but("status", follows(), partner=pairs.partner("taking over")), follows()),
     ("no-primary", empty(first_copy=False), empty(first_copy=True)),
     ("standby-not-streaming", *(member("db2", follows(leader=n), state="stopped") for n in ("db1", "db2"))),
+    ("standby-not-streaming", cloning(epoch=2), cloning(epoch=1)),
+    ("standby-not-streaming", cloning(epoch=1, elapsed_s=3), cloning(epoch=1)),
+    ("standby-not-streaming", cloning(HEALTHY, epoch=1), cloning(epoch=1)),
     ("drill-overdue", drilled(99, 16), follows(drilled(99, 16))),
     ("no-write-permission", paired("writer", permission_s=0), paired("writer", permission_s=0.1)),
     ("detach-incomplete", problem("DetachIncomplete"), problem("PartnerDetached")),

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from primacy.common.cluster_status import ClusterStatus, PartnerStatus, pair_state
+from primacy.common.cluster_status import ClusterStatus, MemberStatus, PartnerStatus, pair_state
 
 Json = Mapping[str, Any]
+STEADY_CLONE_S = 20.0
 
 
 def is_standby_cluster(status: ClusterStatus | None) -> bool:
@@ -18,6 +19,13 @@ def is_being_built(status: ClusterStatus | None) -> bool:
     """True for a new standby cluster that has no data yet, and so no clients that could miss it."""
     partner = status.get("partner") if status else None
     return bool(partner and partner.get("first_copy") and partner["state"] in ("unattached", "standby"))
+
+
+def is_joining_first_leader(status: ClusterStatus, member: MemberStatus) -> bool:
+    """True while a further node of a new standby cluster is cloned. A clone that keeps failing is brief."""
+    work = member.get("work")
+    is_cloning = work is not None and work["name"] == "clone" and work["elapsed_s"] >= STEADY_CLONE_S
+    return is_cloning and is_standby_cluster(status) and status["epoch"] == 1
 
 
 def standby_leader(status: ClusterStatus | None) -> str:

@@ -179,7 +179,7 @@ def standby_not_streaming(seen: Seen, status: ClusterStatus, _: float) -> Findin
         return []
     if pair.standby_leader(status) == seen.me:  # `partner-not-streaming` reports it
         return []
-    if pair.is_being_built(status):
+    if pair.is_being_built(status) or pair.is_joining_first_leader(status, _mine(seen, status)):
         return []
     return [Finding(seen.me, f"its state is `{state}`")] if pair.head(status) else None
 
