@@ -223,6 +223,7 @@ def test_the_runbook_brings_the_lost_rows_back_although_keys_were_used_again(fai
     }
     dumped = program.answer("dump", request)
 
+    assert plan["major_version"] == str(new.plan.version), "the inventory may have another generation's"
     assert archive.plan(failover.settings, plan["archived_target"]), "the controller plans this one"
     assert dumped["undo"]["notes"]["copies"] == [
         "recovered.newer",

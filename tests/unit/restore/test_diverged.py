@@ -12,6 +12,7 @@ from unittest.mock import Mock
 import pytest
 from click.testing import CliRunner
 
+from primacy.cli.cluster import clients
 from primacy.cli.cluster.connection import Cluster, Result
 from primacy.cli.commands.extract import command, diverged, instance, report
 from primacy.cli.console.errors import Failure, Unreachable
@@ -94,7 +95,7 @@ class Nodes(Cluster):
 
     @property
     def nodes(self):
-        return [type("Node", (), {"name": name, "is_off": False})() for name in self._sizes]
+        return [type("Node", (), {"name": name, "is_off": False, "generation": 1})() for name in self._sizes]
 
     def run(self, host, *_):
         if (size := self._sizes[host.name]) is None:
@@ -107,6 +108,15 @@ def test_of_two_nodes_that_rewound_in_one_second_the_one_with_more_wal_is_read()
     typed = diverged.parse(f"/srv/postgresql/17/diverged/{ID}/")
 
     assert diverged.find(Nodes(db1=900, db2=5, db3=None, db4=0), typed)[1] == "/db1"
+
+
+def test_during_an_upgrade_the_generation_without_the_clients_is_searched_too(monkeypatch) -> None:
+    cluster = Nodes(db201=0, db1=5)
+    new, old = cluster.nodes
+    monkeypatch.setattr(Nodes, "nodes", [new])
+    monkeypatch.setattr(cluster, "generations", lambda: clients.Generations([old], [new], clients.NEXT))
+
+    assert diverged.find(cluster, ID) == (old, "/db1")
 
 
 def test_an_id_that_no_node_has_is_refused_with_those_that_exist() -> None:

@@ -212,7 +212,14 @@ def _node_and_plan(cluster: Cluster, target: Json, typed: Json, options: Options
     """Return the node that has planned the restore, and its plan."""
     if "diverged" not in target:
         node = choose(cluster).node
-        return node, _plan(cluster, node, {"target": target, "names": typed}, options)
+        plan = _plan(cluster, node, {"target": target, "names": typed}, options)
+        if options.generation not in (None, generation_of(cluster, plan)):
+            message = f"{node.name} has an earlier release, which reads only its own generation's backups"
+            hint = (
+                "Run `primacy apply`. During an upgrade, use --old-generation or --next-generation instead."
+            )
+            raise Failure("RestoreRefused", message, hint)
+        return node, plan
 
     node, directory = diverged.find(cluster, target["diverged"])
     plan = _ask(cluster, node, "plan-diverged", {"directory": directory, "names": typed}, user="root")

@@ -33,7 +33,9 @@ def find(cluster: Cluster, name: str) -> tuple[Host, str]:
         done = cluster.run(node, [*PROGRAM, "find-diverged", "{}"], FIND_S)
         return dict(answer_of(done, "the search of diverged/")["kept"])
 
-    outcomes = dict(cluster.on_each([node for node in cluster.nodes if not node.is_off], ask))
+    both = cluster.generations()
+    nodes = [*both.old, *both.new] if both else cluster.nodes
+    outcomes = dict(cluster.on_each([node for node in nodes if not node.is_off], ask))
     failures = [outcome for outcome in outcomes.values() if isinstance(outcome, Failure)]
     answers = {node: outcome for node, outcome in outcomes.items() if not isinstance(outcome, Failure)}
     if having := [node for node, kept in answers.items() if name in kept]:

@@ -84,6 +84,7 @@ def plan(settings: Settings, kept: KeptWal) -> dict[str, Any]:
     histories = sorted(path.name for path in kept.path.glob("*.history"))
     return {
         "stanza": settings.stanza,
+        "major_version": catalog.major_version,
         "target": last.target.fields(),
         # The controller finds the bucket by a target that the archive has.
         "archived_target": targets.Target("lsn", last.base.end_lsn, timeline=last.base.timeline).fields(),
