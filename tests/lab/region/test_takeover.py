@@ -20,11 +20,14 @@ CLIENTS = 1 + NODES  # in a region, each with at most one write whose answer may
 
 def assert_reported_exactly(lost, old, primary, told):
     """The old primary diverged where the takeover said, and kept the rows that the clients miss."""
+    if not lost:  # the archive had them all, so there may have been no rewind
+        return
     newest = "cat $(ls -d $0/../diverged/*/diverged.json | tail -n 1)"
     kept = json.loads(old.lab.execute(primary, "sh", "-c", newest, old.query(primary, "show data_directory")))
     rows = sum(table["rows"] for table in kept["lost"]["tables"] if table["table"].endswith("rehearsal"))
     assert (kept["timeline"], kept["fork"]) == (told["loss"]["timeline"], told["loss"]["lsn"])
-    assert 0 < lost <= rows <= lost + CLIENTS
+    assert lost <= rows <= lost + CLIENTS
+    assert kept["lost"]["transactions"] >= rows
 
 
 def cut_off(pair, writers, writing):
@@ -43,7 +46,8 @@ def test_without_the_flag_or_the_witness_a_takeover_changes_nothing(pair, writer
     with pytest.raises(BuildFailed, match="witness"):
         region(standby, *TAKE_OVER)
 
-    assert shown["loss"]["lsn"] == standby.query(holder(standby), "select pg_last_wal_receive_lsn()")
+    beyond = f"select '{shown['loss']['lsn']}' - pg_last_wal_receive_lsn()"
+    assert int(standby.query(holder(standby), beyond)) == shown["loss"]["archive"]["bytes"]
     writers.wait_for_write(writing)
     assert partner(writing)["term"] == partner(standby)["term"] == term
     assert writers.acks(standby) == []
