@@ -135,7 +135,8 @@ class Repository:
         if len(early) < 2:
             return [Period(born_us[stanza], stanza) for stanza in early]
         lifetimes = {stanza: (born_us[stanza], repositories[stanza].ran_until_us()) for stanza in early}
-        return [period for period in of_lifetimes(lifetimes) if period.since_us < until_us]
+        periods = of_lifetimes(lifetimes, close_us=UNARCHIVED_S * US)
+        return [period for period in periods if period.since_us < until_us]
 
     def ran_until_us(self) -> int:
         """Return a time after which this stanza's cluster wrote nothing, as far as its archive tells."""

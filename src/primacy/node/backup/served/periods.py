@@ -7,6 +7,7 @@ all sequences, and a standby cluster takes none. Within a period, the WAL's time
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
@@ -120,18 +121,19 @@ def _continues(period: Period, later: Period) -> bool:
     return is_same and not later.follows_partner
 
 
-def of_lifetimes(lifetimes: Mapping[str, tuple[int, int]]) -> list[Period]:
+def of_lifetimes(lifetimes: Mapping[str, tuple[int, int]], close_us: int = 0) -> list[Period]:
     """Derive periods from when each generation was created, and when its archive ends.
 
     Releases up to 0.3.0 recorded no switch. It is unknown who had the clients while two generations ran.
+    One may still run if its end is unknown (`sys.maxsize`), or within `close_us` of the last.
     """
-    last = max(lifetimes, key=lambda stanza: lifetimes[stanza][1])
+    last_us = max((end for _, end in lifetimes.values() if end < sys.maxsize), default=0)
     periods = []
     for edge in sorted({edge for lifetime in lifetimes.values() for edge in lifetime}):
         running = [
             stanza
             for stanza, (begin, end) in lifetimes.items()
-            if begin <= edge and (edge < end or stanza == last)
+            if begin <= edge and (edge < end or end >= last_us - close_us)
         ]
         if running:
             newest = max(running, key=lambda stanza: lifetimes[stanza][0])

@@ -21,6 +21,8 @@ def corrected(served: Served, version: Catalog, outcome: Plan | Refusal, read: R
     if target.kind == "time" and (publisher := served.publisher_at(target.number)):
         return _of_publisher(served, version, outcome, publisher, read)
     if isinstance(outcome, Plan):
+        if partner := _lacked_term(served, version, outcome):
+            return _of_lacked_term(outcome, partner)
         return replace(outcome, doubt=_doubt(served, outcome.until_us()))
     if target.kind == "time":
         return _in_pair(served, version, outcome, read)
@@ -42,6 +44,31 @@ def _doubt(served: Served, time_us: int) -> str:
             f" was the other one, this copy {INCOMPLETE}"
         )
     return ""
+
+
+def _lacked_term(served: Served, version: Catalog, plan: Plan) -> Period | None:
+    """Return the partner's term that has the plan's time, if the plan's WAL does not run through it.
+
+    A deposed writer may archive a later record, such as a checkpoint, and so seems to cover that time.
+    """
+    period = served.at(plan.target.number) if plan.target.kind == "time" else None
+    line = version.lines.get(plan.timeline)
+    if period is None or line is None or not served.is_partners(period) or not period.timeline:
+        return None
+    return None if line.includes(period.timeline) else period
+
+
+def _of_lacked_term(plan: Plan, partner: Period) -> Plan | Refusal:
+    """Only warn if this WAL goes on in that term: the record may lack this cluster's next one."""
+    why = _was_writer(partner)
+    if plan.target.timeline or plan.time_us >= partner.since_us:
+        return replace(plan, doubt=f"{why}, and this copy lacks its commits")
+    anyway = Target("lsn", plan.end_lsn, timeline=plan.timeline)
+    return Refusal(plan.target, why, None, is_partners=True, elsewhere=partner, anyway=anyway)
+
+
+def _was_writer(partner: Period) -> str:
+    return f"the partner {partner.cluster} was the writer then, since {show(partner.since_us)}"
 
 
 def _of_publisher(
@@ -67,14 +94,13 @@ def _in_pair(served: Served, version: Catalog, refusal: Refusal, read: Reader) -
     """Name the partner only for a time that it may have, so that two refusals never lead to each other."""
     time_us = refusal.target.number
     if refusal.nearest and (refusal.nearest.kind, refusal.nearest.number) == ("time", time_us):
-        return refusal  # another timeline has it
+        return _on_other_timeline(served, version, refusal, refusal.nearest, read)
 
     period = served.at(time_us)
     following = served.after(time_us)
     is_followed_by_partner = following is not None and served.is_partners(following)
     if period and served.is_partners(period):
-        why = f"the partner {period.cluster} was the writer then, since {show(period.since_us)}"
-        return replace(refusal, why=why, where="", is_partners=True, elsewhere=period)
+        return replace(refusal, why=_was_writer(period), where="", is_partners=True, elsewhere=period)
     if period is None and (
         is_followed_by_partner or not version.backups or (following and following.follows_partner)
     ):
@@ -105,6 +131,19 @@ def _in_pair(served: Served, version: Catalog, refusal: Refusal, read: Reader) -
         "this cluster's archived WAL ends before it, and the record lacks when the partner became the writer"
     )
     return replace(refusal, why=why, nearest=last, elsewhere=served.partner)
+
+
+def _on_other_timeline(
+    served: Served, version: Catalog, refusal: Refusal, other: Target, read: Reader
+) -> Refusal:
+    """Offer the timeline that has the time, unless it had been abandoned for the partner's by then."""
+    plan = planner.plan(version, other, read)
+    partner = _lacked_term(served, version, plan) if isinstance(plan, Plan) else None
+    if partner is None:
+        return refusal
+    return Refusal(
+        refusal.target, _was_writer(partner), None, is_partners=True, elsewhere=partner, anyway=other
+    )
 
 
 def _before_first_term(served: Served, refusal: Refusal, partners: Period | None) -> Refusal:
