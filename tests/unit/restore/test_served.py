@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 import threading
 import time
 from dataclasses import asdict, replace
@@ -11,7 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 from click.testing import CliRunner
-from tests.support.archive_model import Model
+from tests.support.archive_model import SEGMENT, Model
 from tests.unit.backup.primary import primary
 
 from failover_agent.errors import BackupFailed
@@ -26,12 +27,11 @@ from primacy.node.backup.restore import versions
 from primacy.node.backup.restore.plan import Plan, Refusal
 from primacy.node.backup.restore.targets import Target
 from primacy.node.backup.restore.times import US
-from primacy.node.backup.served import upkeep, window
+from primacy.node.backup.served import store, upkeep, window
 from primacy.node.backup.served.periods import Period, Served, of_lifetimes
 from primacy.node.backup.storage import LocalStorage
 from primacy.node.backup.wal_gaps import Restorable
 from primacy.node.migrate import moves, recording
-from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.state import Migration, Move, Options
 
 __all__ = ["primary"]
@@ -71,6 +71,54 @@ def test_an_uncertain_time_is_restored_with_a_warning(model):
     assert (type(outcome), len(outcome.warnings())) == (Plan, 1)
 
 
+def cut_off(model):
+    """Return the periods of a pair in which the partner takes over now, and a time in its term."""
+    partners = Period(model.now_us + US, "dr", timeline=2, term=2, follows_partner=True)
+    model.now_us += 60 * US
+    return (Period(0, "shop-g2", 1, term=1), partners), Target("time", model.now_us - US)
+
+
+@pytest.mark.guard
+def test_a_writer_that_archives_once_more_after_a_takeover_does_not_claim_the_partners_time(model):
+    periods, target = cut_off(model)
+    last = model.write("checkpoint")
+    model.write("checkpoint")
+    model.switch()
+
+    refusal = planned(model, target, *periods)
+
+    assert (type(refusal), refusal.elsewhere, refusal.is_partners) == (Refusal, periods[1], True)
+    assert planned(model, refusal.anyway, *periods).time_us < target.number
+    assert planned(model, replace(target, timeline=1), *periods).doubt
+    assert planned(model, Target("time", last.time_us), *periods).doubt
+    assert not planned(model, Target("time", periods[1].since_us - 1), *periods).doubt
+
+
+def test_an_abandoned_timeline_is_not_offered_for_the_partners_time(model):
+    periods, target = cut_off(model)
+    model.write("checkpoint")
+    model.switch()
+    model.fail_over(lost=2)  # the partner's timeline, which this archive lacks
+    model.position += 3 * SEGMENT
+    model.fail_over()
+    model.backup()
+
+    refusal = planned(model, target, *periods)
+
+    assert (refusal.elsewhere, refusal.nearest) == (periods[1], None)
+
+
+def test_a_short_term_of_the_partner_is_restored_from_the_wal_that_came_back(model):
+    model.write()
+    model.fail_over()
+    partners = Period(model.now_us, "dr", timeline=2, term=2, follows_partner=True)
+    target = Target("time", model.write().time_us)
+    model.fail_over()
+    model.switch()
+
+    assert planned(model, target, partners).warnings() == []
+
+
 @pytest.mark.parametrize(
     ("lifetimes", "generations"),
     [
@@ -83,6 +131,16 @@ def test_without_a_record_a_generation_is_certain_only_while_it_ran_alone(lifeti
     served = Served("c", tuple(of_lifetimes(lifetimes)))
 
     assert [served.generation_at(time_us) for time_us in (5, 20, 40, 60)] == generations
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("ends", [(sys.maxsize, 900), (900, sys.maxsize), (900, 899), (899, 900)], ids=str)
+def test_without_a_record_no_generation_is_chosen_by_an_archive_that_is_unread_or_a_moment_ahead(ends):
+    lifetimes = {"c": (0, ends[0]), "c-g2": (10, ends[1])}
+
+    latest = Served("c", tuple(of_lifetimes(lifetimes, close_us=5))).at(sys.maxsize)
+
+    assert (latest.stanza, latest.is_certain) == ("c-g2", False)
 
 
 @pytest.mark.parametrize(
@@ -139,6 +197,18 @@ def test_the_timer_records_clients_that_no_switch_has_announced(primary, last, h
     assert [period.stanza for period in recorded(primary)[1:]] == (["c"] if is_corrected else [])
 
 
+@pytest.mark.parametrize(("stanzas", "stored"), [(["c"], []), (["c", "c-g2"], ["c"])])
+def test_the_timer_begins_the_record_after_an_earlier_releases_upgrade(primary, stanzas, stored):
+    record(primary)
+    for stanza in stanzas:
+        primary.write(f"repo/backup/{stanza}/other", b"")
+    primary.agent.answer["clients"] = True
+
+    upkeep.run(primary.settings, Catalog(True))
+
+    assert [period.stanza for period in Repository(primary.settings).periods.read(stanzas)] == stored
+
+
 @pytest.fixture
 def migration(primary, monkeypatch):
     """A migration after its switch, whose S3 fails until `s3_answers` is set."""
@@ -158,10 +228,9 @@ def migration(primary, monkeypatch):
     state = Migration(Options(generation=True), [], 0, clients_on="target")
     state.moves = [Move(1, "source"), Move(2, "target")]
     recorder = recording.Recorder(primary.place / "backup.json", 2)
-    threads = threading.active_count()
     yield SimpleNamespace(state=state, node=SimpleNamespace(recorder=recorder), s3_answers=s3_answers)
     s3_answers.set()
-    wait_until(lambda: threading.active_count() <= threads, 30)
+    wait_until(lambda: not any("_keep_writing" in thread.name for thread in threading.enumerate()), 30)
 
 
 def test_the_moves_are_written_once_s3_answers_and_nobody_waits_for_that(primary, migration):
@@ -174,11 +243,19 @@ def test_the_moves_are_written_once_s3_answers_and_nobody_waits_for_that(primary
 
 
 @pytest.mark.guard
-def test_a_migration_does_not_end_before_its_moves_are_recorded_unless_that_is_waived(migration):
-    with pytest.raises(MigrationFailed):
-        moves.end(migration, is_waived=False)
+def test_a_migration_ends_without_s3_and_leaves_its_moves_to_the_backup_timer(
+    primary, migration, monkeypatch
+):
+    monkeypatch.setattr(recording.Recorder, "_next", lambda _: None)  # `finish` stops the service
 
-    assert len(moves.end(migration, is_waived=True)) == 1
+    warnings = moves.end(migration)
+    upkeep.run(primary.settings, Catalog(True))
+    migration.s3_answers.set()
+    upkeep.run(primary.settings, Catalog(True))
+
+    assert len(warnings) == 1
+    assert [(one.since_us, one.stanza) for one in recorded(primary)] == [(US, "c-g2"), (2 * US, "c")]
+    assert not (primary.place / store.LEFT_FILE).exists()
 
 
 @pytest.mark.parametrize(("code", "backups"), [("NoBackupYet", 1), ("Differs", 0)])
@@ -202,3 +279,15 @@ def test_the_extraction_that_a_refusal_names_has_the_same_selection(monkeypatch,
     said = CliRunner().invoke(command.extract, ["--to", "now", "-d", "my app", "-t", "a"], obj=Mock()).stderr
 
     assert "-i PARTNER_INVENTORY extract --to 1970-01-01T00:00:01Z --database 'my app' --table a`" in said
+
+
+def test_a_node_of_an_earlier_release_cannot_ignore_the_generation(monkeypatch, tmp_path):
+    monkeypatch.setattr(command, "choose", Mock())
+    monkeypatch.setattr(command, "_ask", Mock(return_value={"stanza": "shop-g2", "time_us": 0}))
+    monkeypatch.chdir(tmp_path)
+    cluster = Mock()
+    cluster.name = "shop"
+
+    done = CliRunner().invoke(command.extract, ["--to", "now", "-d", "app", "--generation", "1"], obj=cluster)
+
+    assert "RestoreRefused" in done.stderr

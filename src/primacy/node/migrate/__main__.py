@@ -44,7 +44,8 @@ def node_of(settings: config.Config) -> Node:
     other = settings.other_generation
     recorder = Recorder(backup_settings.PATH, other.number if other else 0)
     directories = (postgres.bin_dir, postgres.data_dir, postgres.socket_dir, RUN_DIR)
-    return Node(local, *directories, address, gates, recorder)
+    program = "primacy --next-generation" if other and other.number < settings.generation else "primacy"
+    return Node(local, *directories, address, gates, recorder, program)
 
 
 def refuse_pair(settings: config.Config) -> None:

@@ -7,14 +7,14 @@ the outcome, a restore warns instead of trusting the wrong side.
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 
-from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import Side
 from primacy.node.migrate.state import Move
 from primacy.node.migrate.work import Work
 
 ANNOUNCE_S = 2.0  # for S3, while the clients still write
-END_S = 30.0
+END_S = 10.0
 
 
 def begin(work: Work) -> None:
@@ -55,20 +55,22 @@ def conclude(work: Work, old: Side) -> None:
         )
 
 
-def end(work: Work, *, is_waived: bool) -> list[str]:
-    """Refuse to end a migration whose moves exist only in its state, which is about to be dropped."""
+def end(work: Work) -> list[str]:
+    """Store the moves, because the state is about to be dropped. Returns a warning if S3 does not answer."""
     state = work.state
     recorder = work.node.recorder
+    if state.moves and not state.options.generation and state.clients_on == "source":
+        state = replace(
+            state, moves=[*state.moves, Move(time.time(), "target")]
+        )  # the cluster is its own again
     if recorder.record(state, END_S):
-        if not state.options.generation and state.clients_on == "source":  # the cluster is its own again
-            state.moves.append(Move(time.time(), "target"))
-            recorder.record(state, END_S)  # or else the backup timer notices
         return []
 
-    message = "the backups do not record yet which side had the clients when, because S3 does not answer"
-    if is_waived:
-        return [f"WARNING: {message}."]
-    raise MigrationFailed("BackupFailed", message, "Run this again when `primacy backup status` works.")
+    recorder.leave(state)
+    return [
+        "WARNING: S3 does not answer, so the backups may not record which side had the clients when. Before"
+        " you restore a time of this migration, check the periods in `primacy backup status`."
+    ]
 
 
 def _timeline(work: Work, side: Side) -> int:

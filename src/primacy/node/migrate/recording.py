@@ -6,18 +6,19 @@ the repository: S3 may be slow, and neither a switch nor a request may wait for 
 
 from __future__ import annotations
 
+import contextlib
 import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.errors import AgentError, BackupsOff
-from primacy.common import logfmt
+from primacy.common import logfmt, records
 from primacy.node.backup import settings as settings_file
 from primacy.node.backup.record import Record
 from primacy.node.backup.restore.times import from_seconds
+from primacy.node.backup.served import store
 from primacy.node.backup.served.periods import Period, split, stanza_of
-from primacy.node.backup.served.store import PeriodStore
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.storage import open_storage
 from primacy.node.migrate.server import Side
@@ -30,6 +31,10 @@ AGAIN_S = 5.0
 class _Wanted:
     moves: Sequence[Move]
     databases: tuple[str, ...]
+
+
+def _wanted(state: Migration) -> _Wanted:
+    return _Wanted(tuple(state.moves), () if state.options.generation else tuple(state.names))
 
 
 class Recorder:
@@ -48,13 +53,20 @@ class Recorder:
         if self._settings_path is None or not state.moves:
             return True
 
-        wanted = _Wanted(tuple(state.moves), () if state.options.generation else tuple(state.names))
+        wanted = _wanted(state)
         with self._changed:
             self._wanted = wanted
             if self._written != wanted and not self._is_writing:
                 self._is_writing = True
                 threading.Thread(target=self._keep_writing, daemon=True).start()
             return self._changed.wait_for(lambda: self._written == wanted, wait_s)
+
+    def leave(self, state: Migration) -> None:
+        """Hand the moves to this node's backup timer, as far as that is possible."""
+        with contextlib.suppress(AgentError, OSError):
+            if settings := self._settings():
+                left = store.Left(self._periods(settings, _wanted(state)))
+                records.save(Path(settings.state_dir, store.LEFT_FILE), left)
 
     def why_not_backed_up(self) -> str:
         """Return why the target could not be restored, or "". It asks the backup timer's state, not S3."""
@@ -100,14 +112,20 @@ class Recorder:
         if settings is None:
             return
 
+        periods = self._periods(settings, wanted)
+        stored = store.PeriodStore(*open_storage(Path(settings.config)))
+        for stanza in filter(None, self._stanzas(settings, wanted).values()):
+            stored.add(stanza, periods)
+
+    def _stanzas(self, settings: Settings, wanted: _Wanted) -> dict[Side, str]:
         source = "" if wanted.databases else stanza_of(split(settings.stanza)[0], self._other_generation)
-        stanzas: dict[Side, str] = {"target": settings.stanza, "source": source}
+        return {"target": settings.stanza, "source": source}
+
+    def _periods(self, settings: Settings, wanted: _Wanted) -> list[Period]:
+        stanzas = self._stanzas(settings, wanted)
         periods = []
         for move in wanted.moves:
             stanza = stanzas[move.side]
             databases = () if stanza else wanted.databases
             periods.append(Period(from_seconds(move.at), stanza, move.timeline, move.is_certain, databases))
-
-        store = PeriodStore(*open_storage(Path(settings.config)))
-        for stanza in filter(None, stanzas.values()):
-            store.add(stanza, periods)
+        return periods

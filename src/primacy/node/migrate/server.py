@@ -73,7 +73,7 @@ _UNLOGGED = {
 }
 _HINTS = {
     "source": "Remove the cause on the source. `primacy migrate check` tests the connection and privileges.",
-    "target": "Remove the cause; `primacy logs` shows the server's log.",
+    "target": "Remove the cause; `{program} logs` shows the server's log.",
 }
 
 
@@ -91,6 +91,7 @@ class Session:
 
     def __init__(self, server: Server, database: str, **more: Any) -> None:
         self.side = server.side
+        self._hint = server.hint
         self.database = database
         with self.errors():
             self.connection = psycopg.connect(
@@ -140,7 +141,7 @@ class Session:
         except psycopg.Error as error:
             text = f"{error.diag.message_primary or error} {error.diag.message_detail or ''}"
             message = f"{self}: {' '.join(text.split())}"
-            raise MigrationFailed(type(error).__name__, message, _HINTS[self.side]) from error
+            raise MigrationFailed(type(error).__name__, message, self._hint) from error
 
     def run(self, statement: str, *values: object) -> None:
         with self.errors():
@@ -183,8 +184,10 @@ class Session:
 class Server:
     """Sessions are never reopened silently, so all steps until `close` see the same server."""
 
-    def __init__(self, side: Side, address: str) -> None:
+    def __init__(self, side: Side, address: str, program: str = "primacy") -> None:
+        """`program` is how an operator's commands for this server begin."""
         self.side = side
+        self.hint = _HINTS[side].format(program=program)
         self._address = address
         self.home = str(conninfo_to_dict(address).get("dbname") or "postgres")
         self._sessions: dict[tuple[str, str], Session] = {}

@@ -260,8 +260,8 @@ def _failing(work: Work, database: Database) -> dict[str, str]:
     hint = "The source's log has the error. Remove the cause there; PostgreSQL retries by itself."
     if side == "target":
         hint = (
-            "`primacy logs` has the error. Remove its cause on the target; or on the source, and then run"
-            " `primacy migrate start` to copy the database again."
+            f"`{work.node.program} logs` has the error. Remove its cause on the target; or on the source, and"
+            " then run `primacy migrate start` to copy the database again."
         )
 
     states = Subscription(work.subscriber.session(database.name)).tables()
@@ -288,7 +288,7 @@ def _end(work: Work, request: Json) -> Json:
     notes: list[str] = []
     if request["verb"] == "finish" and compares:
         notes += ending.require_equal(work)
-    notes += moves.end(work, is_waived=not compares)
+    notes += moves.end(work)
     notes += ending.end(work, source_is_gone, compares, keeps_copies)
     return {"notes": notes}
 

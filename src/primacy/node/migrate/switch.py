@@ -315,7 +315,8 @@ def _wait_for_standbys(work: Work, deadline: float) -> None:
         have_all = standbys_have_all(server.session(), wait_s)
         if is_ours and not have_all:
             message = f"a standby of the {server.side} has not caught up in time"
-            hint = "Run this again when `primacy status` shows little lag."
+            program = work.node.program if server is work.target else "primacy --old-generation"
+            hint = f"Run this again when `{program} status` shows little lag."
             raise MigrationFailed("Lagging", message, hint)
 
 

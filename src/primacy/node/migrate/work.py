@@ -50,9 +50,10 @@ class Node:
     address: Callable[[Options], str]  # at which the source reaches whichever node is the primary
     generation_gates: Callable[[], tuple[Gate, Gate]]  # the other generation's, and this one's
     recorder: Recorder = field(default_factory=Recorder)
+    program: str = "primacy"  # how an operator's commands for this generation begin
 
     def target(self) -> Server:
-        return Server("target", self.local)
+        return Server("target", self.local, self.program)
 
     def source(self, options: Options) -> Server:
         """Return the source. Its certificate authority goes to a file, which subscriptions read too."""

@@ -69,7 +69,7 @@ class Target:
                 if not attempt:
                     progress(f"Waiting for a primary: {failure.message}")
                 last = failure
-        raise last.with_hint(f"See `primacy status`. {LATER}")
+        raise last.with_hint(f"{self._see_status()} {LATER}")
 
     def start(self, options: Json) -> Json:
         try:
@@ -136,11 +136,15 @@ class Target:
     def _run(self, argv: Sequence[str]) -> Result:
         return self.cluster.run(self._find_primary(), argv, ANSWER_S)
 
+    def _see_status(self) -> str:
+        is_next = any(host.group == "db_previous" for host in self.cluster.hosts)
+        return f"See `primacy {'--next-generation ' * is_next}status`."
+
     def _find_primary(self) -> Host:
         if self._primary is None:
             choice = choose(self.cluster)
             if why := choice.why_not_primary:
-                raise Unreachable(f"cluster {self.cluster.name}", why, "See `primacy status`.")
+                raise Unreachable(f"cluster {self.cluster.name}", why, self._see_status())
             self._primary = choice.node
         return self._primary
 

@@ -12,9 +12,9 @@ import contextlib
 import json
 import re
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from failover_agent.errors import AgentError
@@ -25,7 +25,15 @@ from primacy.node.backup.storage import Storage, open_storage
 AT_ONCE = 8  # requests
 PARTNER_CONFIG = "pgbackrest-partner.conf"  # beside the cluster's own
 PARTNER_S = 3.0  # its region may be down
+LEFT_FILE = "unrecorded.json"  # in the backup timer's state directory
 _FILE = re.compile(r"\d+(-uncertain)?\.json")
+
+
+@dataclass(frozen=True, slots=True)
+class Left:
+    """The periods of a migration that has ended while S3 did not answer. The backup timer stores them."""
+
+    periods: Sequence[Period] = ()
 
 
 class PeriodStore:

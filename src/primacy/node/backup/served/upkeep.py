@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover_agent.errors import AgentError
+from primacy.common import records
 from primacy.common.logfmt import log
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
@@ -25,12 +26,23 @@ def run(settings: Settings, catalog: Catalog) -> None:
     """Complete the record. A failure is only logged, because the next run repeats it. Raises NotAllowed."""
     try:
         repository = Repository(settings)
-        stored = repository.periods.read(repository.generations())
-        new = [*_terms(settings, repository, catalog, stored), *_observed(settings, catalog, stored)]
+        _store_left(settings, repository)
+        generations = repository.generations()
+        stored = repository.periods.read(generations)
+        new = _terms(settings, repository, catalog, stored)
+        if stored or len(generations) > 1:
+            new += _observed(settings, catalog, stored)
         if new:
             repository.periods.add(settings.stanza, new)
     except AgentError as error:
         log("serving-not-recorded", because=error.args[0])
+
+
+def _store_left(settings: Settings, repository: Repository) -> None:
+    path = Path(settings.state_dir, store.LEFT_FILE)
+    if periods := records.load_or_default(store.Left, path).periods:
+        repository.periods.add(settings.stanza, periods)
+        path.unlink()
 
 
 def _terms(
@@ -54,13 +66,15 @@ def _terms(
 def _observed(settings: Settings, catalog: Catalog, stored: list[Period]) -> list[Period]:
     """Return a period from now on, if this generation has the clients although the record says otherwise.
 
-    That follows `take-clients`, the end of a pair, and a restore that continues the stanza.
+    That follows `take-clients`, the end of a pair, a restore that continues the stanza, and an upgrade by a
+    release that kept no record.
     """
     now_us = from_seconds(time.time())  # first, so that a switch after the agent's answer comes later
     permission = Permission(settings.agent)
-    last = Served(settings.stanza, in_order(stored)).at(now_us)
-    if last is None or permission.term or not permission.has_clients:
+    if permission.term or not permission.has_clients:
         return []
+    unrecorded = Period(0, settings.stanza, is_certain=False)
+    last = Served(settings.stanza, in_order(stored)).at(now_us) or unrecorded
     if last.stanza == settings.stanza and last.is_certain:
         return []
     if not last.is_certain and now_us - last.since_us < SWITCH_S * US:
