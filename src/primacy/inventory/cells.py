@@ -52,6 +52,7 @@ OPERATIONS = {
     "major-upgrade": Operation("a major upgrade", "primacy upgrade"),
     "blue-green": Operation("a blue/green upgrade", "primacy migrate start --to-version N"),
     "migrate": Operation("a migration from another server", "primacy migrate start --from SOURCE"),
+    "physical-migration": Operation("a physical migration", "primacy migrate start --physical --from SOURCE"),
     "restore-in-place": Operation("an in-place restore", "primacy restore --in-place"),
     "restore": Operation("a restore into a new cluster", "primacy restore --into INVENTORY"),
     "rotate-certificates": Operation("replacing the certificates", "primacy rotate certificates"),
@@ -117,6 +118,35 @@ _OPERATIONS = (
         "migrate", "partner", "NotInAPair", Basis.POSTGRESQL,
         "logical replication slots do not reach a standby cluster, so a change of region would lose rows",
         _DETACH_MEANWHILE,
+    ),
+    Cell(
+        "physical-migration", "partner", "NotInAPair", Basis.PRECONDITION,
+        "the source takes the partner's place",
+        ("remove `primacy_partner`", "add the partner after `primacy migrate finish`"),
+    ),
+    Cell(
+        "physical-migration", "postgresql-13", "CheckFailed", Basis.POSTGRESQL,
+        "its pg_rewind cannot rewind to a standby leader",
+        ("use a logical migration, which can also change the version",),
+        ("src/primacy/node/migrate/physical/check.py", "cannot rewind a node to a standby leader"),
+    ),
+    Cell(
+        "physical-migration", "pacemaker", "PacemakerDecides", Basis.UNSUPPORTED,
+        "Pacemaker knows nothing of a standby cluster",
+        (*_LEAVE_PACEMAKER, "change back after `primacy migrate finish`"),
+    ),
+    *(
+        Cell(
+            operation, "move-in", "MigrationInProgress", Basis.POSTGRESQL, reason,
+            ("run `primacy migrate finish`",),
+            ("src/primacy/inventory/features.py", 'records["move-in"]'),
+        )
+        for operation, reason in (
+            ("major-upgrade", "physical replication needs one major version on both sides"),
+            ("blue-green", "the source is a physical copy, and cannot follow the new generation"),
+            ("remove", "without agents, nothing keeps the two sides from both writing"),
+            ("stop", "the other side's replication slot would keep all its WAL meanwhile"),
+        )
     ),
     Cell(
         "restore", "built-partner", "PartnerRefused", Basis.POSTGRESQL,
@@ -236,6 +266,12 @@ _FEATURES = (
          "set `primacy_ha_stack: agents`",
          "on a running cluster, run `primacy change-stack`",
          "add the partner again"),
+    ),
+    Cell(
+        "partner", "move-in", "ConfigRefused", Basis.PRECONDITION,
+        "the source has the partner's place",
+        ("remove `primacy_partner`", "add the partner after `primacy migrate finish`"),
+        ("src/failover_agent/config.py", "source takes the place of partner"),
     ),
     Cell(
         "partner", "postgresql-13", "PartnerRefused", Basis.POSTGRESQL,

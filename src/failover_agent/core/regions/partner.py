@@ -100,6 +100,7 @@ class PartnerView:
     replays_archive: bool = False  # this standby leader is replaying the partner's archive (X9)
     # the step of an operator's `region` command that waits for the loop
     requested_step: str = field(default="", metadata={"alias": "order"})
+    is_foreign: bool = field(default=False, repr=False)  # it is the source of a migration (X10)
 
     @property
     def pairing(self) -> Pairing | None:

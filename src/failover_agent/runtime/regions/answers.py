@@ -72,7 +72,7 @@ def partner_status(
         primary = view.holder
 
     left_s = max(0.0, view.permitted_until - context.ports.clock.now())
-    return {
+    status: PartnerStatus = {
         "cluster": view.cluster,
         "region": context.regions.partner.region,
         "state": _state(own),
@@ -91,6 +91,9 @@ def partner_status(
         "wrote_last": own is not None and wrote_last(own, view),
         "first_copy": _is_first_copy(item, reports, view),
     }
+    if view.is_foreign:
+        status["is_source"] = True
+    return status
 
 
 def _is_first_copy(item: LeaseItem | None, reports: Sequence[NodeReport], view: PartnerView) -> bool:
