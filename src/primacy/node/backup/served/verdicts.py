@@ -59,7 +59,7 @@ def _lacked_term(served: Served, version: Catalog, plan: Plan) -> Period | None:
 
 
 def _of_lacked_term(plan: Plan, partner: Period) -> Plan | Refusal:
-    """Only warn if this WAL goes on in that term: the record may lack this cluster's next one."""
+    """Only warn if this WAL continues in that term: the record may lack this cluster's next one."""
     why = _was_writer(partner)
     if plan.target.timeline or plan.time_us >= partner.since_us:
         return replace(plan, doubt=f"{why}, and this copy lacks its commits")
