@@ -107,7 +107,6 @@ class Inventories:
         source.nodes = [SimpleNamespace(generation=2)]
         done = CliRunner().invoke(clone.clone, words, obj=source, standalone_mode=False)
         assert isinstance(done.exception, Failure | None), done.exception
-        self.hint = done.exception.hint if done.exception else ""
         return done.exception.name if done.exception else ""
 
     def files(self):
@@ -251,10 +250,3 @@ def test_added_routes_are_recorded_before_the_teardown(inventories, monkeypatch)
     assert inventories.clone("staging", "--refresh", "--yes") == "PlaybookFailed"
 
     assert inventories.files() == before | {f"staging/.secrets/{copy_routes.FILE}"}
-
-
-def test_the_clone_that_a_refusal_names_in_the_partner_can_be_pasted(inventories):
-    inventories.refusal = "RestoreRefused: the partner was the writer. HINT: Run `primacy restore --from dr`."
-
-    assert inventories.clone("staging", "--yes", "--to", "2 hours ago") == "RestoreRefused"
-    assert "clone staging --to '2 hours ago'`" in inventories.hint

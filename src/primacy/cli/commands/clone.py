@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import shlex
 import shutil
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
@@ -312,7 +311,7 @@ def _plan(
     if preview["refused"]:
         message, _, hint = preview["refused"].partition(". HINT: ")
         if "restore --from" in hint:  # the partner has that time
-            hint += f" For a copy, run `primacy -i PARTNER_INVENTORY clone {new} --to {shlex.quote(time)}`."
+            hint += f" For a copy, run `primacy -i PARTNER_INVENTORY clone {new} --to {time}`."
         raise Failure("RestoreRefused", message.replace("restore_to=", "--to "), hint)
 
     progress(preview["answer"]["summary"])
