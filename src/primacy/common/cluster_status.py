@@ -189,6 +189,7 @@ class PartnerStatus(TypedDict):
     ended: NotRequired[bool]
     wrote_last: NotRequired[bool]
     first_copy: NotRequired[bool]  # the standby cluster is new, and has yet to copy the database
+    is_source: NotRequired[bool]  # only if it is the source of a physical migration
     lag_s: NotRequired[float | None]  # added by the monitor and by `failoverctl status`
 
 

@@ -44,11 +44,15 @@ def node_of(settings: config.Config) -> Node:
     other = settings.other_generation
     recorder = Recorder(backup_settings.PATH, other.number if other else 0)
     directories = (postgres.bin_dir, postgres.data_dir, postgres.socket_dir, RUN_DIR)
-    return Node(local, *directories, address, gates, recorder)
+    program = "primacy --next-generation" if other and other.number < settings.generation else "primacy"
+    return Node(local, *directories, address, gates, recorder, program)
 
 
 def refuse_pair(settings: config.Config) -> None:
     """Raise MigrationFailed in a pair: logical replication would not survive a change of region."""
+    if settings.source:
+        hint = "Nothing was changed. See `primacy migrate status --physical`."
+        raise MigrationFailed("Busy", "a physical migration is under way", hint)
     if settings.partner:
         message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
         hint = "Nothing was changed. Read `failoverctl explain NotInAPair` before you run `region detach`."
