@@ -21,6 +21,7 @@ monitor__config:
 monitor__settings: >-
   {{ monitor__config | combine(monitor__cloudwatch_config if primacy_has_cloudwatch else {},
   {'generation': primacy_generation} if primacy_generation > 1 else {},
+  {'awaits_source': true} if primacy_awaits_source | default(false) else {},
   {'writer_dns': primacy_writer_record | combine({'endpoint_url': primacy_endpoint_urls.route53 | default('')})}
   if primacy_writer_record else {},
   monitor__replicas_config if primacy_replica_hosts else {}) | to_nice_yaml(indent=2) }}
@@ -44,6 +45,6 @@ monitor__cloudwatch_request:
   topic: "{{ primacy_topic_arn }}"
   nodes: "{{ groups['db'] | default([]) }}"
   running: "{{ groups['db'] | default([]) | intersect(groups['up'] | default([])) }}"
-  has_partner: "{{ primacy_pair is truthy }}"
+  has_partner: "{{ primacy_has_terms | default(false) }}"
   in_use: "{{ primacy_has_cloudwatch }}"
   delete_logs: "{{ monitor__delete_logs | default(false) | bool }}"

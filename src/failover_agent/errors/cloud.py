@@ -135,6 +135,7 @@ class LeaseMissing(LeaseMoved):
         "Start every node, and run `failoverctl recreate-lease` on a `db` node. When a node serves,"
         " run `failoverctl resume`. Never delete the table, which has the leases of other clusters too."
         " Never put a bootstrap token on a node: an empty node would create a second cluster."
+        " With primacy_move_in, this is expected until `primacy migrate start --physical`."
     )
 
 

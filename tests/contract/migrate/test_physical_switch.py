@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
+import subprocess
 import time
 
 import pytest
@@ -97,6 +99,21 @@ def test_a_switch_that_is_killed_at_each_step_while_the_source_restarts_leaves_o
     assert (overlapping(acks), lost(acks, present)) == ([], [])
     assert not list(world.place.glob("*/srv/diverged")), "nothing was rewound"
     assert not list(world.place.glob("*/srv/main.kept-*")), "nothing was copied again"
+
+
+def test_a_switch_stops_waiting_when_it_is_canceled_and_warns_against_a_late_demotion(
+    world: World, servers: tuple[Server, Server]
+) -> None:
+    operator = Operator(world, servers)
+    operator.move_in()
+    late = operator.attempt("complete", f"--token={operator.run('begin')['token']}", "--timeout-s=1")
+    assert (late["code"], "too late to demote" in late["hint"]) == ("NotReady", True)
+
+    waiting = operator.begin("complete", f"--token={operator.run('begin')['token']}", "--timeout-s=100")
+    with pytest.raises(subprocess.TimeoutExpired):
+        waiting.wait(5)
+    operator.run("back")
+    assert json.loads(waiting.communicate(timeout=60)[0])["code"] == "Busy"
 
 
 def test_the_copy_continues_after_a_failover_of_the_source(

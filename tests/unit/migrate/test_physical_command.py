@@ -28,6 +28,7 @@ class Nodes:
         self.calls = []
         self.plays = []  # whether site.yml found a source
         self.play_fails = False
+        self.holder = "db1"
         self.answers = {
             "check": {"findings": [], "databases": ["shop"], "source": SOURCE},
             "prepare": {"source": SOURCE, "created_roles": ["primacy_move_in"]},
@@ -40,7 +41,7 @@ class Nodes:
 
     def run(self, host, argv, _timeout_s=0, stdin=""):
         if argv[0] == "failoverctl":
-            return Result(host.name, 0, b'{"holder": "db1"}', "")
+            return Result(host.name, 0, json.dumps({"holder": self.holder}).encode(), "")
         step = argv[len(physical.PROGRAM)]
         self.calls.append((step, " ".join(argv), stdin))
         answer = self.answers.get((host.name, step), self.answers.get(step))
@@ -62,9 +63,8 @@ def nodes(monkeypatch, tmp_path):
     for name in ("replication", "rewind", "app"):
         (tmp_path / "passwords" / name).write_text(f"of {name}\n")
     hosts = tuple(Host(name, "db", "i-1", "", "running", (), 1) for name in ("db1", "db2"))
-    monkeypatch.setattr(
-        "primacy.cli.cluster.inventory.read", lambda _: Inventory("shop", "eu", tmp_path, hosts)
-    )
+    inventory = Inventory("shop", "eu", tmp_path, hosts, settings={"primacy_move_in": True})
+    monkeypatch.setattr("primacy.cli.cluster.inventory.read", lambda _: inventory)
     monkeypatch.setattr(Cluster, "run", lambda _, *args: nodes.run(*args))
     monkeypatch.setattr(physical, "play", nodes.play)
     monkeypatch.setattr(physical_record, "render", lambda *_: (dict.fromkeys(physical_record._DECLARED), ""))
@@ -95,6 +95,40 @@ def test_an_error_that_only_one_node_finds_keeps_the_source_unchanged(nodes):
 
     assert (done.exit_code, json.loads(done.stdout)["findings"]) == (1, [finding])
     assert ({step for step, *_ in nodes.calls}, nodes.plays) == ({"check"}, [])
+
+
+def test_a_cluster_that_awaits_its_source_answers_without_waiting_for_a_primary(nodes):
+    nodes.holder = ""
+
+    status = migrate("status", "--json")
+    refusals = [json.loads(migrate(*words, "--json").stdout) for words in (["check", *FROM[1:]], ["switch"])]
+
+    assert (status.exit_code, json.loads(status.stdout)["phase"], nodes.calls) == (0, "none", [])
+    assert [one["error"] for one in refusals] == ["NoDatabase", "NoDatabase"]
+
+
+def test_the_lines_for_pg_hba_are_printed_once_for_all_nodes(nodes):
+    for name in ("db1", "db2"):
+        findings = [
+            {"severity": "error", "check": check, "message": f"{check} of {name}", "hint": "The same."}
+            for check in ("hba", "disk")
+        ]
+        failed = {"ok": False, "code": "CheckFailed", "message": "", "hint": "", "findings": findings}
+        nodes.answers[name, "check"] = failed
+
+    answer = json.loads(migrate("check", *FROM, "--json").stdout)
+
+    assert sorted(one["check"] for one in answer["findings"]) == ["disk", "disk", "hba"]
+
+
+def test_status_says_how_to_continue_a_start_that_has_not_reached_the_nodes(nodes):
+    nodes.play_fails = True
+    migrate("start", *FROM)
+    nodes.answers["status"] = {"ok": False, "code": "NoMigration", "message": "knows of none", "hint": ""}
+    hint = json.loads(migrate("status", "--json").stdout)["hint"]
+
+    nodes.play_fails = False
+    assert migrate(*hint.split("`")[1].split()[2:]).exit_code == 0
 
 
 def test_an_interrupted_start_and_finish_continue_without_options(nodes):

@@ -181,6 +181,10 @@ def empty(*, first_copy: bool) -> Seen:
     return but("status", member("db1", state="absent"), partner=partner)
 
 
+def without_database(*, awaits_source: bool, epoch: int = 0) -> Seen:
+    return replace(but("status", member("db1", state="absent"), epoch=epoch), awaits_source=awaits_source)
+
+
 def cloning(base: Seen | None = None, *, epoch: int, elapsed_s: float = 600) -> Seen:
     work = {"name": "clone", "elapsed_s": elapsed_s}
     return member("db2", but("status", base or follows(), epoch=epoch), state="clone 5 %", work=work)
@@ -208,6 +212,8 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("no-primary", member("db1", follows(), leader=False), member("db1", follows(), state="not streaming")),
     ("no-primary", but("status", follows(), partner=pairs.partner("taking over")), follows()),
     ("no-primary", empty(first_copy=False), empty(first_copy=True)),
+    ("no-primary", without_database(awaits_source=False), without_database(awaits_source=True)),
+    ("no-primary", *(without_database(awaits_source=True, epoch=epoch) for epoch in (1, 0))),
     ("standby-not-streaming", *(member("db2", follows(leader=n), state="stopped") for n in ("db1", "db2"))),
     ("standby-not-streaming", cloning(epoch=2), cloning(epoch=1)),
     ("standby-not-streaming", cloning(epoch=1, elapsed_s=3), cloning(epoch=1)),

@@ -149,7 +149,7 @@ class Cluster:
 
     def setting(self, name: str) -> Any:
         """Return the inventory's value of one of `inventory.SETTINGS`, or None."""
-        return self._read().settings[name]
+        return self._read().settings.get(name)
 
     def host(self, name: str) -> Host:
         """Return the host of this name, or raise Failure."""

@@ -46,6 +46,7 @@ class MonitorConfig(Part):
     cluster: Name
     node: Name
     generation: Annotated[int, Field(ge=1)] = 1
+    awaits_source: bool = False  # the cluster has no database before `migrate start --physical`
     members: tuple[Member, ...]
     store: Store
     postgres: Postgres

@@ -80,7 +80,7 @@ def subcommand(body: Body) -> click.Command:
     def run(cluster: Cluster, /, as_json: bool, is_physical: bool, **params: Any) -> None:
         try:
             try:
-                if physical.is_meant(cluster, is_physical):
+                if physical.is_meant(body.__name__, cluster, is_physical):
                     answer, lines = physical.run(body.__name__, cluster, params)
                 else:
                     answer, lines = body(cluster, **params)

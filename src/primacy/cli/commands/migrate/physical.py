@@ -46,9 +46,20 @@ LOGICAL = {
 }
 
 
-def is_meant(cluster: Cluster, is_flagged: bool) -> bool:
-    """True if --physical is given, or such a migration is under way."""
-    return is_flagged or record.exists(cluster)
+def is_meant(verb: str, cluster: Cluster, is_flagged: bool) -> bool:
+    """True if --physical is given or implied. Raises Failure if no other migration is possible."""
+    if is_flagged or record.exists(cluster):
+        return True
+    if not record.is_awaited(cluster) or choose(cluster).primary:
+        return False
+    if verb == "status":
+        return True
+
+    hint = (
+        "Run `primacy migrate check --physical --from SOURCE`. For a logical migration, remove"
+        " primacy_move_in from the inventory, and run `primacy apply`."
+    )
+    raise Failure("NoDatabase", f"{cluster.name} has no database, and awaits a physical migration", hint)
 
 
 def run(verb: str, cluster: Cluster, params: dict[str, Any]) -> Outcome:
@@ -92,7 +103,7 @@ def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run:
         progress("Creating this cluster's roles and replication slot on the source")
         record.save(cluster, _call(cluster, cluster.nodes[0], "prepare", stdin=request))
 
-    progress("The nodes copy the source, also after Ctrl-C. `primacy migrate status` shows their progress.")
+    progress("Configuring the nodes, which then copy the source. `primacy migrate status` shows the copy.")
     _apply(cluster)
     done = "This cluster follows the source. Test the clients' logins, then run `primacy migrate switch`."
     return {"findings": findings}, (*report.findings(findings), done)
@@ -111,7 +122,7 @@ def _check(cluster: Cluster, request: str) -> Json:
     outcomes = _on_all(cluster, "check", request)
     answers = [one.answer if isinstance(one, Refused) else one for one in outcomes]
     checked = [one for one in answers if isinstance(one, dict) and "findings" in one]
-    findings = list({one["message"]: one for answer in checked for one in answer["findings"]}.values())
+    findings = list({_identity(one): one for answer in checked for one in answer["findings"]}.values())
 
     for outcome in outcomes:
         if isinstance(outcome, Refused):
@@ -119,6 +130,11 @@ def _check(cluster: Cluster, request: str) -> Json:
         if isinstance(outcome, Failure):
             raise outcome
     return checked[0] | {"findings": findings}
+
+
+def _identity(finding: Json) -> str:
+    """The source refuses each node with another message, but one hint has the lines for all."""
+    return str(finding["hint" if finding["check"] == "hba" else "message"])
 
 
 def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
@@ -129,7 +145,7 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
     healthy_at = time.monotonic()
     shown: object = None
     for _ in poll(math.inf, POLL_S):
-        state = _on_holder(cluster, "status")
+        state = _state(cluster)
         lines = list(physical_report.status(state))
         if not state["problem"]:
             healthy_at = time.monotonic()
@@ -145,8 +161,22 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
     return state | ({"ok": False, **state["problem"]} if state["problem"] else {}), lines
 
 
+def _state(cluster: Cluster) -> Json:
+    try:
+        return _on_holder(cluster, "status")
+    except Refused as refused:
+        if refused.name != "NoMigration":
+            raise
+    if record.is_finishing(cluster):
+        raise Failure(
+            "Busy", "`finish` is not complete", "Unless it runs, run `primacy migrate finish --yes`."
+        )
+    hint = "Unless it runs, run `primacy migrate start`."
+    raise Failure("NotReady", "`start` has prepared the source, and not yet the nodes", hint)
+
+
 def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
-    state = _on_holder(cluster, "status")
+    state = _state(cluster)
     if state["clients_on"] == "source":  # otherwise clients are waiting, and nothing may hold them up
         _require_databases(cluster, state)
 

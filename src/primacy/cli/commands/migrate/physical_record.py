@@ -13,7 +13,7 @@ from primacy.cli.playbook.run_ansible import NAME_IT, WITH_COLLECTION, inventory
 from primacy.common import postgres_conf
 from primacy.common.files import remove_durably, sync_directory, write_durably
 from primacy.inventory import defaults
-from primacy.inventory.features import MOVE_IN
+from primacy.inventory.features import MOVE_IN, is_true
 
 FINISHING = "move-in-finishing.json"  # the record's name while `finish` runs site.yml, which ignores it
 SETTINGS = "adopted.conf"  # as after an adoption (roles/adopt)
@@ -26,6 +26,12 @@ _DECLARED = ("postgresql_roles", "postgresql_databases", "primacy_app_user", "pr
 
 def exists(cluster: Cluster) -> bool:
     return (cluster.secrets_dir / MOVE_IN).is_file() or is_finishing(cluster)
+
+
+def is_awaited(cluster: Cluster) -> bool:
+    """True if the cluster was built without a database, and is not known to have one now."""
+    has_data = (cluster.secrets_dir / "system-identifier").is_file()
+    return is_true(cluster.setting("primacy_move_in")) and not has_data
 
 
 def is_finishing(cluster: Cluster) -> bool:

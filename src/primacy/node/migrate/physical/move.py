@@ -9,11 +9,13 @@ import uuid
 from collections.abc import Iterator
 
 import psycopg
+from psycopg.pq import PGconn, Ping
 
 from failover_agent import paths
 from failover_agent.adapters.aws.lease_store import open_store
 from failover_agent.adapters.migration_source import MigrationSource, read_handover
-from failover_agent.adapters.postgres.access import foreign
+from failover_agent.adapters.postgres.access import foreign, session
+from failover_agent.adapters.postgres.plan import MOVER
 from failover_agent.config import Config
 from failover_agent.core.model import Fork, Pairing, Unknown
 from failover_agent.core.regions import source
@@ -76,6 +78,16 @@ class Move:
     def servers(self) -> fence.Seen:
         """Observe the source's servers."""
         return self._source.observe(self.addresses)
+
+    def both_sides(self) -> tuple[fence.Seen, fence.Seen]:
+        """Observe the source's servers and the nodes at once."""
+        seen = self.observe(*self.addresses, *self.plan.members)
+        return {name: seen[name] for name in self.addresses}, {name: seen[name] for name in self.plan.members}
+
+    def accepts_sessions(self, name: str) -> bool:
+        """Ask a server of the source as pg_isready does, without logging in."""
+        where = session.elsewhere(self.plan, name, MOVER, MOVER, "postgres")
+        return PGconn.ping(f"{where} connect_timeout={foreign.CONNECT_S}".encode()) == Ping.OK
 
     def primaries(self) -> list[str]:
         """Return the source's servers that answer as primaries."""

@@ -34,6 +34,8 @@ from primacy.node.upgrade.findings import one_line
 
 EVERY_S = 0.1
 WHILE_PRIMARY_S = 0.25  # between two looks at a source that still writes
+PING_S = 0.02  # while its primary restarts
+RESTART_S = 10.0  # after which all servers are asked again
 CATCH_UP_S = 15.0  # for a burst of WAL to be replayed before the switch is refused
 SERVES_S = 180.0
 FOLLOWS_S = 30.0  # Patroni and PostgreSQL try again every 10 and 5 s
@@ -158,13 +160,13 @@ def complete(move: Move, token: str, timeout_s: float) -> Json:
         move.record(begun, "handed", begun.term, end)
         crash_point("move-handed")
 
+    with contextlib.suppress(AgentError):  # the standby leader also polls
+        move.control.order("region", step="refresh")
     own = move.pairing()
     now = move.handover()
     if own.state == "standby" and not (now and now.follows_upon(own)):
         raise _busy()
 
-    with contextlib.suppress(AgentError):  # the standby leader also polls
-        move.control.order("region", step="refresh")
     primary = _await_primary(move)
     pause_s = None if wrote_at is None else round(time.monotonic() - wrote_at, 2)
     crash_point("move-serves")
@@ -175,32 +177,47 @@ def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, f
     """Return the end of the source's WAL, and when it last had a primary. A timeout cancels the switch."""
     wrote_at = None
     for left_s in poll(timeout_s, EVERY_S):
-        servers = move.servers()
+        servers, nodes = move.both_sides()  # a node that is seen too early only lacks WAL
         why = fence.why_not_fenced(servers, move.names(servers), move.plan.members)
         if not why:
             end = fence.end_of(servers)
-            why = fence.why_too_few_copies(move.observe(*move.plan.members), end)
+            why = fence.why_too_few_copies(nodes, end)
             if not why:
                 return end, wrote_at
         if primary := next((one.name for one in answering(servers) if one.is_primary), ""):
-            wrote_at = _await_demotion(move, primary, left_s)
+            wrote_at = _await_demotion(move, begun, primary, left_s)
 
     if move.record(begun, "canceled", begun.term) is None:
         raise _busy()
     crash_point("move-canceled")
     hint = "Run `primacy migrate switch --yes` again, or `primacy migrate back --yes` to write on the source."
+    if primary:
+        hint = f"It is too late to demote the source. {hint}"
     message = f"the switch was canceled after {timeout_s:g} s, and nothing was promoted: {why}"
     raise MigrationFailed("NotReady", message, hint)
 
 
-def _await_demotion(move: Move, primary: str, timeout_s: float) -> float:
-    """Ask only the primary, which is cheaper for a source that still serves. Returns when it last was one."""
+def _await_demotion(move: Move, begun: Handover, primary: str, timeout_s: float) -> float:
+    """Ask only the primary until it has restarted, which spares the source. Returns when it last was one."""
     wrote_at = time.monotonic()
+    ends_at = wrote_at + timeout_s
     for _ in poll(timeout_s, WHILE_PRIMARY_S):
         if not any(one.is_primary for one in answering(move.observe(primary))):
             break
         wrote_at = time.monotonic()
+        if _is_overtaken(move, begun):
+            raise _busy()
+
+    left_s = ends_at - time.monotonic()
+    wait_until(lambda: move.accepts_sessions(primary), min(left_s, RESTART_S), PING_S)
     return wrote_at
+
+
+def _is_overtaken(move: Move, begun: Handover) -> bool:
+    try:
+        return move.handover() != begun
+    except MigrationFailed:  # the conditional write decides
+        return False
 
 
 def _await_primary(move: Move) -> str:
@@ -264,5 +281,5 @@ def rule_out_promotion(move: Move, state: State) -> None:
 
 
 def _busy() -> MigrationFailed:
-    hint = "Do not promote the source. See `primacy migrate status`, and then repeat the command."
+    hint = "Do not promote or demote the source. See `primacy migrate status`, and then repeat the command."
     return MigrationFailed("Busy", "another `switch` or `back` has overtaken this command", hint)

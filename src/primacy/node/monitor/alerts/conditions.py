@@ -68,6 +68,7 @@ class Seen:
     suspicion: Suspicion = field(default_factory=Suspicion)  # of damaged pages, until this node is marked
     migration: Json | None = None  # empty on a standby, and without a migration
     partner: Json | None = None  # of `cluster`, with `lag_s`; empty without a partner
+    awaits_source: bool = False  # built for a physical migration that has not been started
     writer_dns: str | None = None  # why this node could not set the writer's DNS name; empty if it need not
     stops: Mapping[float, float] = field(default_factory=dict)
 
@@ -105,7 +106,7 @@ def no_primary(seen: Seen, _: float) -> Findings:
     if seen.cluster is None:
         all_down = all(up is False or (not up and name in seen.replicas) for name, up in seen.agents.items())
         return [Finding("", "no node's agent is running")] if all_down else None
-    if pair.is_being_built(seen.cluster):
+    if pair.is_being_built(seen.cluster) or (seen.awaits_source and not seen.cluster["epoch"]):
         return []
     states = ", ".join(f"{m['name']}: {m['state']}" for m in seen.cluster["members"])
     lacks = "the standby cluster has no standby leader; " if pair.is_standby_cluster(seen.cluster) else ""

@@ -282,6 +282,7 @@ class Watcher:
             suspicion=self._checksums.suspicion,
             migration=monitor.guarded("reading the migration", migration.read),
             partner=self.partner(cluster),
+            awaits_source=monitor.config.awaits_source,
             writer_dns=(monitor.get("/writer-dns") or {}).get("problem", ""),
             stops=stops.read(),
         )
