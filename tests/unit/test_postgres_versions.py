@@ -102,6 +102,19 @@ def test_a_control_file_of_a_later_version_is_refused(tmp_path):
         postgres_versions.system_identifier(tmp_path)
 
 
+@pytest.mark.parametrize(
+    ("output", "is_damaged"),
+    [
+        ("WARNING: Calculated CRC checksum …\nis expecting.  The results below are untrustworthy.", True),
+        ("pg_controldata: detail: … is expecting.  The results below are untrustworthy.", True),
+        ("pg_control version number: 1700", False),
+    ],
+    ids=["up to 16", "from 17", "intact"],
+)
+def test_the_warning_of_any_version_of_pg_controldata_means_damage(output, is_damaged):
+    assert postgres_versions.reports_damage(output) == is_damaged
+
+
 @pytest.mark.parametrize("version", [OLDEST - 1, NEWEST + 1])
 def test_drops_are_not_searched_in_the_catalogs_of_another_version(version):
     with pytest.raises(FormatUnknown):

@@ -60,6 +60,11 @@ def wal_page_address(page: bytes) -> int | None:
     return int(address)
 
 
+def reports_damage(pg_controldata_output: str) -> bool:
+    """True if pg_controldata has warned, as it does instead of failing. From 17 on, that goes to stderr."""
+    return "untrustworthy" in pg_controldata_output
+
+
 def system_identifier(data_dir: Path) -> str:
     """Return the system identifier; "0" if the control file is blank. Raises FormatUnknown, OSError."""
     path = data_dir / "global/pg_control"

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from ..common import wal_senders
+from ..common import postgres_versions, wal_senders
 from ..common.errors import Failure
 from ..common.programs import TookTooLong
 from ..common.psql import psql
@@ -50,8 +50,10 @@ def control_of(path: Path, bin_dir: str) -> dict[str, str]:
     if not (path / "PG_VERSION").exists():
         return {}
     done = system.run(f"{bin_dir}/pg_controldata", "-D", str(path))
+    if not done.ok or postgres_versions.reports_damage(done.err + done.out):
+        return {}
     lines = (line.partition(":") for line in done.out.splitlines())
-    return {key.strip(): value.strip() for key, _, value in lines} if done.ok else {}
+    return {key.strip(): value.strip() for key, _, value in lines}
 
 
 def data_at(path: Path, bin_dir: str) -> dict[str, Any] | None:

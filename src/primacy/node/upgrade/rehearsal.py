@@ -91,7 +91,9 @@ class Rehearsal:
 
         Errors about a setting or a library that was refused `earlier` are not repeated.
         """
-        numbered = list(enumerate(databases.names(self._old)))
+        # A name with a line break has been refused, and PostgreSQL 19 cannot create it.
+        names = (name for name in databases.names(self._old) if not {"\n", "\r"} & set(name))
+        numbered = list(enumerate(names))
         began_at = time.monotonic()
         roles_dump = self._dump_roles()
         dumps = _each(self._dump, numbered)

@@ -127,8 +127,7 @@ def _by_pg_controldata(plan: PostgresPlan, where: Path) -> ControlFile:
         raise DataDirectoryRefused(
             f"{where} cannot be read: {error}", hint="Check `journalctl -k` for disk errors."
         ) from error
-    # pg_controldata only warns about a wrong checksum, but such a directory is damaged.
-    if not done.ok or "WARNING" in done.err + done.out:
+    if not done.ok or postgres_versions.reports_damage(done.err + done.out):
         raise DataDirectoryDamaged.about(
             f"the control file of {where}",
             value=f"damaged: {done.error_line()}",
@@ -142,7 +141,8 @@ def is_shut_down(plan: PostgresPlan) -> bool:
     """True if the control file shows a clean shutdown. False if it cannot be read within BRIEF_S."""
     argv = (plan.program("pg_controldata"), "-D", str(plan.data_dir))
     try:
-        return parse_control(programs.run(argv, timeout_s=BRIEF_S).out).clean
+        done = programs.run(argv, timeout_s=BRIEF_S)
+        return parse_control(done.out).clean and not postgres_versions.reports_damage(done.err + done.out)
     except (programs.TookTooLong, OSError, DataDirectoryRefused):
         return False
 

@@ -220,7 +220,7 @@ class LocalUpgrade:
         plan = self._plan
         control = tools.control(plan, plan.bin_dir, plan.data_dir)
         state = control.get("Database cluster state", "unknown")
-        if not state.startswith("shut down") or "WARNING" in control:
+        if not state.startswith("shut down"):
             raise UpgradeFailed.about(
                 f"the state of {plan.data_dir}",
                 value=state,

@@ -17,7 +17,15 @@ from failover_agent.adapters.postgres.upgrade import filtered_dump
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace, locations, remove_tree
 from failover_agent.errors import UpgradeFailed
 from failover_agent.ports import Prepared
-from primacy.common import files, isolation, postgres_conf, programs, progress, session_options
+from primacy.common import (
+    files,
+    isolation,
+    postgres_conf,
+    postgres_versions,
+    programs,
+    progress,
+    session_options,
+)
 
 PORT = 50432  # only names the socket
 STALL_S = 300.0
@@ -74,9 +82,16 @@ def run(plan: PostgresPlan, argv: Sequence[str], *, as_root: bool = False) -> st
 
 
 def control(plan: PostgresPlan, bin_dir: Path, data_dir: Path) -> dict[str, str]:
-    """Return pg_controldata's lines by their labels."""
-    text = run(plan, (str(bin_dir / "pg_controldata"), "-D", str(data_dir)), as_root=True)
-    return {label: value.strip() for label, _, value in (line.partition(":") for line in text.splitlines())}
+    """Return pg_controldata's lines by their labels. Raises UpgradeFailed, also if the file is damaged."""
+    argv = (str(bin_dir / "pg_controldata"), "-D", str(data_dir))
+    done = programs.run(argv, timeout_s=programs.Stall(STALL_S))
+    if not done.ok or postgres_versions.reports_damage(done.err + done.out):
+        raise UpgradeFailed(
+            f"pg_controldata cannot read {data_dir} on {plan.node}: {done.error_line()}",
+            hint="Correct what the program reports, and run the upgrade again.",
+        )
+    lines = (line.partition(":") for line in done.out.splitlines())
+    return {label: value.strip() for label, _, value in lines}
 
 
 def sync(plan: PostgresPlan, data_dir: Path) -> None:
