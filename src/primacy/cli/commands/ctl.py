@@ -19,12 +19,14 @@ from primacy.cli.commands.completion import failoverctl_args, failoverctl_comman
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, SessionLost
 from primacy.cli.console.text import note
+from primacy.common import session_options
 from primacy.common.typed_commands import NODE_VARIABLE, PARTNER_VARIABLE, PROGRAM_VARIABLE
 
 WATCH_OPTIONS = ("--watch", "-w", "--interval")
 LONG_COMMANDS = ("verify", "backup", "restore", "reinit")  # their work outlives a connection
 NO_PRIMARY = "See `primacy status`, or name a node: primacy psql --node {node}"
 AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--reset-env")
+READ_ONLY = {"default_transaction_read_only": "on"}
 
 
 class _Ctl(click.Command):
@@ -175,7 +177,7 @@ def psql(cluster: Cluster, node: str | None, args: Sequence[str]) -> None:
     settings = ["LC_ALL=C.UTF-8", "PGHOST=/run/postgresql", f"PGPORT={host.postgres_port}"]
     if why := _why_read_only(cluster, host):
         note(why)
-        settings.append("PGOPTIONS=-c default_transaction_read_only=on")
+        settings.append(f"PGOPTIONS={session_options.as_options(READ_ONLY)}")
     try:
         sys.exit(attach(cluster.link(host), [*AS_POSTGRES, "env", "--chdir=/", *settings, "psql", *args]))
     except SessionLost as lost:
