@@ -32,6 +32,7 @@ from primacy.node.backup import wal_gaps
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import wal_records
+from primacy.node.backup.runner import QUIET
 from primacy.node.backup.settings import Settings
 
 COMMAND_S = 300.0
@@ -156,7 +157,7 @@ def _is_recycled(path: Path, size: int) -> bool:
 
 def _pgbackrest(settings: Settings, *args: str) -> None:
     """Run pgBackRest in this process group, so that it ends with the lease. Raises BackupFailed."""
-    options = (f"--config={settings.config}", f"--stanza={settings.stanza}", "--log-level-console=off")
+    options = (f"--config={settings.config}", f"--stanza={settings.stanza}", *QUIET)
     env = {"PATH": os.environ.get("PATH", os.defpath)}
     try:
         status = subprocess.run(("pgbackrest", *options, *args), env=env, timeout=COMMAND_S).returncode

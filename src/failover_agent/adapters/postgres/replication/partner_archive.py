@@ -31,6 +31,7 @@ from primacy.common import files, programs
 REQUEST_S = 30.0  # for one listing or file; a takeover gives up sooner, without waiting for the call
 LISTINGS_AT_ONCE = 8
 NOT_FOUND = 1
+ONLY_ERRORS = ("--log-level-console=off", "--log-level-stderr=error")  # by default, stderr gets none
 # PostgreSQL removes this at every start. Backups and rewinds skip it.
 DOWNLOADS = "base/pgsql_tmp/pgsql_tmp.partner-wal"
 
@@ -189,7 +190,7 @@ class Reader:
         shutil.rmtree(self._directory, ignore_errors=True)
 
     def _pgbackrest(self, *words: str) -> str:
-        return self._run("pgbackrest", self._config_option, "--log-level-console=off", *words)
+        return self._run("pgbackrest", self._config_option, *ONLY_ERRORS, *words)
 
     def _run(self, *argv: str) -> str:
         timeout_s = REQUEST_S * max(1, self._segment_bytes >> 26)
