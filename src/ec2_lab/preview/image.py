@@ -17,7 +17,8 @@ from pathlib import Path
 from ec2_lab.image import builder, pgdg, recipe
 from ec2_lab.image.programs import run
 from ec2_lab.model import LabPaths
-from ec2_lab.preview import POSTGRES, packages
+from ec2_lab.preview import POSTGRES as POSTGRES
+from ec2_lab.preview import packages
 
 RELEASE = recipe.RELEASES[recipe.DEBIAN]
 VERSIONS = (*RELEASE.postgres, POSTGRES)  # those that its hosts can install
