@@ -323,7 +323,7 @@ def _collations(case: Case) -> Findings:
 def _extensions(case: Case) -> Findings:
     installation = case.config.postgres.bin_dir.parent
     controls = (
-        Path(f"/usr/share/postgresql/{installation.name}/extension"),
+        installation / f"../../../share/postgresql/{installation.name}/extension",  # as Debian has it
         installation / "share/extension",
     )
     hint = (
