@@ -120,7 +120,8 @@ primacy_is_paired: "{{ primacy_partner | default({}) is truthy or primacy_pair_f
 # The source of a physical migration as `primacy migrate start` described it, or empty.
 primacy_source_file: "{{ primacy_secrets_dir }}/move-in.json"
 primacy_source: "{{ lookup('ansible.builtin.file', primacy_source_file) | from_json if primacy_source_file is file else {} }}"
-primacy_awaits_source: "{{ primacy_move_in | bool and primacy_source_file is not file and primacy_identifier_file is not file }}"
+primacy_awaits_source: >-
+  {{ primacy_move_in | default(false) | bool and primacy_source_file is not file and primacy_identifier_file is not file }}
 primacy_has_terms: "{{ primacy_pair is truthy or primacy_source is truthy }}" # another cluster follows this one, or leads it
 # Known after playbooks/internal/partner_status.yml.
 primacy_is_standby: "{{ hostvars['localhost'].partner_is_standby | default(false) }}"
