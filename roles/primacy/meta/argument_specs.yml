@@ -423,7 +423,6 @@ argument_specs:
         description: ARN of a KMS key in the copy's region and account. Set it if, and only if, `primacy_backup_kms_key` is set.
       primacy_move_in:
         type: bool
-        default: false
         description: Build the cluster without a database, for a [physical migration](../how-to/migrate-physical.md).
       primacy_partner:
         type: dict
