@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 MUTANT = Mutant(
     rule="X1",
     wrong="a read of the partner's lease gives no write permission",
-    function=Regions._ask,
+    function=Regions._accept,
     text="self._learn(theirs.term, sent_at,",
     instead="self._learn(theirs.term, sent_at, for_s=0.0,",
 )
