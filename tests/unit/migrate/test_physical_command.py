@@ -131,6 +131,15 @@ def test_status_says_how_to_continue_a_start_that_has_not_reached_the_nodes(node
     assert migrate(*hint.split("`")[1].split()[2:]).exit_code == 0
 
 
+@pytest.mark.parametrize(("server", "is_told"), [("standby of this cluster", True), ("standby", False)])
+def test_status_names_the_ways_out_if_the_source_was_demoted_and_not_if_it_fails_over(nodes, server, is_told):
+    migrate("start", *FROM)
+    idle = {"phase": "replicating", "nodes": [], "streaming": True, "lag_bytes": 0, "problem": None}
+    nodes.answers["status"] |= idle | {"servers": [{"host": "10.0.1.5", "state": server}]}
+
+    assert ("migrate switch --yes" in migrate("status").stdout) == is_told
+
+
 def test_an_interrupted_start_and_finish_continue_without_options(nodes):
     nodes.play_fails = True
     assert migrate("start", *FROM).exit_code == 1

@@ -11,6 +11,7 @@ from primacy.cli.console.text import say
 from primacy.common.units import duration, size
 
 SLOT = "primacy_move_in"
+FOLLOWS = "standby of this cluster"
 CLIENTS = {
     "source": "the source",
     "target": "the target",
@@ -28,6 +29,8 @@ def status(state: Json) -> Iterator[str]:
     yield f"Nodes:      {nodes(state)}"
     yield f"Streaming:  {follower} {f'follows{lag}' if state['streaming'] else 'does not follow'}"
     yield from (f"{server['host']}: {server['why']}" for server in state["servers"] if "why" in server)
+    if state["clients_on"] == "neither" and any(server["state"] == FOLLOWS for server in state["servers"]):
+        yield "The source is demoted. Run `primacy migrate switch --yes`, or `primacy migrate back --yes`."
 
 
 def nodes(state: Json) -> str:
