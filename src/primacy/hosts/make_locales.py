@@ -21,6 +21,10 @@ def make_locales(names: list[str], generate: bool = False) -> dict[str, list[str
     missing = [name for name in names if not is_there(name)]
     lines = SUPPORTED.read_text().splitlines() if SUPPORTED.exists() else []
     supported = {plain(line.split()[0]): line.split() for line in lines if line.strip()}
+    for name, charmap in list(supported.values()):
+        if "." not in name and charmap == "UTF-8":  # Debian's en_IN is en_IN.UTF-8 elsewhere
+            spelled_out = re.sub("(@|$)", r".UTF-8\1", name, count=1)
+            supported.setdefault(plain(spelled_out), [spelled_out, charmap])
     unknown = [name for name in missing if plain(name) not in supported] if supported else []
     if generate and not unknown:
         for name in missing:
