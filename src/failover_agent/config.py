@@ -122,6 +122,7 @@ class SourcePart(Part):
     servers: Annotated[tuple[SourceServerPart, ...], Field(min_length=1)]
     sslmode: Literal["disable", "require", "verify-ca", "verify-full"]
     sslrootcert: str = ""  # a file, or "system"
+    ignored_standbys: tuple[str, ...] = ()  # the addresses of those that the operator has chosen not to list
 
     def by_name(self) -> dict[str, SourceServerPart]:
         return {source.name_of(server.address): server for server in self.servers}

@@ -45,7 +45,7 @@ work_mem = 5MB
 fsync = off
 """
 HBA = """
-local all all trust
+local all,replication all trust
 host all client all trust
 hostssl all,replication all 10.9.0.0/16 scram-sha-256
 """
@@ -55,6 +55,7 @@ hostssl all,replication all 10.9.0.0/16 scram-sha-256
 class Server:
     address: str
     home: Path
+    superuser: str = USER
 
     @property
     def data(self) -> Path:
@@ -64,6 +65,7 @@ class Server:
         """Run a command as this server's user, with its programs and its socket."""
         path = f"{newest_bin_dir()}:{os.environ['PATH']}"
         env = {"PATH": path, "HOME": str(self.home), "PGHOST": str(self.home), "PGDATA": str(self.data)}
+        env["LOCPATH"] = f"{self.home.parent / 'locales'}:/usr/lib/locale"
         subprocess.run(("sh", "-ec", command), user=USER, group=USER, env=env, cwd=self.home, check=True)
 
     def start(self) -> None:
@@ -76,19 +78,26 @@ class Server:
             self.shell(f"pg_ctl -s -t 120 -m {mode} stop")
 
     def sql(self, statement: str, database: str = "postgres") -> Any:
-        with psycopg.connect(host=str(self.home), user=USER, dbname=database, autocommit=True) as connection:
+        login = {"host": str(self.home), "user": self.superuser, "dbname": database}
+        with psycopg.connect(**login, autocommit=True) as connection:
             cursor = connection.execute(statement)
             return cursor.fetchall() if cursor.description else None
 
 
 @pytest.fixture
-def servers(world: World) -> Iterator[tuple[Server, Server]]:
-    """The source, whose postgresql.auto.conf would harm a node. The agents have not been started."""
+def servers(world: World, request: pytest.FixtureRequest) -> Iterator[tuple[Server, Server]]:
+    """The source, whose postgresql.auto.conf would harm a node. The agents have not been started.
+
+    The parameter is the name of its superuser.
+    """
+    superuser = getattr(request, "param", USER)
     subprocess.run(("ip", "address", "add", f"{ADDRESSES[1]}/32", "dev", "lo"), check=True)
     for name in world.nodes:  # `world` prints them, even if no agent has run
         (world.place / f"{name}.log").touch()
     authority = Authority(world.place / "source-ca")
-    primary, standby = both = tuple(Server(address, world.place / address) for address in ADDRESSES)
+    primary, standby = both = tuple(
+        Server(address, world.place / address, superuser) for address in ADDRESSES
+    )
     for server in both:
         server.home.mkdir()
         (server.home / ".pgpass").write_text(f"*:*:*:replicator:{PASSWORDS['replicator']}\n")
@@ -98,12 +107,12 @@ def servers(world: World) -> Iterator[tuple[Server, Server]]:
         subprocess.run(("chmod", "-R", "go=", server.home), check=True)
 
     try:
-        primary.shell("initdb -N --locale=C.UTF-8 >/dev/null")
+        primary.shell(f"initdb -N -U {superuser} --locale=C.UTF-8 >/dev/null")
         with (primary.data / "postgresql.conf").open("a") as conf:
             conf.write(f"{SETTINGS}ssl_cert_file = '../server.crt'\nssl_key_file = '../server.key'\n")
         (primary.data / "pg_hba.conf").write_text(HBA)
         primary.start()
-        primary.sql(f"ALTER ROLE postgres PASSWORD $${PASSWORDS['postgres']}$$")
+        primary.sql(f"ALTER ROLE {superuser} PASSWORD $${PASSWORDS['postgres']}$$")
         primary.sql(f"CREATE ROLE replicator LOGIN REPLICATION PASSWORD '{PASSWORDS['replicator']}'")
         primary.sql("CREATE ROLE client LOGIN; CREATE TABLE t (i bigint); GRANT ALL ON t TO client")
         primary.sql("ALTER SYSTEM SET archive_command = 'the source''s'")
@@ -116,6 +125,18 @@ def servers(world: World) -> Iterator[tuple[Server, Server]]:
             print(f"--- {server.address}", (server.home / "log").read_text()[-2500:], sep="\n")
 
 
+def give_locale(servers: tuple[Server, ...], name: str, like: str) -> None:
+    """Build a locale that only the source has, and restart it."""
+    if not Path("/usr/share/i18n/locales", like).exists():
+        pytest.skip("needs the package locales")
+    folder = servers[0].home.parent / "locales"
+    folder.mkdir(exist_ok=True)
+    subprocess.run(("localedef", "--no-archive", "-i", like, "-f", "UTF-8", folder / name), check=True)
+    for server in servers:
+        server.stop()
+        server.start()
+
+
 @dataclass(frozen=True)
 class Operator:
     """Does on a node what `primacy migrate --physical` does, and on the source what that prints."""
@@ -125,9 +146,10 @@ class Operator:
 
     def request(self, **changes: object) -> dict[str, object]:
         hosts = ",".join(server.address for server in self.servers)
+        user = self.servers[0].superuser
         password = PASSWORDS["postgres"].replace("'", "\\'")
         return {
-            "source": f"host={hosts} user=postgres password='{password}' sslmode=verify-full",
+            "source": f"host={hosts} user={user} password='{password}' sslmode=verify-full",
             "source_ca": (self.world.place / "source-ca/ca.crt").read_text(),
             "secrets_dir": "/secrets",
             "own_roles": {role: (role, PASSWORDS[role]) for role in ("replicator", "rewinder")},

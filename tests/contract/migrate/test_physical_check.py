@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from failover_agent import config, json_values
+from primacy.hosts import make_locales
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import check, description, roles, survey
 from primacy.node.upgrade.findings import Finding
@@ -16,7 +17,7 @@ from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import until
 
-from .physical_source import PASSWORDS, Operator, Server, servers
+from .physical_source import PASSWORDS, Operator, Server, give_locale, servers
 
 __all__ = ["servers", "world"]
 pytestmark = pytest.mark.lab
@@ -61,6 +62,8 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
         "ALTER SYSTEM SET wal_level = logical",
         "ALTER SYSTEM SET max_wal_senders = 4",
         "ALTER SYSTEM SET hot_standby = off",
+        "ALTER SYSTEM SET full_page_writes = off",
+        "ALTER SYSTEM SET recovery_target_time = '2020-01-01'",
     ):
         primary.sql(statement)
     [(has_checksums,)] = primary.sql("SELECT current_setting('data_checksums')::bool")
@@ -85,6 +88,8 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
             "owners",
             "hot_standby",
             "reverse",
+            "full_page_writes",
+            "recovery_target",
             *([] if has_checksums else ["hints"]),
         ),
     }
@@ -104,17 +109,48 @@ def test_a_source_that_this_node_could_not_run_is_named(world: World, servers: S
         found = case.survey
         found.servers[found.primary]["version"] = "PostgreSQL 12.1 on s390x-ibm-linux-gnu"
         found.servers[found.primary]["settings"]["server_version_num"] = "120001"
+        found.servers[found.primary]["settings"].update(wal_level="minimal", synchronous_standby_names="*")
         found.cluster.update(tablespaces=["/of/the/source"], bytes=1 << 60)
         found.cluster["configured"]["shared_preload_libraries"] = "repmgr, absent"
         found.collations.append(
-            {"what": "x", "provider": "c", "locale": "de_DE", "version": "2.17", "recorded": None}
+            {"what": "x", "provider": "c", "locale": "no_SUCH", "version": "2.17", "recorded": None}
         )
         return {one.check: one.object for one in check.check(case) if one.severity == "error"}
 
     named = on_a_node(Operator(world, servers), check_another_source)
 
-    assert named.keys() == {"version", "architecture", "tablespaces", "disk", "extensions", "collation"}
+    assert named.keys() == {"version", "architecture", "tablespaces", "disk", "extensions", "collation"} | {
+        *("wal_level", "synchronous"),
+        *(["locale"] if make_locales.SUPPORTED.exists() else []),
+    }
     assert named["extensions"] == "library absent"
+
+
+def test_a_healthy_source_passes_in_another_language_and_with_a_slot_that_only_a_standby_uses(
+    world: World, servers: Servers
+) -> None:
+    primary, standby = servers
+    give_locale(servers, "de_DE.UTF-8", like="de_DE")
+    for server in servers:
+        server.sql("ALTER SYSTEM SET lc_messages = 'de_DE.UTF-8'")
+        server.sql("SELECT pg_reload_conf()")
+        server.sql("SELECT pg_create_physical_replication_slot('cascading', true)")
+    standby.shell("mkdir wal; pg_receivewal -U replicator -S cascading -D wal -n >/dev/null 2>&1 &")
+    until(lambda: standby.sql("SELECT state FROM pg_stat_replication") == [("streaming",)])
+
+    def named(case: check.Case) -> list[str]:
+        return [one.object for one in check.check(case) if one.severity == "error"]
+
+    assert on_a_node(Operator(world, servers), named) == ["standby pg_receivewal"]
+
+    standby.sql("ALTER SYSTEM SET primary_conninfo = 'host=10.9.1.2 password=with blank'")
+    standby.sql("SELECT pg_reload_conf()")
+    primary.sql("CREATE UNLOGGED TABLE cache (id serial)")
+    found = errors(Operator(world, servers))
+    assert ("blank" in str(found), found["unlogged"].object) == (
+        False,
+        "unlogged tables postgres.public.cache",
+    )
 
 
 def test_a_source_that_is_not_one_primary_with_a_superuser_is_refused(world: World, servers: Servers) -> None:

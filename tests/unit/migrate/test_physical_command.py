@@ -141,6 +141,17 @@ def test_back_names_the_promotion_only_when_a_node_has_confirmed_it(nodes):
     assert (done.exit_code != 0, "patronictl" in done.output) == (True, False)
 
 
-@pytest.mark.parametrize("words", [("check", *FROM, "--database=shop"), ("verify", "--physical")])
+@pytest.mark.parametrize(
+    "words", [("check", *FROM, "--database=shop"), ("verify", "--physical", "--accept-definitions")]
+)
 def test_what_only_a_logical_migration_has_is_refused(nodes, words):
     assert (migrate(*words).exit_code, nodes.calls) == (2, [])
+
+
+def test_verify_names_what_amcheck_cannot_check(nodes):
+    migrate("start", *FROM)
+    nodes.answers["verify"] = {"checked": 2, "unchecked": ["shop.public.ranges"]}
+
+    done = migrate("verify")
+
+    assert (done.exit_code, "shop.public.ranges" in done.output) == (0, True)

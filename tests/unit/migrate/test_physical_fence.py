@@ -39,6 +39,7 @@ FENCED = {"a": standby("a"), "b": standby("b", "a"), "c": standby("c", "a", "b")
         {"c": standby("c", "a", "unlisted")},
         {"b": standby("b", "a", has_read_its_wal=False)},
         {"b": standby("b", "a", end=Fork(2, 500))},
+        {"c": standby("c", "a", promoter="recovery_target_time")},
         {"a": standby("a", application_name="DB2")},
     ],
 )

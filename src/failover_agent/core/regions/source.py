@@ -67,6 +67,7 @@ class SourceServer:
     follows_us: bool = False  # all of these are the replication ports of this cluster's nodes
     application_name: str = ""  # the name under which it streams
     has_read_its_wal: bool = False  # until it asks for more, a standby's position is only that of its replay
+    promoter: str = ""  # the setting or file by which it would leave recovery without the operator
 
     @property
     def is_primary(self) -> bool:

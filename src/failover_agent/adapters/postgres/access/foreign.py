@@ -24,6 +24,15 @@ SLOT = MOVER
 CONNECT_S = 2
 _DEFAULT_PORT = "5432"
 
+# A restore leaves such a setting behind. It does nothing on a primary, and ends recovery on a standby.
+RECOVERY_TARGETS = tuple(f"recovery_target{kind}" for kind in ("", "_lsn", "_name", "_time", "_xid"))
+_PROMOTER = f"""
+SELECT name FROM pg_settings WHERE name IN {RECOVERY_TARGETS} AND setting <> ''
+UNION ALL SELECT 'a pending promotion' WHERE (pg_stat_file('promote', true)).size IS NOT NULL
+UNION ALL SELECT 'the lack of standby.signal'
+           WHERE pg_is_in_recovery() AND (pg_stat_file('standby.signal', true)).size IS NULL
+LIMIT 1
+"""  # noqa: S608  # of constants
 # Without pg_monitor, the columns about the upstream are null.
 _STATE = f"""
 SELECT pg_is_in_recovery() AS in_recovery, t.id AS timeline,
@@ -32,7 +41,7 @@ SELECT pg_is_in_recovery() AS in_recovery, t.id AS timeline,
          AS replayed,
        CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn()::text END AS received,
        (SELECT setting FROM pg_settings WHERE name = 'primary_conninfo') AS conninfo,
-       current_setting('cluster_name') AS cluster_name,
+       current_setting('cluster_name') AS cluster_name, ({_PROMOTER}) AS promoter,
        (SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming') AS sender,
        (SELECT min(right(name, 16)) FROM pg_ls_dir('pg_wal', true, false) name
          WHERE name ~ '^[0-9A-F]{{24}}$') AS oldest_segment,
@@ -75,8 +84,8 @@ def connected(plan: PostgresPlan, name: str) -> Iterator[Connection]:
 def observe(plan: PostgresPlan, name: str, connection: Connection) -> SourceServer:
     """Raises psycopg.Error."""
     row: Any = connection.cursor(row_factory=namedtuple_row).execute(_STATE).fetchone()
-    conninfo = conninfo_to_dict(row.conninfo or "") if row.in_recovery else {}
-    upstreams = _upstreams(conninfo)
+    conninfo = fields_of(row.conninfo or "") if row.in_recovery else {}
+    upstreams = upstreams_of(conninfo)
     ours = {(address, plan.replication_port) for address in plan.members.values()}
     follows_us = bool(upstreams) and ours.issuperset(upstreams)
 
@@ -101,10 +110,19 @@ def observe(plan: PostgresPlan, name: str, connection: Connection) -> SourceServ
         follows_us=follows_us,
         application_name=str(conninfo.get("application_name") or row.cluster_name),
         has_read_its_wal=row.received is not None,
+        promoter=row.promoter or "",
     )
 
 
-def _upstreams(conninfo: dict[str, Any]) -> tuple[tuple[str, int], ...]:
+def fields_of(conninfo: str) -> dict[str, Any]:
+    """Parse a primary_conninfo. One that libpq rejects has no fields: its error may quote the password."""
+    try:
+        return conninfo_to_dict(conninfo)
+    except psycopg.ProgrammingError:
+        return {}
+
+
+def upstreams_of(conninfo: dict[str, Any]) -> tuple[tuple[str, int], ...]:
     """Pair the hosts with their ports, as libpq does."""
     listed = conninfo.get("hostaddr") or conninfo.get("host")
     hosts = str(listed).split(",") if listed else []

@@ -69,7 +69,7 @@ def migrate() -> None:
     """Move databases in from another PostgreSQL, or to a new generation of nodes, while clients write.
 
     Run check, start, verify, switch and finish, in this order. The cluster does the work, and continues if
-    this command is interrupted. With --physical, list all servers of the source in --from, and omit verify.
+    this command is interrupted. With --physical, list all servers of the source in --from.
     """
 
 
@@ -163,7 +163,10 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
     help="From now on, count the definitions that differ now as equal. Rows are still compared.",
 )
 def verify(cluster: Cluster, accept_definitions: bool) -> Outcome:
-    """Compare all rows, the schemas and the roles, while clients write."""
+    """Compare all rows, the schemas and the roles, while clients write.
+
+    A physical migration needs this only if `check` says so. It then checks the order of the indexes on text.
+    """
     with steps.target_of(cluster) as target:
         flags = ["--waive"] if accept_definitions else []
         return target.request("verify", *flags), ["The two sides are equal."]

@@ -30,6 +30,7 @@ Outcome = tuple[Json, Iterable[str]]
 
 PROGRAM = (*PYTHON, "-m", "primacy.node.migrate.physical")
 CALL_S = 3000.0  # a checkpoint, or the catalogs of many databases
+VERIFY_S = 86400.0  # reads every index on text
 FENCE_S = 300.0  # for the operator to demote the source
 POLL_S = 2.0
 PROBLEM_S = 90.0
@@ -56,8 +57,6 @@ def run(verb: str, cluster: Cluster, params: dict[str, Any]) -> Outcome:
     for option in context.command.params:
         if option.name in LOGICAL and params.pop(option.name):
             raise click.UsageError(f"{option.opts[0]} does not apply to a physical migration.")
-    if verb not in VERBS:
-        raise click.UsageError("A physical copy needs no comparison. See `primacy migrate status`.")
     if context.get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT:
         params["timeout_s"] = FENCE_S
     if verb not in ("check", "start", "status") and not record.exists(cluster):
@@ -143,6 +142,18 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
             progress(f"{time.strftime('%X')}  {nodes}")
             shown = nodes
     return state | ({"ok": False, **state["problem"]} if state["problem"] else {}), lines
+
+
+def verify(cluster: Cluster) -> Outcome:
+    progress("Checking that the nodes sort the indexes on text as the source does")
+    answer = _call(cluster, choose(cluster).node, "verify", timeout_s=VERIFY_S)
+    lines = [f"The {answer['checked']} B-tree indexes that depend on a collation are in order."]
+    if answer["unchecked"]:
+        lines.append(
+            "amcheck cannot check these. After `finish`, rebuild each index, and check range bounds:"
+        )
+        lines += (f"  {name}" for name in answer["unchecked"])
+    return answer, lines
 
 
 def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
@@ -236,7 +247,7 @@ def abort(cluster: Cluster, yes: bool) -> Outcome:
 
 
 VERBS: dict[str, Callable[..., Outcome]] = {
-    verb.__name__: verb for verb in (check, start, status, switch, back, finish, abort)
+    verb.__name__: verb for verb in (check, start, status, verify, switch, back, finish, abort)
 }
 
 

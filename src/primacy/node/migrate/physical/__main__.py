@@ -10,7 +10,16 @@ from pathlib import Path
 from failover_agent import config, json_values, paths
 from failover_agent.errors import AgentError
 from primacy.node.control_client import ControlClient
-from primacy.node.migrate.physical import check, description, ending, progress, roles, survey, switch
+from primacy.node.migrate.physical import (
+    check,
+    description,
+    ending,
+    progress,
+    roles,
+    survey,
+    switch,
+    text_order,
+)
 from primacy.node.migrate.physical.move import Move
 from primacy.node.migrate.physical.survey import Json
 
@@ -51,6 +60,7 @@ def _answer(args: argparse.Namespace) -> Json:
     steps = {
         "status": lambda: progress.status(move),
         "open": lambda: switch.open_databases(move),
+        "verify": lambda: text_order.verify(move.plan),
         "begin": lambda: switch.begin(move, is_dry_run=args.dry_run),
         "complete": lambda: switch.complete(move, args.token, args.timeout_s),
         "back": lambda: switch.back(move),
@@ -68,6 +78,7 @@ def main() -> None:
         "prepare",
         "status",
         "open",
+        "verify",
         "begin",
         "complete",
         "back",

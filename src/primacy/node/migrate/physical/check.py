@@ -13,16 +13,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import psycopg
-from psycopg.conninfo import conninfo_to_dict
 
-from failover_agent.adapters.postgres.access.foreign import SLOT
+from failover_agent.adapters.postgres.access.foreign import RECOVERY_TARGETS, SLOT, fields_of
 from failover_agent.adapters.postgres.plan import MOVER, REPLICATOR, REWINDER, SUPERUSER
 from failover_agent.adapters.postgres.rebuild.space import SPARE
 from failover_agent.config import Config
 from failover_agent.core.replication.slots import slot_name
 from primacy.common import scram
 from primacy.common.units import size
-from primacy.hosts import collations
+from primacy.hosts import collations, make_locales
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import description
 from primacy.node.migrate.physical.survey import Address, Request, Source, Survey
@@ -39,13 +38,15 @@ IGNORABLE = (
     "owners",
     "disk",
     "reverse",
+    "synchronous",
 )
 OLDEST = 14
 LOGICAL = "Move by logical replication instead: omit --physical."
 # The role is missing or has no password yet, but pg_hba.conf has let it try.
 _IS_ADMITTED = re.compile(
-    r'password authentication failed|role "\w+" does not exist|must be superuser or repl'
+    r'role "\w+" (does not exist|is not permitted to log in)|must be superuser or repl|to start WAL sender'
 )
+_ASKS_ELSEWHERE = re.compile("LDAP|PAM|RADIUS")  # in every language
 _BUILD = {"block_size": "8192", "segment_size": "131072", "wal_block_size": "8192"}
 
 Findings = Iterator[Finding]
@@ -74,7 +75,17 @@ def check(case: Case) -> list[Finding]:
         raise MigrationFailed("Refused", f"the check {unknown[0]} cannot be ignored", hint)
 
     parts = (_this_cluster, _build, _standbys, _names, _settings, _slot, _roles, _owners, _logins)
-    more = (_reverse, _collations, _extensions, _storage, _losses, _clients)
+    more = (
+        _recovery,
+        _synchronous,
+        _reverse,
+        _locales,
+        _collations,
+        _extensions,
+        _storage,
+        _losses,
+        _clients,
+    )
     return [_as_ignored(one, case.request) for part in (*parts, *more) for one in part(case)]
 
 
@@ -121,21 +132,20 @@ def _build(case: Case) -> Findings:
 
 def _standbys(case: Case) -> Findings:
     """Name what might be a standby that is not listed. The switch would not fence it."""
-    expected = {server.address for server in case.survey.servers} | {m.address for m in case.config.members}
     hint = "Add it to --from, unless it can never be promoted, like a backup tool."
-    for server, row in case.survey.servers.items():
-        for standby in row["standbys"]:
-            if standby["address"] not in expected:
-                value = f"streams from {server} to {standby['address'] or 'the same host'}, and is not listed"
-                yield refusal("standbys", f"standby {standby['name']}", value, hint)
+    for server, standby in case.survey.unlisted(member.address for member in case.config.members):
+        value = f"streams from {server} to {standby['address']}, and is not listed"
+        yield refusal("standbys", f"standby {standby['name']}", value, hint)
 
     listed_hosts = {server.address for server in case.survey.servers}
     streams = (standby for row in case.survey.servers.values() for standby in row["standbys"])
     if sum(standby["address"] in listed_hosts for standby in streams) >= len(listed_hosts):
         yield refusal("standbys", "a standby", "shares the address of a listed server", hint)
 
+    # Patroni keeps a slot on the primary also for a member that streams from another standby.
+    in_use = {slot["name"] for row in case.survey.servers.values() for slot in row["slots"] if slot["active"]}
     for slot in case.survey.servers[case.survey.primary]["slots"]:
-        if slot["type"] == "physical" and not slot["active"] and slot["name"] != SLOT:
+        if slot["type"] == "physical" and slot["name"] not in (*in_use, SLOT):
             hint = "Start that standby, and list it in --from. If it is gone for good, remove its slot."
             yield refusal("standbys", f"slot {slot['name']}", "is idle, so a standby may be down", hint)
 
@@ -144,7 +154,7 @@ def _names(case: Case) -> Findings:
     """A standby with a node's name would acknowledge this cluster's commits in its place (X5)."""
     used = set()
     for row in case.survey.servers.values():
-        conninfo = conninfo_to_dict(row["settings"].get("primary_conninfo", ""))
+        conninfo = fields_of(row["settings"].get("primary_conninfo", ""))
         used |= {slot_name(str(conninfo.get("application_name", "")).lower())}
         used |= {slot_name(one["name"].lower()) for one in row["standbys"]}
         if case.survey.patroni is not None:  # only the slots on its standbys show the leader's name
@@ -162,9 +172,17 @@ def _settings(case: Case) -> Findings:
             value = "has neither data checksums nor wal_log_hints, one of which pg_rewind needs"
             yield refusal("hints", str(server), value, case.setting("wal_log_hints", "on", restarts=True))
 
+        if row["settings"]["full_page_writes"] != "on":
+            value = "has full_page_writes = off, so no node could be rewound, or cloned from another"
+            yield refusal("full_page_writes", str(server), value, case.setting("full_page_writes", "on"))
+
         if row["settings"]["hot_standby"] != "on":
             value = "has hot_standby = off, so it could not show the switch that it follows"
             yield refusal("hot_standby", str(server), value, case.setting("hot_standby", "on", restarts=True))
+
+    if case.survey.settings["wal_level"] == "minimal":  # first: with it, a server with senders does not start
+        hint = case.setting("wal_level", "replica", restarts=True)
+        yield refusal("wal_level", "wal_level", "is minimal, so nothing can follow the source", hint)
 
     # This cluster runs with the source's value. A clone takes two senders.
     needed = 2 * max(len(case.survey.servers), len(case.config.members)) + 2
@@ -199,6 +217,9 @@ def _slot(case: Case) -> Findings:
     if SLOT not in (patroni.get("slots") or {}) or not uses_slots:
         turn_on = "" if uses_slots else " --set postgresql.use_slots=true"
         hint = f"Run: patronictl edit-config --force --set slots.{SLOT}.type=physical{turn_on}"
+        hint += (
+            "\nIf Patroni no longer runs the source, remove patroni.dynamic.json from its data directories."
+        )
         yield refusal("slot", f"slot {SLOT}", "is not declared in Patroni, which would drop it", hint)
     if patroni.get("pause"):
         yield refusal(
@@ -208,7 +229,12 @@ def _slot(case: Case) -> Findings:
 
 def _roles(case: Case) -> Findings:
     roles = case.survey.cluster["roles"]
-    if SUPERUSER in roles and not (roles[SUPERUSER]["superuser"] and roles[SUPERUSER]["login"]):
+    if SUPERUSER not in roles:
+        hint = (
+            "`start` creates it without a password, so only a rule with trust, peer or cert admits it there."
+        )
+        yield warning("roles", f"role {SUPERUSER}", "is missing, and the agents need it as a superuser", hint)
+    elif not (roles[SUPERUSER]["superuser"] and roles[SUPERUSER]["login"]):
         hint = f"The agents log in with it. On the source: ALTER ROLE {SUPERUSER} SUPERUSER LOGIN;"
         yield refusal("roles", f"role {SUPERUSER}", "is not a superuser that can log in", hint)
 
@@ -276,9 +302,29 @@ def _why_not_admitted(case: Case, server: Address, sslmode: str) -> str:
         try:
             case.source.connect(server, **login, replication=str(role == REPLICATOR).lower()).close()
         except psycopg.Error as error:
-            if not _IS_ADMITTED.search(str(error)):
+            was_asked = error.pgconn is not None and error.pgconn.used_password  # the text may be translated
+            if not (was_asked or _IS_ADMITTED.search(str(error))) or _ASKS_ELSEWHERE.search(str(error)):
                 return f"refuses role {role}: {one_line(error).rpartition('FATAL: ')[2]}"
     return ""
+
+
+def _recovery(case: Case) -> Findings:
+    """Name what would end a demoted server's recovery."""
+    for server, row in case.survey.servers.items():
+        for name in (name for name in RECOVERY_TARGETS if row["settings"][name]):
+            value = f"has {name}, at which it could promote itself after the switch"
+            hint = (
+                f"There, run ALTER SYSTEM RESET {name}; or remove it from postgresql.conf. Then restart it."
+            )
+            yield refusal("recovery_target", str(server), value, hint)
+
+
+def _synchronous(case: Case) -> Findings:
+    """A node cannot take over from the source's primary, so it must not stand in for one of its standbys."""
+    if "*" in case.survey.settings["synchronous_standby_names"] and case.survey.patroni is None:
+        value = "has *, so a node here could acknowledge a commit that the source's failover then loses"
+        hint = "Name the source's own standbys in it, on each of its servers."
+        yield refusal("synchronous", "synchronous_standby_names", value, hint)
 
 
 def _reverse(case: Case) -> Findings:
@@ -289,7 +335,7 @@ def _reverse(case: Case) -> Findings:
             yield refusal("reverse", str(server), "would not follow the timeline of the switch", hint)
 
         # Patroni follows with the login of its standbys. For a plain server, `switch` prints one.
-        login = conninfo_to_dict(row["settings"]["primary_conninfo"])
+        login = fields_of(row["settings"]["primary_conninfo"])
         if case.survey.patroni is None or not row["in_recovery"] or not login:
             continue
         where = "In postgresql.authentication.replication of every patroni.yml"
@@ -310,12 +356,26 @@ def _reverse(case: Case) -> Findings:
             yield refusal("reverse", "Patroni", f"would connect to the nodes with sslmode={sslmode}", hint)
 
 
+def _locales(case: Case) -> Findings:
+    """A standby without a database's locale streams, but refuses every connection to that database."""
+    found = make_locales.make_locales(description.locales(case.survey))
+    for name in found["missing"]:
+        if name in found["unknown"]:
+            hint = "Debian has no such locale. Build it on every node with localedef, or omit --physical."
+            yield refusal("locale", f"locale {name}", "is missing here", hint)
+        else:
+            yield warning(
+                "locale", f"locale {name}", "is missing here", "`start` generates it on every node."
+            )
+
+
 def _collations(case: Case) -> Findings:
     if changed := collations.changes_here(str(case.config.postgres.bin_dir), case.survey.collations):
+        lacking = [name for name, row in case.survey.databases.items() if "amcheck" not in row["extensions"]]
+        first = f"On the source, run CREATE EXTENSION amcheck in {listed(lacking)}. " if lacking else ""
         hint = (
-            f"Reindexing here would corrupt them on the source. {LOGICAL} Or run CREATE EXTENSION amcheck in"
-            " each database, and after the copy, on a node: pg_amcheck -U postgres --all. Switch only if it"
-            " finds nothing."
+            f"Two versions often sort your data alike. {first}Run `primacy migrate verify` after the copy,"
+            " and switch only if it passes."
         )
         yield refusal("collation", "indexes on text", f"may be corrupt here, which changes {changed}", hint)
 
@@ -323,7 +383,7 @@ def _collations(case: Case) -> Findings:
 def _extensions(case: Case) -> Findings:
     installation = case.config.postgres.bin_dir.parent
     controls = (
-        Path(f"/usr/share/postgresql/{installation.name}/extension"),
+        installation / f"../../../share/postgresql/{installation.name}/extension",  # Debian's layout
         installation / "share/extension",
     )
     hint = (
@@ -369,7 +429,7 @@ def _storage(case: Case) -> Findings:
 def _losses(case: Case) -> Findings:
     databases = case.survey.databases
     if unlogged := [f"{name}.{table}" for name, row in databases.items() for table in row["unlogged"]]:
-        hint = "To keep the rows, run on the source: ALTER TABLE name SET LOGGED;"
+        hint = "To keep a table's rows or a sequence's value, run on the source: ALTER TABLE name SET LOGGED;"
         yield refusal("unlogged", f"unlogged tables {listed(unlogged)}", "are empty after the switch", hint)
 
     slots = case.survey.servers[case.survey.primary]["slots"]

@@ -25,8 +25,7 @@ AUTHORITY = "/etc/primacy/tls/source-ca.crt"
 def describe(request: Request, source: Source, survey: Survey) -> Json:
     # A standby needs at least its primary's values, and each side is the other's standby in turn.
     equal = {name: survey.settings[name] for name in REQUIRED.values()}
-    locales = [one["locale"] for one in survey.collations if one["provider"] == collations.LIBC]
-    facts = {"settings": survey.cluster["configured"], "locales": [*survey.cluster["locales"], *locales]}
+    ignored = {one["address"] for _, one in survey.unlisted(())} if "standbys" in request.ignore else ()
     trusted = "system" if source.trusts_system else ""
     return {
         "agent": {  # `source` in agent.yml
@@ -34,14 +33,22 @@ def describe(request: Request, source: Source, survey: Survey) -> Json:
             "servers": [asdict(server) for server in survey.servers],
             "sslmode": sslmode(source, survey),
             "sslrootcert": AUTHORITY if request.source_ca else trusted,
+            "ignored_standbys": sorted(ignored),
         },
         "files": [{"path": AUTHORITY, "content": request.source_ca}] if request.source_ca else [],
         "networks": [f"{server.address}/32" for server in survey.servers],
         "is_patroni": survey.patroni is not None,
-        "locales": inspect_server.undeclared_locales([], facts),
+        "locales": locales(survey),
         "equal_settings": equal,
         "settings": _carried(survey),
     }
+
+
+def locales(survey: Survey) -> list[str]:
+    """Return the C library's locales that the source uses, and that not every host has."""
+    named = [one["locale"] for one in survey.collations if one["provider"] == collations.LIBC]
+    facts = {"settings": survey.cluster["configured"], "locales": [*survey.cluster["locales"], *named]}
+    return inspect_server.undeclared_locales([], facts)
 
 
 def sslmode(source: Source, survey: Survey) -> str:

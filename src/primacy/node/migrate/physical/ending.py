@@ -90,6 +90,9 @@ def abort(move: Move, *, is_dry_run: bool = False) -> Json:
 
     if is_handed:  # the source was promoted by hand before a node was, and the agents wait for that reason
         move.record(before, "aborted", own.term + 1)
+    elif before is None or before.state != "aborted":
+        switch.rule_out_promotion(move, "canceled")
+        actions.promotion(move)  # refuses while only this cluster has some commits, which a takeover can keep
     switch.rule_out_promotion(move, "aborted")
     with contextlib.suppress(AgentError):
         move.control.order("region", step="refresh")  # or else a poll under way might create the slot again

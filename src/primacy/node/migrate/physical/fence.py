@@ -6,7 +6,9 @@ The fence is that every server is set up to follow this cluster, which also surv
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+from typing import Any
 
 from failover_agent.core.model import Fork, Unknown
 from failover_agent.core.regions.source import SourceServer
@@ -29,6 +31,8 @@ def why_not_fenced(servers: Seen, names: Names, members: Collection[str]) -> str
     for name, one in answered.items():
         if not _leads_here(name, answered, names, ()):
             return f"{name} does not follow this cluster"
+        if one.promoter:
+            return f"{name} could become a primary by {one.promoter}"
         if not one.has_read_its_wal:
             return f"{name} is still replaying its own WAL"
         if one.follows_us and one.application_name.lower() in members:
@@ -37,6 +41,20 @@ def why_not_fenced(servers: Seen, names: Names, members: Collection[str]) -> str
     if len({one.server.timeline for one in answered.values()}) != 1:
         return "the source's servers are on different timelines"
     return ""
+
+
+def astray(servers: Iterable[SourceServer], names: Names) -> list[str]:
+    """Return the standbys that would not follow this cluster even once their primary does."""
+    demoted = {one.name: replace(one, follows_us=True) if one.is_primary else one for one in servers}
+    return [name for name in demoted if not _leads_here(name, demoted, names, ())]
+
+
+def would_promote(patroni: Mapping[str, Any] | None) -> bool:
+    """True if Patroni, with this dynamic configuration, promotes its leader whatever that one follows."""
+    if patroni is None:
+        return False
+    section = patroni.get("standby_cluster")
+    return not (isinstance(section, dict) and section.get("host"))
 
 
 def _leads_here(name: str, servers: Mapping[str, SourceServer], names: Names, way: tuple[str, ...]) -> bool:
@@ -68,3 +86,17 @@ def why_too_few_copies(nodes: Seen, end: Fork) -> str:
     if len(nodes) - len(lacking) >= min(COPIES, len(nodes)):
         return ""
     return f"the WAL up to {show(end.lsn)} on timeline {end.timeline} has not reached {', '.join(lacking)}"
+
+
+def why_not_promotable(leader: SourceServer, others: Iterable[SourceServer], handed_at: Fork | None) -> str:
+    """Return which WAL the promotion of this server of the source would lose; or "".
+
+    Of the others, only what they have replayed counts: what they have received may end in half a record.
+    """
+    ends = {one.name: Fork(one.server.timeline, one.server.replayed_lsn) for one in others}
+    if handed_at:
+        ends["this cluster"] = handed_at
+    for name, end in ends.items():
+        if (end.timeline, end.lsn) > (leader.end.timeline, leader.end.lsn):
+            return f"{leader.name} lacks the WAL up to {show(end.lsn)}, which {name} has"
+    return ""

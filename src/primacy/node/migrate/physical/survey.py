@@ -6,7 +6,7 @@ import contextlib
 import json
 import socket
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -27,15 +27,18 @@ CONNECT_S = 10
 APPLICATION = "primacy-migrate"
 # Patroni keeps a copy of its cluster's settings in every data directory.
 PATRONI = "SELECT convert_from(pg_read_binary_file('patroni.dynamic.json', 0, 1 << 20, true), 'UTF8')"
-_SERVER = """
+# One that uses the Unix socket has no address.
+STANDBYS = """
+SELECT r.application_name AS name, coalesce(host(r.client_addr), 'localhost') AS address
+  FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid)
+ WHERE a.datid IS NULL AND r.state IN ('streaming', 'catchup')
+"""
+_SERVER = f"""
 SELECT pg_is_in_recovery() AS in_recovery, version() AS version,
        (SELECT system_identifier::text FROM pg_control_system()) AS system_identifier,
        coalesce((SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()), false) AS ssl,
        (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings,
-       (SELECT coalesce(json_agg(json_build_object('name', r.application_name,
-                                                   'address', host(r.client_addr))), '[]')
-          FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid)
-         WHERE a.datid IS NULL AND r.state IN ('streaming', 'catchup')) AS standbys,
+       (SELECT coalesce(json_agg(s), '[]') FROM ({STANDBYS}) s) AS standbys,
        (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'type', slot_type,
                                                    'active', active)), '[]')
           FROM pg_replication_slots WHERE NOT temporary) AS slots
@@ -65,8 +68,11 @@ _DATABASE = """
 SELECT ARRAY(SELECT extname::text FROM pg_extension) AS extensions,
        ARRAY(SELECT DISTINCT probin FROM pg_proc
               WHERE prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')) AS libraries,
-       ARRAY(SELECT oid::regclass::text FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r')
-         AS unlogged
+       ARRAY(SELECT oid::regclass::text FROM pg_class c
+              WHERE relpersistence = 'u' AND relkind IN ('r', 'S')
+                AND NOT EXISTS (SELECT FROM pg_depend JOIN pg_class owner ON owner.oid = refobjid
+                                 WHERE (classid, objid, refclassid) = (c.tableoid, c.oid, c.tableoid)
+                                   AND c.relkind = 'S' AND owner.relpersistence = 'u')) AS unlogged
 """
 # Before PostgreSQL 15, only a named collation shows the version of the C library.
 _LIBC = """
@@ -113,6 +119,12 @@ class Survey:
         """The primary's current settings."""
         return dict(self.servers[self.primary]["settings"])
 
+    def unlisted(self, nodes: Iterable[str]) -> list[tuple[Address, Json]]:
+        """Return each standby that is neither listed nor at one of these addresses, after its upstream."""
+        known = {*nodes, *(server.address for server in self.servers)}
+        streams = ((server, one) for server, row in self.servers.items() for one in row["standbys"])
+        return [(server, one) for server, one in streams if one["address"] not in known]
+
 
 class Source:
     """Opens sessions on each of the servers that `--from` lists."""
@@ -154,8 +166,8 @@ class Source:
                 yield connection
         except psycopg.Error as error:
             hint = (
-                "Every node must reach every server of the source, and its database postgres. Check the"
-                " routes, the source's security group and pg_hba.conf, and the password."
+                "Every node must reach every server of the source. Check the routes, the source's security"
+                " group and pg_hba.conf, and the password. If it has none, CREATE DATABASE postgres."
             )
             raise MigrationFailed("BadSource", f"{server}: {one_line(error)}", hint) from None
 

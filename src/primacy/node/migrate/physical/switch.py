@@ -18,6 +18,7 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
 from failover_agent.adapters.postgres.plan import MOVER
 from failover_agent.core.model import Fork, Unknown
+from failover_agent.core.regions.partner import qualified
 from failover_agent.core.regions.source import NAME, Handover, SourceServer, State
 from failover_agent.errors import AgentError
 from failover_agent.killpoints import crash_point
@@ -28,7 +29,7 @@ from primacy.common.wait import poll, wait_until
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import actions, fence
 from primacy.node.migrate.physical.move import START, Move, answering
-from primacy.node.migrate.physical.survey import Json
+from primacy.node.migrate.physical.survey import STANDBYS, Json
 from primacy.node.primary_change import PrimaryChange
 from primacy.node.upgrade.findings import one_line
 
@@ -51,7 +52,7 @@ def open_databases(move: Move) -> Json:
             session.connect(move.plan, MOVER, database=name).close()
     except psycopg.Error as error:
         message = f"{move.config.node} cannot open the database {name}: {one_line(error)}"
-        hint = f"{NOTHING_CHANGED} See `primacy migrate status`. For a missing locale, repeat `start`."
+        hint = f"{NOTHING_CHANGED} See `primacy migrate status`. For a missing locale, repeat `start --from`."
         raise MigrationFailed("NotReady", message, hint) from None
     return {}
 
@@ -94,6 +95,16 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
             yield f"{name} does not answer, so it could not be fenced ({one.why})", remedy
         elif one.is_primary and one is not primary:
             yield f"both {primary.name} and {name} are primaries", "Repair the source first."
+        elif one.promoter:
+            remedy = "`primacy migrate check --physical --from SOURCE` shows how to remove a setting."
+            yield f"as a standby, {name} could become a primary by {one.promoter}", remedy
+
+    for name in fence.astray(answering(servers), move.names(servers)):
+        remedy = "Its primary_conninfo must name only the server that it follows, as --from does."
+        yield f"{name} would not follow this cluster through {primary.name}", remedy
+    for address in _unlisted(move):
+        remedy = "Repeat `primacy migrate start` with it in --from, or with --ignore standbys."
+        yield f"the standby at {address} is not listed, so it could not be fenced", remedy
 
     patroni, _ = move.patroni(primary.name)
     if patroni and patroni.get("pause"):
@@ -112,6 +123,20 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
     if not wait_until(lambda: _is_caught_up(move, primary.name, status["holder"]), CATCH_UP_S, 0.5):
         why = f"{status['holder']} has more than {size(move.config.lag_limit_bytes)} of WAL left to replay"
         yield why, "Wait for `primacy migrate status --wait`, or for less load."
+
+
+def _unlisted(move: Move) -> list[str]:
+    """Return the standbys that the source has gained since `start`."""
+    assert move.config.source is not None, "a Move has one"
+    known = {one.address for one in (*move.addresses.values(), *move.config.members)}
+    known |= set(move.config.source.ignored_standbys)
+    nodes = {qualified(move.config.cluster, member.name) for member in move.config.members}
+
+    streams = []
+    for name in move.addresses:
+        with move.session(name) as connection:
+            streams += connection.execute(STANDBYS).fetchall()
+    return sorted({address for name, address in streams if name not in nodes} - known)
 
 
 def _higher_settings(move: Move, nodes: list[str]) -> Iterator[tuple[str, str]]:
@@ -177,6 +202,7 @@ def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, f
     for left_s in poll(timeout_s, EVERY_S):
         servers = move.servers()
         why = fence.why_not_fenced(servers, move.names(servers), move.plan.members)
+        why = why or _why_patroni_would_promote(move, servers)
         if not why:
             end = fence.end_of(servers)
             why = fence.why_too_few_copies(move.observe(*move.plan.members), end)
@@ -191,6 +217,20 @@ def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, f
     hint = "Run `primacy migrate switch --yes` again, or `primacy migrate back --yes` to write on the source."
     message = f"the switch was canceled after {timeout_s:g} s, and nothing was promoted: {why}"
     raise MigrationFailed("NotReady", message, hint)
+
+
+def _why_patroni_would_promote(move: Move, servers: fence.Seen) -> str:
+    """A server that was demoted by hand follows only until Patroni is resumed or started.
+
+    Only those that follow the nodes are asked: the others may learn of the demotion a `loop_wait` later.
+    """
+    try:
+        for one in answering(servers):
+            if one.follows_us and fence.would_promote(move.patroni(one.name)[0]):
+                return f"Patroni on {one.name} has no standby_cluster, so it would promote that server"
+    except MigrationFailed as error:
+        return str(error.args[0])
+    return ""
 
 
 def _await_demotion(move: Move, primary: str, timeout_s: float) -> float:
