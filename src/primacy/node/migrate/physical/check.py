@@ -383,7 +383,7 @@ def _collations(case: Case) -> Findings:
 def _extensions(case: Case) -> Findings:
     installation = case.config.postgres.bin_dir.parent
     controls = (
-        installation / f"../../../share/postgresql/{installation.name}/extension",  # Debian's layout
+        installation / f"../../../share/postgresql/{installation.name}/extension",  # as Debian has it
         installation / "share/extension",
     )
     hint = (
