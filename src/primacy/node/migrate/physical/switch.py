@@ -128,7 +128,8 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
 def _unlisted(move: Move) -> list[str]:
     """Return the standbys that the source has gained since `start`."""
     assert move.config.source is not None, "a Move has one"
-    known = {one.address for one in (*move.addresses.values(), *move.config.members)}
+    known = {server.address for server in move.addresses.values()}
+    known |= {member.address for member in move.config.members}
     known |= set(move.config.source.ignored_standbys)
     nodes = {qualified(move.config.cluster, member.name) for member in move.config.members}
 
