@@ -121,9 +121,9 @@ class Survey:
 
     def unlisted(self, nodes: Iterable[str]) -> list[tuple[Address, Json]]:
         """Return each standby that is neither listed nor at one of these addresses, after its upstream."""
-        known = {*nodes, *(server.address for server in self.servers)}
+        expected = {*nodes, *(server.address for server in self.servers)}
         streams = ((server, one) for server, row in self.servers.items() for one in row["standbys"])
-        return [(server, one) for server, one in streams if one["address"] not in known]
+        return [(server, one) for server, one in streams if one["address"] not in expected]
 
 
 class Source:

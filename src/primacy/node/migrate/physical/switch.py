@@ -128,16 +128,16 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
 def _unlisted(move: Move) -> list[str]:
     """Return the standbys that the source has gained since `start`."""
     assert move.config.source is not None, "a Move has one"
-    known = {server.address for server in move.addresses.values()}
-    known |= {member.address for member in move.config.members}
-    known |= set(move.config.source.ignored_standbys)
+    expected = {server.address for server in move.addresses.values()}
+    expected |= {member.address for member in move.config.members}
+    expected |= set(move.config.source.ignored_standbys)
     nodes = {qualified(move.config.cluster, member.name) for member in move.config.members}
 
     streams = []
     for name in move.addresses:
         with move.session(name) as connection:
             streams += connection.execute(STANDBYS).fetchall()
-    return sorted({address for name, address in streams if name not in nodes} - known)
+    return sorted({address for name, address in streams if name not in nodes} - expected)
 
 
 def _higher_settings(move: Move, nodes: list[str]) -> Iterator[tuple[str, str]]:
