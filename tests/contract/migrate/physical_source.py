@@ -172,7 +172,8 @@ class Operator:
 
     def killed(self, point: str, *words: str) -> None:
         process = self.begin(*words, die_at=point)
-        assert (process.communicate()[0], process.returncode) == ("", -signal.SIGKILL)
+        answer, _ = process.communicate()
+        assert (answer, process.returncode) == ("", -signal.SIGKILL), answer
 
     def build(self) -> None:
         """Start the agents without a bootstrap token."""
