@@ -20,11 +20,12 @@ monitor__config:
   thresholds: "{{ monitor_thresholds }}"
 monitor__settings: >-
   {{ monitor__config | combine(monitor__cloudwatch_config if primacy_has_cloudwatch else {},
-  {'generation': primacy_generation} if primacy_generation > 1 else {},
-  {'awaits_source': true} if primacy_awaits_source | default(false) else {},
+  monitor__generation_config, monitor__source_config,
   {'writer_dns': primacy_writer_record | combine({'endpoint_url': primacy_endpoint_urls.route53 | default('')})}
   if primacy_writer_record else {},
   monitor__replicas_config if primacy_replica_hosts else {}) | to_nice_yaml(indent=2) }}
+monitor__generation_config: "{{ {'generation': primacy_generation} if primacy_generation > 1 else {} }}"
+monitor__source_config: "{{ {'awaits_source': true} if primacy_awaits_source | default(false) else {} }}"
 monitor__replicas_config:
   autoscaling: "{{ primacy_replica_policy }}"
   ec2_endpoint_url: "{{ primacy_endpoint_urls.ec2 | default('') }}"
