@@ -270,7 +270,11 @@ def _await_copies(move: Move) -> list[str]:
 def _missing_copies(move: Move, status: ClusterStatus) -> Iterator[str]:
     if status["sync"] and not status["sync"]["members"] and len(move.plan.members) > 1:
         yield "No standby acknowledges commits yet. See `primacy status`."
-    if not (status.get("partner") or {"streaming": False})["streaming"]:
+
+    # A WAL receiver also shows as streaming while it is being refused, and before it changes its timeline.
+    timeline = max(member["timeline"] or 0 for member in status["members"])
+    followers = (one.server for one in answering(move.servers()) if one.follows_us)
+    if not any(server.streaming and server.timeline == timeline for server in followers):
         yield (
             "The source does not stream from this cluster yet, which `back` needs. Its log says why: it must"
             f" reach port {move.plan.replication_port} of the nodes with TLS, and log in with a password."
