@@ -42,7 +42,6 @@ EXCEPTIONS = {
     "src/primacy/node/migrate/physical/check.py": "connects through `survey.Source`, which has them",
     "src/primacy/node/upgrade/check.py": "only names programs",
     "src/primacy/node/upgrade/rehearsal.py": "uses pg_upgrade's PGOPTIONS",
-    "src/primacy/cli/commands/ctl.py": "the user's own session",
     "src/primacy/hosts/plain_server.py": "writes the options of remove__backup into a script",
     "src/primacy/hosts/try_server.py": "a new, empty server, whose settings it tries",
 }
