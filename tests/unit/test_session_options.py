@@ -39,7 +39,6 @@ EXCEPTIONS = {
     "src/primacy/hosts/pool_watch/pooler.py": "PgBouncer's console",
     "src/primacy/node/migrate/stall.py": "only names programs",
     "src/primacy/node/migrate/physical/actions.py": "only prints commands for the operator",
-    "src/primacy/node/migrate/physical/check.py": "connects through `survey.Source`, which has them",
     "src/primacy/node/upgrade/check.py": "only names programs",
     "src/primacy/node/upgrade/rehearsal.py": "uses pg_upgrade's PGOPTIONS",
     "src/primacy/hosts/plain_server.py": "writes the options of remove__backup into a script",
