@@ -124,7 +124,7 @@ def follow_the_hints(operator: Operator, source: Patroni) -> None:
     hints = {one["check"]: one["hint"] for one in findings if one["severity"] == "error"}
     assert hints.keys() == {"slot", "hba", "roles", "passwords"}
 
-    patroni_source.run(source, hints["slot"].removeprefix("Run: "))
+    patroni_source.run(source, hints["slot"].splitlines()[0].removeprefix("Run: "))
     patroni_source.admit(source, [line.strip() for line in hints["hba"].splitlines()[1:]])
     for check, role in (("roles", "replicator"), ("passwords", "app")):
         Path(re.search(r"into (\S+)\.", hints[check])[1]).write_text(f"{PASSWORDS[role]}\n")
