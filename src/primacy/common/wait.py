@@ -42,8 +42,8 @@ def call_with_retry(
 
 @contextlib.contextmanager
 def deadline(timeout_s: float, then: Callable[[], object]) -> Iterator[None]:
-    """Call `then` from another thread if the block takes longer than `timeout_s`."""
-    timer = threading.Timer(timeout_s, then)
+    """Call `then` from another thread if the block takes longer than `timeout_s`, which may be infinite."""
+    timer = threading.Timer(min(timeout_s, threading.TIMEOUT_MAX), then)
     timer.daemon = True
     timer.start()
     try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import shutil
 import signal
 import socket
@@ -228,7 +229,7 @@ def test_an_unresponsive_connection_interrupts_its_command_and_is_replaced(
     )
 
     with pytest.raises(Interrupted):
-        site.cluster.run("db1", ["sh", "-c", f"kill -STOP $(cat {pid_file}); sleep 3600"], timeout_s=3600)
+        site.cluster.run("db1", ["sh", "-c", f"kill -STOP $(cat {pid_file}); sleep 3600"], timeout_s=math.inf)
 
     assert (site.cluster.run("db1", ["true"]).ok, site.db1.logins) == (True, 2)
 

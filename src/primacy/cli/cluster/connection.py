@@ -304,7 +304,7 @@ class Cluster:
     @contextlib.contextmanager
     def _locked(self, host: str, purpose: str, timeout_s: float) -> Iterator[None]:
         lock = self._locks.setdefault((host, purpose), threading.Lock())
-        if not lock.acquire(timeout=timeout_s):
+        if not lock.acquire(timeout=min(timeout_s, threading.TIMEOUT_MAX)):
             raise Unreachable(host, f"no answer in {timeout_s:.3g} s")
         try:
             yield

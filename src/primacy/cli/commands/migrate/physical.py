@@ -30,7 +30,6 @@ Outcome = tuple[Json, Iterable[str]]
 
 PROGRAM = (*PYTHON, "-m", "primacy.node.migrate.physical")
 CALL_S = 3000.0  # a checkpoint, or the catalogs of many databases
-VERIFY_S = 86400.0  # reads every index on text
 FENCE_S = 300.0  # for the operator to demote the source
 POLL_S = 2.0
 PROBLEM_S = 90.0
@@ -176,7 +175,9 @@ def _state(cluster: Cluster) -> Json:
 
 def verify(cluster: Cluster) -> Outcome:
     progress("Checking that the nodes sort the indexes on text as the source does")
-    answer = _call(cluster, choose(cluster).node, "verify", timeout_s=VERIFY_S)
+    answer = _call(
+        cluster, choose(cluster).node, "verify", timeout_s=math.inf
+    )  # it reads every index on text
     lines = [f"The {answer['checked']} B-tree indexes that depend on a collation are in order."]
     if answer["unchecked"]:
         lines.append(
