@@ -175,9 +175,7 @@ def _state(cluster: Cluster) -> Json:
 
 def verify(cluster: Cluster) -> Outcome:
     progress("Checking that the nodes sort the indexes on text as the source does")
-    answer = _call(
-        cluster, choose(cluster).node, "verify", timeout_s=math.inf
-    )  # it reads every index on text
+    answer = _call(cluster, choose(cluster).node, "verify", timeout_s=math.inf)  # it grows with the data
     lines = [f"The {answer['checked']} B-tree indexes that depend on a collation are in order."]
     if answer["unchecked"]:
         lines.append(
