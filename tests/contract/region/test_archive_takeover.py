@@ -87,7 +87,7 @@ def restart_east(world: World, meanwhile: Callable[[], object] = lambda: None) -
 
 def command(world: World, step: str, **words: object):
     control = ControlClient(world.nodes["db2"].plan.run_dir / "control.sock")
-    return PrimaryChange(control, print)._change("region", {"step": step, **words})
+    return PrimaryChange(control, print).change("region", {"step": step, **words})
 
 
 @pytest.mark.parametrize("is_new_timeline_archived", [True, False])
@@ -129,6 +129,8 @@ def test_a_takeover_keeps_what_was_archived_but_nothing_abandoned(
     same = ("timeline", "lsn", "last_commit_at")
     assert ([real[key] for key in same], real["archive_left_out"]) == ([shown[key] for key in same], "")
 
+    # As the backup service would: the rewind asks this archive too for WAL.
+    as_postgres("pgbackrest", f"--config={cut.place}/west.conf", "--stanza=west", "stanza-create")
     cut.nodes["db2"].sql("INSERT INTO t VALUES (6)")
     nft_in_west(cut, "delete table inet cut")
     cut.start("db1")

@@ -129,7 +129,7 @@ def test_a_switchover_there_and_back_loses_and_rewinds_nothing(world: World) -> 
         world.nodes[old].sql("INSERT INTO t SELECT max(i) + 1 FROM t")
         outcome = order(world, "db1", "switchover")
         assert (outcome["writer"], outcome["term"], admitted(world, new)) == (CLUSTERS[new], number, "write")
-        assert world.status(new)["lease"]["timeline"] == number
+        until(lambda: world.status(new)["lease"]["timeline"] == number)  # noqa: B023  # the next renewal
         until(lambda: streams(world, new) and admitted(world, old) == "read")  # noqa: B023
         print(json.dumps(outcome))
 
