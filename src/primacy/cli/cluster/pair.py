@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import Any
 
 import click
 
@@ -15,25 +16,34 @@ from primacy.cli.console.errors import Failure
 from primacy.common.cluster_status import ClusterStatus, pair_state
 from primacy.common.wait import poll
 
+Command = Callable[..., Any]
+
 ORDER_S = 120.0  # a switchover is followed beyond it
 SEE_STATUS = "See `primacy status`, then run this again."
 
 
-def remember_partner(context: click.Context, _option: click.Parameter, given: Sequence[str]) -> Sequence[str]:
+def _remember_partner(
+    context: click.Context, _option: click.Parameter, given: Sequence[str]
+) -> Sequence[str]:
     """The callback of --partner, so that the commands in messages name what was typed."""
     hints.name_partner(given)
     context.find_root().call_on_close(lambda: hints.name_partner(()))
     return given
 
 
-partner_option = click.option(
-    "--partner",
-    multiple=True,
-    type=click.Path(exists=True),
-    metavar="INVENTORY",
-    callback=remember_partner,
-    help="The inventory of the partner in the second region. Required in a pair.",
-)
+def partner_option_for(purpose: str) -> Callable[[Command], Command]:
+    """Return the option --partner, with this help."""
+    return click.option(
+        "--partner",
+        multiple=True,
+        type=click.Path(exists=True),
+        metavar="INVENTORY",
+        callback=_remember_partner,
+        help=purpose,
+    )
+
+
+partner_option = partner_option_for("The inventory of the partner in the second region. Required in a pair.")
 extra_vars_option = click.option(
     "-e",
     "--extra-vars",

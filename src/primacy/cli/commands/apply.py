@@ -50,14 +50,7 @@ def ansible_options(extra: Sequence[str], verbose: int, passed_on: Mapping[str, 
 
 @click.command(short_help="Build the cluster, or update it to match the inventory.")
 @apply_options
-@click.option(
-    "--partner",
-    multiple=True,
-    type=click.Path(exists=True),
-    metavar="INVENTORY",
-    callback=pair.remember_partner,
-    help="Apply the partner's inventory too, in the order that the pair needs.",
-)
+@pair.partner_option_for("Apply the partner's inventory too, in the order that the pair needs.")
 @consent.dry_run_option
 @consent.needless_yes_option
 @click.pass_obj

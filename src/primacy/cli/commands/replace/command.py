@@ -41,13 +41,8 @@ def _instance_type(context: click.Context, parameter: click.Parameter, typed: st
 @click.option("--volume", "volume_id", callback=_word, metavar="ID", help="Attach this data volume instead.")
 @click.option("--volume-gib", type=arguments.gib(1, MAX_GIB), help="With --all: the new data volumes' size.")
 @click.option("--accept-collations", is_flag=True, help="Let a node join whose collation versions differ.")
-@click.option(
-    "--partner",
-    multiple=True,
-    type=click.Path(exists=True),
-    metavar="INVENTORY",
-    callback=pair.remember_partner,
-    help="In a pair: also run `apply` for the partner, which admits the new node. Required with --all.",
+@pair.partner_option_for(
+    "In a pair: also run `apply` for the partner, which admits the new node. Required with --all."
 )
 @pair.extra_vars_option
 @consent.previews_without_yes("Do it. Without this, only show the plan.")
