@@ -22,56 +22,46 @@ nav:
       - getting-started/install.md
       - getting-started/first-aws-cluster.md
       - getting-started/from-patroni-or-rds.md
-  - Operate:
+  - When something is broken:
       - how-to/runbook.md
-      - how-to/operate.md
-      - how-to/corruption.md
-      - how-to/settings-and-secrets.md
+      - how-to/backup-and-pitr.md
       - how-to/extract.md
-      - how-to/staging.md
-  - Connect:
+      - how-to/corruption.md
+      - how-to/replace.md
+      - how-to/lost-zone.md
+  - Connect applications:
       - how-to/connect.md
       - how-to/pooling.md
       - how-to/read-scaling.md
-      - how-to/haproxy.md
-      - how-to/pgpool-for-rds.md
-      - how-to/networking.md
-      - how-to/lost-zone.md
-  - Manage data:
+      - how-to/iam-logins.md
+      - how-to/directory-logins.md
+  - Daily work:
+      - how-to/operate.md
+      - how-to/settings-and-secrets.md
       - how-to/databases.md
+      - how-to/monitoring.md
+      - how-to/staging.md
       - how-to/s3-import-export.md
-      - how-to/migrate.md
-      - how-to/migrate-physical.md
-      - how-to/adopt-and-remove.md
-  - Protect:
-      - how-to/backup-and-pitr.md
-      - how-to/protect-backups.md
-      - how-to/second-region.md
-      - how-to/drills.md
-      - how-to/pacemaker.md
-  - Change:
+  - Grow and stay current:
       - how-to/maintenance.md
-      - how-to/replace.md
       - how-to/sizing.md
-      - how-to/memory.md
-      - how-to/storage.md
       - how-to/update.md
       - how-to/maintenance-window.md
       - how-to/upgrade-postgresql.md
-      - how-to/blue-green.md
-  - Observe:
-      - how-to/monitoring.md
-      - how-to/cloudwatch.md
-      - how-to/prometheus.md
-  - Secure:
+  - Prepare for the worst:
+      - how-to/protect-backups.md
+      - how-to/second-region.md
+      - how-to/drills.md
+  - Meet your organization's rules:
       - how-to/rotation.md
-      - how-to/certificates.md
-      - how-to/ssh-keys.md
-      - how-to/iam-logins.md
-      - how-to/directory-logins.md
       - how-to/audit.md
+      - how-to/networking.md
       - how-to/governed-accounts.md
-      - how-to/terraform.md
+  - Work with what you have:
+      - how-to/migrate.md
+      - how-to/adopt-and-remove.md
+      - how-to/pacemaker.md
+      - how-to/pgpool-for-rds.md
   - Concepts:
       - concepts/architecture.md
       - concepts/guarantees-and-limits.md

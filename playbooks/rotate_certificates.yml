@@ -1,6 +1,6 @@
 ---
 # Gives every host new keys, made on the host, and new certificates, without a failover. With `-e rotate_authority=true` it also replaces
-# the certificate authority. If it is interrupted, run it again (docs/how-to/certificates.md).
+# the certificate authority. If it is interrupted, run it again (docs/how-to/rotation.md).
 #   ansible-playbook primacy.primacy.rotate_certificates -i inventory/NAME
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml

@@ -357,7 +357,7 @@ argument_specs:
         default: "`system`"
         description:
           - >-
-            `strict`: [a query that exhausts memory fails alone](../how-to/memory.md), because the nodes' kernels refuse to overcommit.
+            `strict`: [a query that exhausts memory fails alone](../how-to/sizing.md), because the nodes' kernels refuse to overcommit.
             `system` leaves their settings as they are.
           - Restarts the agents one at a time; PostgreSQL keeps running.
       primacy_prewarm:
@@ -423,7 +423,7 @@ argument_specs:
         description: ARN of a KMS key in the copy's region and account. Set it if, and only if, `primacy_backup_kms_key` is set.
       primacy_move_in:
         type: bool
-        description: Build the cluster without a database, for a [physical migration](../how-to/migrate-physical.md).
+        description: Build the cluster without a database, for a [physical migration](../how-to/migrate.md).
       primacy_partner:
         type: dict
         description: >-

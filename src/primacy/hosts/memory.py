@@ -1,4 +1,4 @@
-"""Limits the memory that PostgreSQL can take from a database node (docs/how-to/memory.md).
+"""Limits the memory that PostgreSQL can take from a database node (docs/how-to/sizing.md).
 
 failover-memory.service runs it at boot and in every run of site.yml, so the limits follow the instance type.
 Every step can be repeated. It changes nothing in a container, whose kernel belongs to others too.

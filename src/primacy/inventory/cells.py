@@ -111,7 +111,7 @@ _OPERATIONS = (
         "blue-green", "archive-command", "GenerationRefused", Basis.POSTGRESQL,
         "the generations' WAL files have the same names, so they cannot share an archive",
         ("let the archive's location in both commands depend on primacy_generation"
-         " (docs/how-to/blue-green.md)",),
+         " (docs/how-to/upgrade-postgresql.md)",),
         ("src/primacy/inventory/generations.py", "WAL files have the same names"),
     ),
     Cell(
@@ -242,7 +242,7 @@ _FEATURES = (
     Cell(
         "balancer", "isolate", "IsolateNeedsNoBalancer", Basis.AWS,
         f"{_WHOLE_SUBNET}, and the load balancer has a network interface in each",
-        (f"{_STOP_INSTANCE}, or use HAProxy (docs/how-to/haproxy.md)",),
+        (f"{_STOP_INSTANCE}, or use HAProxy (docs/how-to/connect.md)",),
     ),
     Cell(
         "balancer", "no-check-port", "BalancerNeedsCheckPort", Basis.PRECONDITION,

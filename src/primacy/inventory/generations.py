@@ -41,7 +41,7 @@ def _archive(request: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         if command and command == request["next_wal_commands"][name]:
             yield (
                 f"{name} is the same for both generations, whose WAL files have the same names",
-                "let the archive's location depend on primacy_generation (docs/how-to/blue-green.md).",
+                "put primacy_generation into the archive's location (docs/how-to/upgrade-postgresql.md).",
             )
 
 

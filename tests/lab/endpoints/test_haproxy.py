@@ -1,4 +1,4 @@
-"""HAProxy with the file of docs/how-to/haproxy.md, on the application host."""
+"""HAProxy with the file of docs/how-to/connect.md, on the application host."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.lab.sessions import busy_session, restart_agent, slow_start
 
 pytestmark = pytest.mark.lab
 
-PAGE = Path(__file__).parents[3] / "docs/how-to/haproxy.md"
+PAGE = Path(__file__).parents[3] / "docs/how-to/connect.md"
 WRITER, READER = 5000, 5001
 SOON_S = 60.0
 INSTALL = "apt-get update && apt-get install -y --no-install-recommends haproxy"

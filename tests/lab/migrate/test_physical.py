@@ -1,4 +1,4 @@
-"""A Patroni cluster with etcd moves in under writes, back, and in again, by docs/how-to/migrate-physical.md.
+"""A Patroni cluster with etcd moves in under writes, back, and in again, by docs/how-to/migrate.md.
 
     pg1, pg2: Patroni and etcd ◀──▶ db1, db2: Primacy        app1 writes to whichever side admits it
 

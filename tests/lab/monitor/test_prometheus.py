@@ -174,7 +174,7 @@ def write(watched: Watched, host: str, path: str, text: str) -> None:
 def test_a_prometheus_of_ones_own_scrapes_with_the_exported_files(watched: Watched) -> None:
     lab = watched.cluster.lab
     copy_exported(watched, "nat-a")
-    manual = (ROOT / "docs/how-to/prometheus.md").read_text()
+    manual = (ROOT / "docs/how-to/monitoring.md").read_text()
     lines = re.findall(r"^    ((?:scrape_config|rule)_files: .*)", manual, re.MULTILINE)
     write(watched, "nat-a", "/run/own/prometheus.yml", "\n".join(lines))
     lab.execute("nat-a", "systemctl", "mask", "prometheus")

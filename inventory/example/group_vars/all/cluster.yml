@@ -10,7 +10,7 @@ primacy_public_cidrs: [10.0.1.0/24, 10.0.2.0/24, 10.0.3.0/24] # used in zones wi
 primacy_node_count: 3
 primacy_vip_writer: 172.16.52.1
 primacy_vip_reader: 172.16.52.2 # routes to standbys
-primacy_check_port: 0 # 8010 enables HTTP health checks for proxies and monitoring (docs/how-to/haproxy.md)
+primacy_check_port: 0 # 8010 enables HTTP health checks for proxies and monitoring (docs/how-to/connect.md)
 
 ha_stack: pgpool
 postgresql_wal_level: replica # logical for subscriptions and change data capture; a change needs a restart
@@ -29,4 +29,4 @@ primacy_instance_types: {db: m7i.large, app: t3.small, nat: t3.micro}
 primacy_data_volume_gib: 100
 primacy_kms_key: create # encrypts all volumes; or a key ARN; or empty for the account's default EBS key
 primacy_sizing: auto # settings follow the instance type and the volume (docs/how-to/sizing.md)
-primacy_overcommit: strict # a query that exhausts memory fails alone (docs/how-to/memory.md)
+primacy_overcommit: strict # a query that exhausts memory fails alone (docs/how-to/sizing.md)

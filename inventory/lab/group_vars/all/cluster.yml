@@ -9,7 +9,7 @@ primacy_public_cidrs: [10.0.1.0/24, 10.0.2.0/24, 10.0.3.0/24] # used in zones wi
 primacy_node_count: 2
 primacy_vip_writer: 172.16.52.1
 primacy_vip_reader: 172.16.52.2 # routes to standbys
-primacy_check_port: 8010 # for HAProxy (docs/how-to/haproxy.md)
+primacy_check_port: 8010 # for HAProxy (docs/how-to/connect.md)
 
 ha_stack: pgpool
 postgresql_wal_level: logical # the fault tests cover change data capture

@@ -84,7 +84,7 @@ primacy_overcommit: system
 primacy_audit: false
 primacy_replication_auth: password
 primacy_certificate_names: []
-# The data volumes (docs/how-to/storage.md).
+# The data volumes (docs/how-to/sizing.md).
 primacy_data_volume_max_gib: 0
 primacy_data_volume_iops: 0
 primacy_data_volume_throughput: 0
@@ -101,7 +101,7 @@ primacy_backup_version_days: 0
 primacy_backup_window: ""
 primacy_backup_processes: 0
 primacy_s3_ca_file: ""
-# A physical migration (docs/how-to/migrate-physical.md).
+# A physical migration (docs/how-to/migrate.md).
 primacy_move_in: false
 # A second region (docs/how-to/second-region.md).
 primacy_partner: {}

@@ -325,7 +325,7 @@ class Cluster:
         if self._is_reloaded:  # the caller knows that what was listed earlier is wrong
             inventory.require_current()
         if self._required and not inventory.has_next_generation:
-            hint = f"Omit {self._required}. docs/how-to/blue-green.md explains how to create one."
+            hint = f"Omit {self._required}. docs/how-to/upgrade-postgresql.md explains how to create one."
             raise Failure("NotConfigured", f"the cluster {inventory.name} has no next generation", hint)
         return inventory
 

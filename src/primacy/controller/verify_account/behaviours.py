@@ -167,7 +167,7 @@ def _volume_grows(stage: Stage) -> list[Result]:
             "a mounted ext4 grows with its volume",
             found == volume_growth.GROWN if was_tried else None,
             found or NO_REPORT,
-            "a node uses a grown data volume only after a reboot: see docs/how-to/storage.md",
+            "a node uses a grown data volume only after a reboot: see docs/how-to/sizing.md",
             is_required=True,
         ),
         Result(

@@ -32,7 +32,7 @@ COMMENTS = {
     "primacy_node_count": "Instances and volumes.",
     "primacy_app_database": "The application's database, and its owner.",
     "primacy_backup": "Protection.",
-    "primacy_data_volume_throughput": "In MiB/s. It limits the speed of a restore (docs/how-to/storage.md).",
+    "primacy_data_volume_throughput": "In MiB/s. It limits the speed of a restore (docs/how-to/sizing.md).",
     "primacy_pooler": "The connection pooler: none, pgbouncer or pgpool (docs/how-to/pooling.md).",
     "primacy_ha_stack": "To change this once the cluster is built, run `primacy change-stack`.",
     "primacy_maintenance_window": "In UTC. Nothing happens in it until you schedule `primacy maintain`.",

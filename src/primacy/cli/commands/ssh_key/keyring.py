@@ -70,7 +70,7 @@ class Keyring:
         """Make it the inventory's key. ssh does without the .pub file, but fails with another key's."""
         public_file = self.current_file.with_suffix(".pub")
         if not has_secrets(self._root):  # or site.yml would go on to make a CA that no host trusts
-            write_durably(self._root / SECRETS_LOST, "See docs/how-to/ssh-keys.md.\n")
+            write_durably(self._root / SECRETS_LOST, "See docs/how-to/rotation.md.\n")
         remove_durably(public_file)
         write_durably(self.current_file, key.file.read_bytes())
         write_durably(public_file, key.file.with_suffix(".pub").read_bytes())
