@@ -18,10 +18,8 @@ limits of single features.
 ## Operations
 
 {overview}
-`primacy replace` allows pgpool-II and PgBouncer too. With Pacemaker it stops a working host only if all
-others are healthy, and in a pair the partner needs `primacy apply`:
-see [the guide](../how-to/replace.md#with-other-features). It has been tested with pgpool-II, under Pacemaker
-for a working node, and in a pair for the standby cluster's only node. It is untested with PgBouncer.
+`primacy replace` has [further conditions](../how-to/replace.md#with-other-features) under Pacemaker and in a
+pair.
 
 ## Refused operations
 
