@@ -25,7 +25,7 @@ INSTALL = "apt-get update && apt-get install -y --no-install-recommends haproxy"
 @pytest.fixture(scope="module")
 def proxy(cluster: Cluster) -> Iterator[Cluster]:
     """The page's addresses replaced by the nodes' own."""
-    config = PAGE.read_text().split("```")[1]
+    config = PAGE.read_text().split("\n## HAProxy\n")[1].split("```")[1]
     for name, address in cluster.nodes().items():
         config = re.sub(rf"server {name} [\d.]+:", f"server {name} {address}:", config)
     cluster.lab.call("exec", cluster.app, "--", "sh", "-c", INSTALL)
