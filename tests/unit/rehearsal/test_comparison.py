@@ -8,9 +8,11 @@ from dataclasses import asdict
 
 import pytest
 
-from rehearsal.benchmarks import busy, comparison, comparison_page, delays, machine
+from rehearsal.benchmarks import busy, comparison, comparison_page, delays, machine, parts
+from rehearsal.benchmarks.figures import Measured
 from rehearsal.cluster import ROOT
 from rehearsal.scenarios.floor import spans_s
+from rehearsal.scenarios.steps import StepResult
 
 PAGE = ROOT / "docs/reference/benchmarks.md"
 
@@ -77,6 +79,52 @@ def test_a_page_names_the_options_that_repeat_its_delays(chosen: delays.Delays, 
 @pytest.mark.parametrize(("total", "turns"), [(1, [1]), (3, [1, 1, 1]), (7, [3, 2, 2])])
 def test_the_runs_are_spread_over_the_turns(total: int, turns: list[int]) -> None:
     assert comparison.runs_by_turn(total) == turns
+
+
+def part(outage_s: float, stack: str = "pgpool", double: int = 0) -> Measured:
+    step = StepResult("power_loss", outage_s, acked=1, lost=0, double=double, rejoined_s=1)
+    return Measured("balanced", (step,), {}, stack=stack, other_cores=outage_s)
+
+
+@pytest.mark.parametrize(
+    ("subject", "max_age_s", "outages_s"), [("same", 99, [1, 2]), ("other", 99, [2]), ("same", 0, [2])]
+)
+def test_an_interrupted_comparison_continues_only_with_recent_parts_of_the_same_code(
+    tmp_path, monkeypatch, subject, max_age_s, outages_s
+) -> None:
+    monkeypatch.setattr(parts, "MAX_AGE_S", max_age_s)
+    parts.Parts(tmp_path / "parts.json", "same").add(part(1), "ours", "first")
+
+    continued = parts.Parts(tmp_path / "parts.json", subject)
+    continued.add(part(2), "ours", "second")
+
+    (column,) = continued.columns()
+    assert [step["outage_s"] for step in column["steps"]] == outages_s
+    assert (continued.has("ours", "first"), column["other_cores"]) == (1 in outages_s, 2)
+
+
+@pytest.mark.parametrize(("stack", "is_safe"), [("pgpool", False), ("patroni", True)])
+def test_an_unsafe_run_of_ours_still_counts_after_an_interruption(tmp_path, stack, is_safe) -> None:
+    parts.Parts(tmp_path / "parts.json", "same").add(part(1, stack, double=1), "one")
+
+    assert parts.Parts(tmp_path / "parts.json", "same").is_safe == is_safe
+
+
+def test_a_short_comparison_keeps_the_rows_without_a_peer_and_their_date(tmp_path) -> None:
+    before = runs()
+    for one in before["measured"]:
+        one.pop("date", None)
+    page = tmp_path / "page.md"
+    comparison_page.write(before | {"date": "2001-02-03"}, page)
+    compared = [one for one in before["measured"] if one["nodes"] == 3 and one["steps"]]
+
+    for _ in range(2):
+        kept = comparison_page.earlier_without_a_peer(page)
+        comparison_page.write(comparison_page.report("--short", compared + kept, ok=True), page)
+
+    after = json.loads(page.with_suffix(".json").read_text())
+    assert list(comparison_page.other_rows(after)) == list(comparison_page.other_rows(before)) != []
+    assert "2001-02-03" in page.read_text()
 
 
 @pytest.mark.parametrize(("values", "is_shown"), [((2, 7), True), ((-2, 7), False), ((-7, -2), True)])

@@ -1,15 +1,14 @@
-"""`./run measure --peer patroni`: everything on the benchmark page, from one commit."""
+"""`./run measure --peer patroni`: everything on the benchmark page."""
 
 from __future__ import annotations
 
 import json
 import sys
-from collections import defaultdict
-from collections.abc import Iterator
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from rich.console import Console
+from rich.markdown import Markdown
 
 from rehearsal import frozen, release
 from rehearsal.benchmarks import comparison_page
@@ -17,6 +16,7 @@ from rehearsal.benchmarks.delays import ASSUMED, NONE, Delays
 from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.machine import OtherWork
 from rehearsal.benchmarks.measure import Request, go_back, measure_profile, prepare, show, spec_of
+from rehearsal.benchmarks.parts import Parts
 from rehearsal.cluster import Cluster
 from rehearsal.demos.demo import KEPT, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
@@ -49,50 +49,57 @@ COLUMNS = (
 
 
 def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | None, short: bool) -> bool:
-    """Measure both systems. True if no run of Primacy was unsafe. `short`: only the rows with Patroni."""
-    lab, measured = Lab(lab_name), list[Measured]()
-    refuse_if_running(lab)
+    """Measure both systems. True if no run of Primacy was unsafe.
+
+    With `short`, only the rows with Patroni are measured, and the page keeps its others.
+    """
+    cluster = Cluster(Lab(lab_name))
+    refuse_if_running(cluster.lab)
     release.Release(release.LAST).install()
-    asked = Request(runs, 3, (PROFILE,), lab.name, "quorum", faults.STEPS, production=True)
-    try:
-        measured += _of_primacy(Cluster(lab), asked)
-        measured += _of_patroni(Cluster(lab), runs)
-        if not short:
-            measured += _without_a_peer(Cluster(lab), runs)
-    finally:
-        lab.down()
-        for one in measured:  # hours of work, even if the rest failed
-            show(Console(), one)
-        KEPT.mkdir(parents=True, exist_ok=True)
-        (KEPT / f"{lab_name}-runs.json").write_text(json.dumps([asdict(one) for one in measured]))
-    ok = all(one.good for one in measured if one.stack != "patroni")
+    asked = Request(runs, 3, (PROFILE,), lab_name, "quorum", faults.STEPS, production=True)
     command = (
         f"./run measure --peer patroni --runs {runs}{' --short' * short} --page docs/reference/benchmarks.md"
     )
-    report = comparison_page.report(command, [asdict(one) for one in measured], ok)
+    parts = Parts(KEPT / f"{lab_name}-parts.json", f"{command} {frozen.name_of(spec_of(asked, PROFILE))}")
+    if parts:
+        print(f"Continuing after {len(parts)} parts. To begin anew, delete {parts.file}.", file=sys.stderr)
+
+    try:
+        _measure_primacy(cluster, asked, parts)
+        _measure_patroni(cluster, asked, parts)
+        if not short:
+            _measure_without_a_peer(cluster, runs, parts)
+    finally:
+        cluster.lab.down()
+
+    columns = parts.columns()
+    if short and page_file is not None:
+        columns += comparison_page.earlier_without_a_peer(page_file)
+    report = comparison_page.report(command, columns, parts.is_safe)
     if json_file is not None:
         json_file.write_text(json.dumps(report, indent=2) + "\n")
     if page_file is not None:
         comparison_page.write(report, page_file)
-    return ok
+    Console().print(Markdown(comparison_page.tables(report)))
+    parts.file.rename(KEPT / f"{lab_name}-runs.json")
+    return parts.is_safe
 
 
-def _of_primacy(cluster: Cluster, asked: Request) -> Iterator[Measured]:
+def _measure_primacy(cluster: Cluster, asked: Request, parts: Parts) -> None:
     """Measure the columns in turns, because a shared machine's speed drifts by more than they differ.
 
     Each turn begins on a new copy, so that `pg_wal`, which pg_rewind copies, is about as small as Patroni's.
     """
     regions = {column: _frozen(cluster, asked, column.profile, column.commit) for column in COLUMNS}
-    turns = defaultdict[Column, list[Measured]](list)
-    for runs in runs_by_turn(asked.runs):
+    for number, runs in enumerate(runs_by_turn(asked.runs)):
         for column, region in regions.items():
+            if parts.has(repr(column), str(number)):
+                continue
             _thaw(cluster, asked, region)
             turn = replace(asked, runs=runs, only=column.steps, delays=column.delays)
-            turns[column].append(measure_profile(cluster, turn, column.profile, column.commit))
-
-    for some in turns.values():
-        steps = tuple(step for one in some for step in one.steps)
-        yield replace(some[0], steps=steps, other_cores=max(one.other_cores for one in some))
+            measured = measure_profile(cluster, turn, column.profile, column.commit)
+            show(Console(stderr=True), measured)
+            parts.add(measured, repr(column), str(number))
 
 
 def runs_by_turn(runs: int) -> list[int]:
@@ -130,7 +137,7 @@ def _empty(cluster: Cluster) -> None:
     cluster.lab.up(sys.stderr)
 
 
-def _without_a_peer(cluster: Cluster, runs: int) -> Iterator[Measured]:
+def _measure_without_a_peer(cluster: Cluster, runs: int, parts: Parts) -> None:
     three = Request(runs, 3, (PROFILE,), cluster.lab.name, "quorum", stack="agents")
     two = replace(three, nodes=2)
     for requests in (
@@ -138,19 +145,31 @@ def _without_a_peer(cluster: Cluster, runs: int) -> Iterator[Measured]:
         [replace(three, cost=True, resets=True)],
         [replace(three, busy=True)],
     ):
-        _empty(cluster)
-        for asked in requests:
+        left = [asked for asked in requests if not parts.has(asked.command())]
+        if left:
+            _empty(cluster)
+        for asked in left:
             prepare(cluster, asked, PROFILE)
-            yield measure_profile(cluster, asked, PROFILE)
+            measured = measure_profile(cluster, asked, PROFILE)
+            show(Console(stderr=True), measured)
+            parts.add(measured, asked.command())
 
 
-def _of_patroni(cluster: Cluster, runs: int) -> Iterator[Measured]:
+def _measure_patroni(cluster: Cluster, asked: Request, parts: Parts) -> None:
+    left = {name: [step for step in faults.STEPS if not parts.has(name, step)] for name in patroni.SETTINGS}
+    left = {name: steps for name, steps in left.items() if steps}
+    if not left:
+        return
+
     story = ProgressReport(Console(stderr=True))
+    _thaw(cluster, asked, _frozen(cluster, asked, PROFILE, ""))
     with patroni.installed(cluster) as versions:
-        for name, settings in patroni.SETTINGS.items():
+        for name, steps in left.items():
             story.say(f"starting Patroni with its {name} settings")
-            peer, loop_wait_s = patroni.start(cluster, name), settings.get("loop_wait", DEFAULT_LOOP_WAIT_S)
-            other_work = OtherWork.now(cluster.lab.name)
-            steps = tuple(faults.repeat(peer, faults.STEPS, runs, loop_wait_s, story.say))
-            one = Measured(name, steps, versions, "synchronous", stack="patroni", nodes=len(peer.addresses))
-            yield replace(one, other_cores=other_work.cores_until_now(cluster.lab.name))
+            peer = patroni.start(cluster, name)
+            loop_wait_s = patroni.SETTINGS[name].get("loop_wait", DEFAULT_LOOP_WAIT_S)
+            for step in steps:
+                other_work = OtherWork.now(asked.lab)
+                done = tuple(faults.repeat(peer, step, asked.runs, loop_wait_s, story.say))
+                one = Measured(name, done, versions, "synchronous", stack="patroni", nodes=asked.nodes)
+                parts.add(replace(one, other_cores=other_work.cores_until_now(asked.lab)), name, step)

@@ -84,7 +84,7 @@ OTHERS = """
 ## Without a peer
 
 Unless a row says otherwise, there are three nodes with the profile `balanced`, without pgpool-II and backups.
-A figure whose range includes zero is noise, and is left out.
+A figure whose range includes zero is noise, and is left out.{earlier}
 
 {table}
 
@@ -92,6 +92,7 @@ A figure whose range includes zero is noise, and is left out.
   reads from 0.25 GB, which a standby caches only if it is [prewarmed](../how-to/maintenance.md).
 - The agent's CPU time is mostly constant, so its share falls on a primary with more than these shared cores.
 """
+EARLIER = "\nThe same command without `--short` measured these on {date}, with {agent}."
 BAR, LEFT, WIDTH = 20, 310, 780
 
 
@@ -135,7 +136,6 @@ def text(runs: Report, stem: str) -> str:
         lost[whose] += sum(step["lost"] for step in one["steps"])
     instant = _setting(runs, is_delayed=False)
     has_black_hole = any(_values(one, black_hole.NAME, "outage_s") for one in runs["measured"])
-    others = list(other_rows(runs))
     return TEXT.format(
         **runs,
         **theirs,
@@ -147,10 +147,36 @@ def text(runs: Report, stem: str) -> str:
         table=_table(instant),
         alone=_alone(runs),
         large_packets=LARGE_PACKETS if has_black_hole else "",
-        others=OTHERS.format(table="\n".join(table(("measurement", "Primacy"), others))) if others else "",
+        others=_others(runs),
         ahead=_ahead(instant),
         lost=", ".join(f"{whose} {count}" for whose, count in lost.items()),
     )
+
+
+def tables(runs: Report) -> str:
+    """Return the comparison's tables without the rest of the page."""
+    return f"{_with_delays(runs)}\n## When AWS answers at once\n\n{_table(_setting(runs, is_delayed=False))}"
+
+
+def earlier_without_a_peer(page: Path) -> list[dict[str, Any]]:
+    """Return the page's runs that are compared with nothing, each with the date of its measurement."""
+    raw = page.with_suffix(".json")
+    if not raw.exists():
+        return []
+    runs = json.loads(raw.read_text())
+    return [{"date": runs["date"]} | one for one in runs["measured"] if not _is_compared(one)]
+
+
+def _is_compared(one: dict[str, Any]) -> bool:
+    return bool(one["nodes"] == 3 and one["steps"])
+
+
+def _others(runs: Report) -> str:
+    if not (others := list(other_rows(runs))):
+        return ""
+    kept = next((one for one in runs["measured"] if "date" in one), None)
+    earlier = EARLIER.format(date=kept["date"], agent=kept["versions"]["agent"]) if kept else ""
+    return OTHERS.format(table="\n".join(table(("measurement", "Primacy"), others)), earlier=earlier)
 
 
 def _delays(one: dict[str, Any]) -> str:
@@ -211,7 +237,7 @@ def _load(runs: Report) -> str:
 
 def _systems(runs: Report) -> dict[str, dict[str, Any]]:
     """Return the runs with three nodes by column heading: the defaults first, then the shortest settings."""
-    compared = [one for one in runs["measured"] if one["nodes"] == 3 and one["steps"]]
+    compared = [one for one in runs["measured"] if _is_compared(one)]
     compared.sort(key=lambda one: one["profile"] in ("fast", "shortest"))
     return {f"{_system(one)}, {one['profile'].replace('shortest', 'best')}": one for one in compared}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from rehearsal.clients.history import double, longest_gap, lost
 from rehearsal.clients.recorder import Recorder
@@ -21,21 +21,18 @@ STREAMING = "select count(*) from pg_stat_replication where state = 'streaming'"
 KILL = f"kill -KILL $(head -n 1 {DATA}/data/postmaster.pid)"
 
 
-def repeat(
-    peer: Patroni, steps: Sequence[str], runs: int, loop_wait_s: float, say: Say
-) -> Iterator[StepResult]:
-    """Run each step on a healthy cluster, at any point of Patroni's loop."""
+def repeat(peer: Patroni, name: str, runs: int, loop_wait_s: float, say: Say) -> Iterator[StepResult]:
+    """Run a step on a healthy cluster, each time at another point of Patroni's loop."""
     cluster, dice, judged = peer.cluster, random.Random(0), set[int]()  # noqa: S311  # no secret
     peer.healthy_leader()
     with Recorder(cluster.lab, cluster.app, dict(peer.addresses), conninfo=peer.conninfo) as recorder:
-        for name in steps:
-            for number in range(runs):
-                leader = peer.healthy_leader()
-                wait_until(time.time() + 1 + dice.uniform(0, loop_wait_s))
-                done = _strike(peer, recorder, name, leader, judged)
-                rejoin = f"rejoin {done.rejoined_s:.1f} s{' with a rewind' if done.rewound else ''}"
-                say(f"{number + 1}. {name}: outage {done.outage_s:.2f} s, {rejoin}, lost {done.lost}")
-                yield done
+        for number in range(runs):
+            leader = peer.healthy_leader()
+            wait_until(time.time() + 1 + dice.uniform(0, loop_wait_s))
+            done = _strike(peer, recorder, name, leader, judged)
+            rejoin = f"rejoin {done.rejoined_s:.1f} s{' with a rewind' if done.rewound else ''}"
+            say(f"{number + 1}. {name}: outage {done.outage_s:.2f} s, {rejoin}, lost {done.lost}")
+            yield done
 
 
 def _strike(peer: Patroni, recorder: Recorder, name: str, leader: str, judged: set[int]) -> StepResult:
