@@ -74,7 +74,7 @@ def text(event: Json) -> str:
     if state.startswith("maintenance-"):
         return f"[{cluster}] {state.replace('-', ' ')}\n{event['summary']}"
     if state == "writer-changed":
-        return f"[{cluster}] the writing region has changed: {event['writer']} writes in term {event['term']}"
+        return f"[{cluster}] the writer has changed: {event['writer']} writes in term {event['term']}"
     if state == "commits-lost":
         lines = [
             f"[{cluster}] commits were lost in the {event['kind'].replace('-', ' ')}",
