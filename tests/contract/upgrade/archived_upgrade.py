@@ -78,7 +78,10 @@ class Upgrade:
         shutil.chown(place / "work", "postgres")
         initdb = (self.new.bin_dir / "initdb", "-D", new, "--no-sync", "-A", "trust", "--wal-segsize=1")
         version = major_version(self.new.bin_dir)
-        as_postgres(*initdb, *(["--no-data-checksums"] if version >= 18 else []))
+        if fields["Data page checksum version"] != "0":
+            as_postgres(*initdb, "--data-checksums")
+        else:
+            as_postgres(*initdb, *(["--no-data-checksums"] if version >= 18 else []))
         folders = ("-b", self.old.bin_dir, "-d", old, "-D", new)
         plain = ("-o", "-c archive_mode=off -c wal_keep_size=1000000", "--link")
         quick = ["--no-sync"] if version >= 15 else []
