@@ -73,6 +73,11 @@ def build_lacks(library: str) -> bool:
     return f"--with-{library}" not in options
 
 
+def build_has_own_libc() -> bool:
+    """True if the chosen version runs with another glibc than this machine's other programs."""
+    return str(preview.POSTGRES) == machine.CHOSEN_POSTGRES
+
+
 def build_settings() -> dict[str, str]:
     """Return the postgresql_settings without which the chosen build refuses the role's configuration."""
     return {"wal_compression": "on"} if build_lacks("lz4") else {}

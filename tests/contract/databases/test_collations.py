@@ -16,7 +16,7 @@ from primacy.node.backup.restore import in_place
 from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER
 from tests.contract.databases.owned_server import Owned, owned, planted
-from tests.support.postgres_versions import major_version
+from tests.support.postgres_versions import build_has_own_libc, major_version
 from tests.unit.roles.programs import ROLES
 
 __all__ = ["owned", "planted"]
@@ -25,13 +25,14 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 DEFAULT = "the default collation of database german"
 PHONEBOOK = "collation phonebook in database shop"
 OF_LIBC = "collation english in database shop"
-# This machine may lack the locale, and PostgreSQL tells a version without loading it.
 OBJECTS = """
 CREATE COLLATION public.phonebook (provider = icu, locale = 'de-u-co-phonebk');
 CREATE COLLATION public.english (locale = 'C');
-CREATE TABLE public.people (a text COLLATE public.phonebook, b text COLLATE public.english);
-UPDATE pg_collation SET collcollate = 'en_US.UTF-8' WHERE collname = 'english'
+CREATE TABLE public.people (a text COLLATE public.phonebook, b text COLLATE public.english)
 """
+# This machine may lack the locale, and PostgreSQL tells a version without loading it.
+TO_ENGLISH = "UPDATE pg_collation SET collcollate = 'en_US.UTF-8' WHERE collname = 'english'"
+VERSIONED = (DEFAULT, PHONEBOOK) if build_has_own_libc() else (DEFAULT, PHONEBOOK, OF_LIBC)
 
 
 def read(owned: Owned) -> collations.InUse:
@@ -43,6 +44,8 @@ def with_collations(built_with_icu: None, planted: Owned) -> None:
     assert read(planted)["collations"] == [], "the default locale has no version"
     planted.sql("CREATE DATABASE german TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'de'")
     planted.sql(OBJECTS, "shop")
+    if OF_LIBC in VERSIONED:
+        planted.sql(TO_ENGLISH, "shop")
 
 
 @pytest.fixture
@@ -76,7 +79,7 @@ def test_a_new_node_with_other_libraries_is_refused_with_the_versions_that_it_wo
         collations.check_new_node(str(owned.server.bin_dir), [with_older_libraries(read(owned))])
 
     assert refusal.value.name == "CollationChanged"
-    for what in (DEFAULT, PHONEBOOK, OF_LIBC):
+    for what in VERSIONED:
         assert f"{what} from 1.0 to {real[what]}" in str(refusal.value)
 
 

@@ -16,6 +16,7 @@ import pytest
 
 from tests.contract.databases.test_settings_rendered import as_postgres, free_port
 from tests.contract.postgres_nodes import USER, newest_bin_dir
+from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("built_with_ldap")]
@@ -57,6 +58,8 @@ def hung(request: pytest.FixtureRequest, place: Path) -> Iterator[tuple[Server, 
         pytest.skip(
             "Debian 12's libldap has no timeout for this handshake (docs/how-to/settings-and-secrets.md)"
         )
+    if request.param == "radius" and major_version(newest_bin_dir()) >= 19:
+        pytest.skip("PostgreSQL 19 has no RADIUS authentication")
     server, is_udp = Server(place), request.param == "radius"
     with contextlib.ExitStack() as stack:
         pool = stack.enter_context(ThreadPoolExecutor())
