@@ -388,7 +388,7 @@ groups:
       source: monitor
     annotations:
       summary: A NAT instance is dead
-      description: Start it, or run `primacy apply` on the controller to replace it.
+      description: Start it. If it is terminated or stays dead, run `primacy replace` with its name.
       runbook: docs/how-to/runbook.md#a-nat-instance-is-dead
   - alert: PrimacyNoEgress
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="no-egress"}[5m])) == 1
@@ -468,7 +468,7 @@ groups:
       source: monitor
     annotations:
       summary: The backups have not been verified lately
-      description: Run `failover-backup --verify` on the primary.
+      description: Run `runuser -u postgres -- failover-backup --verify` on the primary.
       runbook: docs/how-to/runbook.md#backups-fail
   - alert: PrimacyRestoreTestOverdue
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="restore-test-overdue"}[5m])) == 1

@@ -96,7 +96,8 @@ def update(
 def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool) -> Procedure:
     """Give the instances the types in the inventory's primacy_instance_types.
 
-    It stops and starts one instance at a time. After an interruption, repeat the command to continue.
+    It stops and starts one instance at a time. After an interruption, start any instance that is still
+    stopped, and repeat the command.
     """
     described = describe(cluster.inventory, extra)
     changes = []

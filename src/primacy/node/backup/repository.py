@@ -438,5 +438,6 @@ def _damaged(path: str, why: str) -> BackupFailed:
         f"{path} in the backup repository",
         value=f"it cannot be read: {why}",
         expected="an intact file",
-        hint="Run `failover-backup --verify` on the primary. restore_as_of restores from older versions.",
+        hint="Run `runuser -u postgres -- failover-backup --verify` on the primary."
+        " restore_as_of restores from older versions.",
     )
