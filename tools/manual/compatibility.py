@@ -11,9 +11,9 @@ PAGE = """\
 # Which operations and features go together
 
 What is listed here is refused before anything changes, with the same reason and steps; "yes" means that
-nothing refuses it. While a [blue/green upgrade](../how-to/upgrade-postgresql.md#upgrade-with-a-second-cluster)
-is under way, playbooks that change the nodes are refused too (`TwoGenerations`). [Errors](errors.md) has the
-limits of single features.
+nothing refuses it. Playbooks that change the nodes are also refused (`TwoGenerations`) during a
+[blue/green upgrade](../how-to/upgrade-postgresql.md#upgrade-with-a-second-cluster).
+[Errors](errors.md) has the limits of single features.
 
 ## Operations
 
