@@ -167,6 +167,7 @@ def test_an_export_takes_the_queries_that_copy_takes(
     assert server.objects() == {"out": copied_out(app, query + "\n", options)}
 
 
+@pytest.mark.skipif(VERSION >= 19, reason="PostgreSQL 19 has only standard strings")
 def test_an_export_reads_strings_as_the_session_does(server: Server, app: Session) -> None:
     query, options = r"SELECT 'a\tb', NULL", r"(format csv, delimiter '\t', null 'it\'s')"
     app.execute("SET standard_conforming_strings = off")
@@ -182,7 +183,7 @@ def test_an_export_reads_strings_as_the_session_does(server: Server, app: Sessio
         (SHEET.replace("\n", "\r").rstrip().encode(), "(format csv, header match)", True),
         (SHEET.encode() + b",,\n,,\n", 'CSV HEADER FORCE NOT NULL "Name"', True),
         (SHEET.encode(), '(format csv, header, force_null ("Name", id)) WHERE id > 1', True),
-        (SHEET.encode() + b"\\.\n" + b"ignored\n" * 500_000, "CSV HEADER", True),
+        (SHEET.encode() + b"\\.\n" + b"ignored\n" * 500_000, "CSV HEADER", VERSION < 18),
         (SHEET.encode("utf-8-sig"), "(format csv, header match)", False),
         (SHEET.encode("cp1252"), "CSV HEADER", False),
         (SHEET.encode("utf-16"), "CSV HEADER", False),
