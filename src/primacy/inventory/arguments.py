@@ -20,6 +20,8 @@ _PREVIEW = re.compile(r"(\w+_)?(dry[-_]?run|check|(check|plan)[-_](only|mode)|pr
 _PREVIEW_HINT = "for a preview, run `primacy plan`, or give the command --dry-run or the playbook --check."
 # They steer the checks and the lock.
 _GUARDS = ("check_", "discover_", "playbook_")
+# Whatever its spelling, an argument that these playbooks ignore can cost data.
+_WITH_DATA_AT_STAKE = ("restore_", "teardown_")
 _CONFUSED_WITH = {"restore_": ("prove_backup_",), "teardown_": ("remove_",), "remove_": ("teardown_",)}
 
 
@@ -105,12 +107,31 @@ def _unknown(name: str, run: Run, settings: Collection[str], product: Product) -
     is_ours = has_own_prefix or bool(near) or unread.has_our_prefix(name, product)
     is_meant_for_us = run.is_ours and name in run.typed
     if is_ours or is_meant_for_us:
-        is_dangerous = has_own_prefix or (is_meant_for_us and _asks_for_preview(name, run))
+        if is_meant_for_us:
+            is_dangerous = has_own_prefix or _asks_for_preview(name, run)
+        else:  # a file or a playbook of the user's may have its own change_ticket
+            is_dangerous = has_own_prefix and (bool(near) or _may_be_argument(name, run, product))
         text = f"Nothing reads the variable {name} of -e. HINT: {_hint(name, run, settings, product)}"
         yield Finding(text, Weight.DANGER if is_dangerous else Weight.MISTAKE)
     elif run.is_ours and run.prefix and not name.startswith(unread.OWN):  # its file may serve other playbooks
         text = f"Nothing reads the variable {name} of -e. HINT: {_hint(name, run, settings, product)}"
         yield Finding(text, Weight.DOUBT)
+
+
+def _may_be_argument(name: str, run: Run, product: Product) -> bool:
+    """True if a name with the playbook's prefix is probably an attempt at one of its arguments."""
+
+    def words(one: str) -> set[str]:
+        return {word.removesuffix("s") for word in unread.plain(one).removeprefix(run.prefix).split("_")}
+
+    if run.prefix in _WITH_DATA_AT_STAKE or _asks_for_preview(name, run):
+        return True
+    return any(words(name) & words(one) for one in _own_arguments(run, product))
+
+
+def _own_arguments(run: Run, product: Product) -> list[str]:
+    documented = (one for one, (kind, _) in CHANGES.items() if kind is Kind.ARGUMENT)
+    return sorted({one for one in (*documented, *product.arguments) if one.startswith(run.prefix)})
 
 
 def _asks_for_preview(name: str, run: Run) -> bool:
@@ -124,8 +145,7 @@ def _hint(name: str, run: Run, settings: Collection[str], product: Product) -> s
     if near := unread.misspelt(name, set(settings).difference(product.derived)):
         return f"did you mean {near}?"
 
-    documented = (one for one, (kind, _) in CHANGES.items() if kind is Kind.ARGUMENT)
-    own = sorted({one for one in (*documented, *product.arguments) if one.startswith(run.prefix)})
+    own = _own_arguments(run, product)
     is_for_playbook = unread.plain(name).startswith(run.prefix) or not unread.has_our_prefix(name, product)
     if run.prefix and own and is_for_playbook:
         return f"this playbook takes {', '.join(own)}."

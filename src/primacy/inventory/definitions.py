@@ -49,9 +49,13 @@ class Product:
     @cached_property
     def arguments(self) -> set[str]:
         """Optional variables that a playbook or a role reads, whether or not an argument spec has them."""
+        return self.optional - self.facts - self.derived.keys() - self.internal
+
+    @cached_property
+    def optional(self) -> set[str]:
+        """Names that are read where they may be undefined, so that an inventory's value can take effect."""
         files = (file for top in ("playbooks", "roles") for file in self.root.glob(f"{top}/**/*.yml"))
-        read = {name for file in files for name in _OPTIONAL.findall(file.read_text())}
-        return read - self.facts - self.derived.keys() - self.internal
+        return {name for file in files for name in _OPTIONAL.findall(file.read_text())}
 
     @cached_property
     def _in_tasks(self) -> dict[str, set[str]]:

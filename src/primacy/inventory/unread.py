@@ -151,7 +151,9 @@ class Names:
         if f"{one.name}_" in self.product.prefixes and isinstance(one.value, Mapping):
             return Finding(f"{text} write each setting on its own, as {one.name}_NAME. {own}")
         if one.name.startswith(("check_", "playbook_")) and one.name in self.product.internal:
-            return Finding(f"The variable {one.name} is internal. HINT: remove it.", Weight.DANGER)
+            # The playbooks override the others. An optional one would steer their checks and the lock.
+            weight = Weight.DANGER if one.name in self.product.optional else Weight.MISTAKE
+            return Finding(f"The variable {one.name} is internal. HINT: remove it.", weight)
         if longer := _with_more_words(one.name, self.defined, self.product):
             return Finding(f"{text} did you mean {' or '.join(longer)}? {own}")
         # An older inventory may have any variable for the user's own playbooks.

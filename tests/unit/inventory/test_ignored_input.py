@@ -438,6 +438,45 @@ def test_a_users_playbook_and_a_shared_file_may_have_variables_of_their_own(
         assert (verdict.refusals, verdict.warnings) == ([], [])
 
 
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("name", "is_refused"),
+    [
+        *(("change_ticket", False), ("update_cache", False), ("backup_owner", False)),
+        *(("restore_to_backup", True), ("restore_time", True), ("teardown_keep", True)),
+        *(("update_reboots", True), ("update_no_reboot", True), ("update_dry_run", True)),
+    ],
+)
+def test_a_users_playbook_or_file_may_share_a_prefix_but_not_mistype_an_argument(
+    inventory: Path, check: Check, name: str, is_refused: bool
+) -> None:
+    as_released(inventory)
+    shared = inventory.with_name("shared.yml")
+    shared.write_text(f"{name}: true")
+    prefix = f"{name.partition('_')[0]}_"
+
+    of_playbook = check(inventory, f"{name}=true", prefix=prefix, playbook="mine.yml")
+    of_file = check(inventory, f"@{shared}", prefix=prefix)
+
+    for verdict in (of_playbook, of_file):
+        assert bool(verdict.refusals) is is_refused
+        assert has_words(verdict.refusals or verdict.warnings, name)
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(("name", "is_refused"), [("check_hosts", False), ("check_takes_lock", True)])
+def test_an_older_inventory_may_have_an_internal_name_that_the_playbooks_override(
+    inventory: Path, check: Check, name: str, is_refused: bool
+) -> None:
+    as_released(inventory)
+    append(inventory, {CLUSTER: f"{name}: []"})
+
+    verdict = check(inventory)
+
+    assert bool(verdict.refusals) is is_refused
+    assert has_words(verdict.refusals or verdict.warnings, name)
+
+
 def test_a_file_of_arguments_is_checked_like_typed_ones(inventory: Path, check: Check) -> None:
     file = inventory.with_name("arguments.yml")
     file.write_text("recovery_target_time: noon\npostgresql_settings: {pgaudit.log: ddl, role}")
