@@ -30,7 +30,7 @@
 # PostgreSQL reserves 10 connections for superusers; agents, backups and operators need some as well.
 - name: Check that the pools fit within max_connections
   ansible.builtin.assert:
-    that: preflight_pool_connections | int in range(preflight_poolers | int, preflight_max_connections | int - 20 + 1)
+    that: preflight_pool_connections | int in range(preflight_poolers | int, preflight__limit | int - 20 + 1)
     quiet: true
     fail_msg: >-
       PoolsDoNotFit: primacy_pool_connections is {{ preflight_pool_connections }}, expected {{ preflight_poolers }} (one per pooler) to
@@ -38,6 +38,19 @@
       for superusers and agents. HINT: remove primacy_pool_connections, or raise postgresql_max_connections or its override in
       postgresql_settings.
   when: preflight_pooler != 'none'
+  vars:
+    # An older inventory may run with pools that exceed a lower limit in postgresql_settings.
+    preflight__limit: >-
+      {{ preflight_max_connections if primacy_strict_inventory | default(false) | bool
+      else [preflight_max_connections | int, postgresql_max_connections | default(0) | int] | max }}
+
+- name: Warn of pools that exceed a lower limit in postgresql_settings
+  ansible.builtin.debug:
+    msg: >-
+      PoolsDoNotFit: the poolers may open {{ preflight_pool_connections }} connections, but postgresql_settings lowers max_connections to
+      {{ preflight_max_connections }}, so PostgreSQL may refuse clients under load. HINT: set primacy_pool_connections to at most
+      {{ preflight_max_connections | int - 20 }}, which restarts pgpool-II.
+  when: preflight_pooler != 'none' and preflight_pool_connections | int > preflight_max_connections | int - 20
 
 - name: Warn of settings that work differently through the pooler
   ansible.builtin.debug:

@@ -168,7 +168,9 @@ argument_specs:
           - Stops the old pooler, which ends its sessions; PostgreSQL keeps running.
       primacy_pool_connections:
         type: int
-        default: "three quarters of (`postgresql_max_connections` - 20), or of a lower limit in `postgresql_settings`"
+        default: >-
+          three quarters of (`postgresql_max_connections` - 20); with `primacy_strict_inventory`, a lower limit in
+          `postgresql_settings` counts
         description:
           - Maximum connections from all poolers together to one server. The rest is left for agents, operators and direct clients.
           - Restarts the poolers one at a time, which ends their sessions.

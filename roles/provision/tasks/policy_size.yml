@@ -14,16 +14,19 @@
     provision__later_policies:
       backup: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json if provision_backup | bool else {} }}"
       volume-keys: "{{ provision_key_policy if provision_needs_key_policy else {} }}"
-      restore: "{{ provision__reads | primacy.primacy.with_expiry if primacy_copy_of is truthy else provision__reads }}"
+      restore: "{{ provision__reads | primacy.primacy.with_expiry if provision__is_copy | bool else provision__reads }}"
     provision__reads: "{{ lookup('ansible.builtin.template', provision__restore_template, template_vars=provision__restore) | from_json }}"
     provision__restore_template: "{{ role_path }}/../restore/templates/read-policy.json.j2"
+    # Only a strict inventory needs room for restore_as_of and a copy's expiry. An older cluster may be running without it.
+    provision__is_strict: "{{ primacy_strict_inventory | default(false) | bool }}"
+    provision__is_copy: "{{ provision__is_strict | bool and primacy_copy_of is truthy }}"
 
     # The templates' variables.
     provision__longest: "{{ provision_region | primacy.primacy.longest_values(provision__tables, primacy_writer_name, primacy_partner) }}"
     provision__tables: "{{ provision_private_subnet_ids | length + provision_shared_route_table_ids | length }}"
     provision__restore:
       restore_kms_key: "{{ provision__longest.kms_key }}"
-      restore__plan: {bucket: "{{ provision__longest.bucket }}", region: "{{ provision_region }}", as_of_s: 1}
+      restore__plan: {bucket: "{{ provision__longest.bucket }}", region: "{{ provision_region }}", as_of_s: "{{ provision__is_strict }}"}
     provision_caller: {account: "{{ provision__longest.account }}"}
     provision_volume_keys: "{{ provision__longest.volume_keys }}"
     provision_named_table_ids: "{{ provision__longest.route_table_ids }}"

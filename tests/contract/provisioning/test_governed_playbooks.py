@@ -136,9 +136,10 @@ def test_the_size_of_the_restores_policy_is_the_largest_that_is_granted(region: 
     granted = template.render(restore_kms_key=longest["kms_key"], restore__plan=plan)
     granted = expiring(granted, 0) if copy_of else granted
     too_large = {"agent": {"Sid": "x" * node_policies.CHARS_MAX}}
+    settings = {"primacy_copy_of": copy_of, "primacy_strict_inventory": True}
 
     with pytest.raises(PlayFailed, match=rf"restore {len(''.join(granted.split()))}\)"):
-        run(region, "provision/policy_size", primacy_copy_of=copy_of, provision_node_policies=too_large)
+        run(region, "provision/policy_size", provision_node_policies=too_large, **settings)
 
 
 def test_a_check_run_plans_no_application_host(region: Region) -> None:

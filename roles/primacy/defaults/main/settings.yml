@@ -71,8 +71,11 @@ primacy_fencing: >-
   {{ {'method': 'stop-instance', 'when_unanswered': 'wait', 'undo': 'automatic'}
   if ha_stack == 'pacemaker' else {} }}
 primacy_pooler: "{{ 'pgpool' if ha_stack == 'pgpool' else 'none' }}"
-# The rest is left for agents, operators and direct clients. A higher limit in postgresql_settings does not enlarge the pools.
-primacy_pool_connections: "{{ ([postgresql_max_connections | int, primacy_max_connections | int] | min - 20) * 3 // 4 }}"
+# The rest is left for agents, operators and direct clients. Only a strict inventory follows a lower limit in postgresql_settings,
+# because a new value restarts pgpool-II. A user's playbook may load this file without derived.yml.
+primacy_pool_connections: >-
+  {{ ([postgresql_max_connections, primacy_max_connections | default(postgresql_max_connections)
+  if primacy_strict_inventory | default(false) | bool else postgresql_max_connections] | map('int') | min - 20) * 3 // 4 }}
 primacy_drill_window: ""
 primacy_maintenance_window: ""
 primacy_auto_replace: false
