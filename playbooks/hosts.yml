@@ -18,6 +18,7 @@
   pre_tasks: &arrive
     - name: Wait for SSH
       primacy.primacy.wait_for_ssh:
+        timeout: 300
 
     - name: Refuse changes on a node that did not answer at the start
       ansible.builtin.include_role:

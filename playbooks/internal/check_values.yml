@@ -2,7 +2,7 @@
 # Every playbook begins with this one, which contacts no host. It validates the variables against the roles' argument specs, and compares
 # name and region with the instances. The importing playbook may set check__names, a regular expression for the start of the names to
 # validate. It sets check_takes_lock if it changes the cluster, and check_is_destructive if it must not continue without that lock.
-# One that deletes, interrupts or chooses data sets check__prefix, with which its arguments begin: an unknown one is then refused.
+# One that deletes, interrupts or chooses data sets check__prefix, with which its arguments begin: a mistyped one is then refused.
 - name: Validate the variables
   hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true

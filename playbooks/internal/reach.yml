@@ -31,6 +31,7 @@
   tasks:
     - name: Wait for the hosts that were just started
       primacy.primacy.wait_for_ssh:
+        gives_up: true
       register: apply__booted
       failed_when: false
       when: "'up' in group_names and check__ssh.is_booting | default(true)"

@@ -21,6 +21,7 @@
   tasks:
     - name: Wait for SSH
       primacy.primacy.wait_for_ssh:
+        timeout: 300
       when: not replicas__may_be_silent | default(false)
 
 - name: Stop if a host was lost

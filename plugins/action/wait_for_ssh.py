@@ -1,4 +1,7 @@
-"""Waits until a host runs a command: for minutes if it was just launched or started, otherwise for seconds.
+"""Waits until a host runs a command. A silent one is named after seconds, unless it was just started.
+
+It may be rebooting, which EC2 does not report, so the wait then goes on until `timeout`. With `gives_up`, and
+in check mode, it fails instead. The other arguments are those of `wait_for_connection`.
 
 With `is_probe`, it never waits for a boot. After two attempts it warns, and reports the host as unreachable.
 It returns `answers` and, for a probe, whether the silent host `is_booting`. It also runs in check mode.
@@ -21,11 +24,12 @@ FIRST_ATTEMPT_S = 5.0  # an open connection to or through a terminated instance 
 PATIENCE_S = 20.0
 BOOT_S = 600.0  # since the instance's last start
 BOOT_WAIT_S = 300.0
+TIMEOUT_S = 600.0
 PAUSE_S = 1.0
 TIMED_OUT = "timed out"
 HINT = (
-    "`primacy status` shows its state. If it is booting, repeat the command. If it is lost, run `primacy"
-    " replace {host}`. Meanwhile, `primacy apply --only settings` and `--only roles` change the other hosts."
+    "`primacy status` shows its state. If it is lost, run `primacy replace {host}`. Meanwhile, `primacy apply"
+    " --only settings` and `--only roles` change the other hosts."
 )
 
 
@@ -48,7 +52,8 @@ def boot_wait_s(variables: Mapping[str, Any]) -> float | None:
 class ActionModule(ActionBase):
     """Ansible's entry point for this plugin."""
 
-    _VALID_ARGS = frozenset(("is_probe",))
+    # wait_for_connection accepts connect_timeout too, and leaves the matter to the connection's own timeout.
+    _VALID_ARGS = frozenset(("is_probe", "gives_up", "timeout", "sleep", "delay", "connect_timeout"))
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         super().run(tmp, task_vars)
@@ -56,9 +61,14 @@ class ActionModule(ActionBase):
         host = variables["inventory_hostname"]
         boot_s = boot_wait_s(variables)
 
-        if self._task.args.get("is_probe"):
+        args = self._task.args
+        if args.get("is_probe"):
             return self._probe(host, is_new=bool(boot_s))
-        return self._wait(host, BOOT_WAIT_S if boot_s is None else max(boot_s, self._patience_s()))
+
+        expected_s = BOOT_WAIT_S if boot_s is None else max(boot_s, self._patience_s())
+        gives_up = args.get("gives_up") or self._task.check_mode
+        time.sleep(float(args.get("delay", 0)))
+        return self._wait(host, expected_s, expected_s if gives_up else float(args.get("timeout", TIMEOUT_S)))
 
     def _patience_s(self) -> float:
         """A user who has raised Ansible's timeout, as for a slow jump host, has asked for more."""
@@ -76,18 +86,29 @@ class ActionModule(ActionBase):
         Display().warning(f"{host} does not answer SSH: {problem}.{remark}")
         return {"unreachable": True, "msg": problem, "answers": False, "is_booting": is_new}
 
-    def _wait(self, host: str, wait_s: float) -> dict[str, Any]:
-        deadline = time.monotonic() + wait_s
-        problem = self._attempt(FIRST_ATTEMPT_S)
-        while problem and (left_s := deadline - time.monotonic()) > 2 * PAUSE_S:
-            time.sleep(PAUSE_S)
-            latest = self._attempt(left_s - PAUSE_S)
-            problem = problem if latest == TIMED_OUT else latest  # SSH's own error says more
+    def _wait(self, host: str, expected_s: float, timeout_s: float) -> dict[str, Any]:
+        began = time.monotonic()
+        hint = f"HINT: {HINT.format(host=host)}"
+
+        problem = self._retry(self._attempt(FIRST_ATTEMPT_S), began + min(expected_s, timeout_s))
+        if problem and timeout_s > expected_s:
+            waiting = f"It may be rebooting, so this run waits for up to {timeout_s:.0f} s."
+            Display().warning(f"{host} does not answer SSH: {problem}. {waiting} {hint}")
+            problem = self._retry(problem, began + timeout_s)
 
         if problem:
-            message = f"HostUnreachable: {host} did not answer SSH for {wait_s:.0f} s: {problem}."
-            return {"failed": True, "msg": f"{message} HINT: {HINT.format(host=host)}"}
+            message = f"HostUnreachable: {host} did not answer SSH for {timeout_s:.0f} s: {problem}."
+            return {"failed": True, "msg": f"{message} {hint}"}
         return {"changed": False, "answers": True}
+
+    def _retry(self, problem: str, deadline: float) -> str:
+        """Return the problem that remains at the deadline, or "" as soon as the host answers."""
+        pause_s = float(self._task.args.get("sleep", PAUSE_S))
+        while problem and (left_s := deadline - time.monotonic()) > pause_s + PAUSE_S:
+            time.sleep(pause_s)
+            latest = self._attempt(left_s - pause_s)
+            problem = problem if latest == TIMED_OUT else latest  # SSH's own error says more
+        return problem
 
     def _attempt(self, timeout_s: float) -> str:
         """Return why the host did not run a command, or "". After a failure, the next one connects again."""
