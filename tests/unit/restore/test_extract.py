@@ -125,6 +125,27 @@ def test_a_table_that_still_exists_causes_a_warning_before_the_launch(tmp_path, 
     assert (result.exit_code, "public.orders" in result.stderr) == (0, is_warned)
 
 
+@pytest.mark.parametrize(("left", "status"), [("undo.sql.gz", 0), ("dependents.sql", 1), ("dump", 1)])
+def test_only_an_earlier_undo_script_does_not_stop_an_extraction(tmp_path, monkeypatch, left, status):
+    monkeypatch.setattr(command, "choose", Mock())
+    monkeypatch.setattr(command, "_ask", Mock(return_value={"time_us": 0, "takes_s": 1, "doubts": []}))
+    (tmp_path / f"nightly.{left}").touch()
+    words = ["-d", "app", "--to", "now", "-o", str(tmp_path / "nightly.dump"), "--dry-run"]
+
+    assert CliRunner().invoke(command.extract, words, obj=Mock()).exit_code == status
+
+
+def test_an_earlier_undo_script_is_kept_under_another_name(tmp_path):
+    script = tmp_path / "nightly.undo.sql.gz"
+    script.write_text("old")
+    described = {"bytes": 3, "sha256": hashlib.sha256(b"new").hexdigest()}
+    instance = Mock(dump=lambda *_: {"files": {command.SCRIPT: described}}, read=lambda *_: [b"new"])
+
+    command._dump_and_download(instance, {}, {command.SCRIPT: script})
+
+    assert [file.read_text() for file in (script, *tmp_path.glob("*.old"))] == ["new", "old"]
+
+
 def test_the_names_go_with_the_plan_and_its_warnings_come_before_the_launch(tmp_path, monkeypatch):
     def ask(_cluster, _node, _step, request):
         return {"time_us": 0, "takes_s": 1, "doubts": [f"no {request['names']['tables'][0]}"]}

@@ -173,8 +173,8 @@ def _extract(cluster: Cluster, options: Options) -> None:
     archive = _output(options, plan["time_us"])
     stem = archive.name.removesuffix(".dump")
     paths = {ARCHIVE: archive} | {name: archive.with_name(f"{stem}.{name}") for name in (SCRIPT, DEPENDENTS)}
-    for path in paths.values():
-        download.require_new(path)
+    download.require_new(paths[ARCHIVE])
+    download.require_new(paths[DEPENDENTS])
 
     until = times.show(plan["time_us"], " ", " UTC")
     age = units.duration(time.time() - plan["time_us"] / times.US)
@@ -266,6 +266,8 @@ def _dump_and_download(
         dumped = instance.dump(request, screen)
 
         screen.phase(f"Download {units.size(sum(file['bytes'] for file in dumped['files'].values()))}")
+        # Older jobs do not delete the script of their last run, which could then be loaded by mistake.
+        download.move_aside(paths[SCRIPT], screen)
         written = {}
         for name, expected in dumped["files"].items():
             written[name] = download.download(partial(instance.read, name), expected, paths[name], screen)

@@ -33,6 +33,19 @@ def require_new(path: Path) -> None:
         raise not_written(path, error) from None
 
 
+def move_aside(path: Path, screen: Screen) -> None:
+    """Give an existing file a new name, and say so. Raises Failure."""
+    if not os.path.lexists(path):
+        return
+    try:
+        descriptor, name = tempfile.mkstemp(prefix=f"{path.name}.", suffix=".old", dir=path.parent)
+        os.close(descriptor)
+        path.replace(name)
+    except OSError as error:
+        raise not_written(path, error) from None
+    screen.line(f"the earlier {path} was renamed to {name}", note)
+
+
 def download(read: Read, expected: Json, path: Path, screen: Screen) -> Path:
     """Return the file, which has another name if `path` was created meanwhile. Raises Failure."""
     try:
