@@ -271,7 +271,7 @@ class UnitDown(AgentError):
 
 
 class CheckTookTooLong(AgentError):
-    """A check of `doctor` did not finish within 25 s: the component that it checks is hung."""
+    """A check of `doctor` did not finish within 30 s: the component that it checks is hung."""
 
     remedy = "Look for a hung disk, or a network that drops packets."
 

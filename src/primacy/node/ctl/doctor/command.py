@@ -20,7 +20,7 @@ from primacy.node.ctl.doctor.checks import Finding, Result, examine, problems
 from primacy.node.ctl.output import print_json, stdout_console
 from primacy.node.ctl.table import show_problems
 
-DEADLINE_S = 25.0  # with its own start, the command then ends within 30 s
+DEADLINE_S = 30.0
 
 
 def run_doctor(path: Path, as_json: bool) -> NoReturn:
