@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 PREFIX = "primacy/"
 PROBE = f"{PREFIX}replication-probe"
+TRACES = (PROBE, copy_receipt.KEY)  # the only keys that the controller may delete
 CATALOGS = (".info", ".info.copy", "/snapshot.json")  # the ends of their keys
 REPLICATED_WITHIN_S = 900.0  # typically
 UPLOADED_WITHIN_S = 3600.0  # a multipart upload is listed when it ends, with the time at which it began
@@ -111,19 +112,22 @@ class CatchUp:
         if not unless(
             partial(self.s3.put_object, Bucket=self.bucket, Key=copy_receipt.KEY, Body=body), *DENIED
         ):
-            self._warn_of_denial(copy_receipt.KEY, "the alert backup-copy-behind cannot see a repair")
+            result = "the alert backup-copy-behind cannot see a repair"
+            self._warn_of_denial(f"write {copy_receipt.KEY}", result)
 
     def _await_replication(self) -> None:
         """Wait until a test object has reached the copy, and its deletion too. Warns if one does not."""
         if not unless(self._write_probe, *DENIED):
-            self._warn_of_denial(PROBE, "replication was not tested")
+            self._warn_of_denial(f"write {PROBE}", "replication was not tested")
             return
 
         is_replicated = self._await_probe()
         is_deleted = unless(partial(self.s3.delete_object, Bucket=self.bucket, Key=PROBE), *DENIED)
         if not is_replicated:
             self._warn_of_probe("a test object", "new backups may not reach the copy")
-        elif is_deleted and not wait_until(self._copy_lacks_probe, aws.VISIBLE_WITHIN_S, PROBE_EVERY_S):
+        elif not is_deleted:
+            self._warn_of_denial(f"delete {PROBE}", "the replication of deletions was not tested")
+        elif not wait_until(self._copy_lacks_probe, aws.VISIBLE_WITHIN_S, PROBE_EVERY_S):
             self._warn_of_probe("a test object's deletion", "expired backups may stay in the copy")
 
     def _warn_of_probe(self, what: str, result: str) -> None:
@@ -148,8 +152,8 @@ class CatchUp:
     def _copy_lacks_probe(self) -> bool:
         return PROBE not in _objects(self.other, self.target.bucket, PROBE)
 
-    def _warn_of_denial(self, key: str, result: str) -> None:
-        why = f"the controller may not write {key} in {self.bucket}, so {result}."
+    def _warn_of_denial(self, action: str, result: str) -> None:
+        why = f"the controller may not {action} in {self.bucket}, so {result}."
         program.warn(Failure("BackupCopyAtRisk", why, "give it the policy that `primacy iam-policy` prints."))
 
     def _compare(self, pending_s: float) -> _Comparison:
@@ -238,13 +242,17 @@ class CatchUp:
         return request
 
 
-def delete_traces(s3: S3Client, bucket: str) -> None:
-    """Delete the test objects and receipts, which would keep a bucket without backups from being deleted."""
-    for key in (PROBE, copy_receipt.KEY):
+def delete_traces(s3: S3Client, bucket: str) -> bool:
+    """Delete the test objects and receipts, which would keep a bucket without backups from being deleted.
+
+    Returns True, so that `unless` can tell a denial.
+    """
+    for key in TRACES:
         for page in s3.get_paginator("list_object_versions").paginate(Bucket=bucket, Prefix=key):
             for version in (*page.get("Versions", ()), *page.get("DeleteMarkers", ())):
                 if version["Key"] == key:
                     s3.delete_object(Bucket=bucket, Key=key, VersionId=version["VersionId"])
+    return True
 
 
 def _objects(s3: S3Client, bucket: str, prefix: str) -> dict[str, _Object]:

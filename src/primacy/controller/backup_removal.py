@@ -23,7 +23,11 @@ def remove(client: Client, owner: Owner, iam_prefix: str) -> dict[str, list[str]
         if copy := backup_copy.destination(s3, name):  # first, because only the rule names it
             copies.append(copy)
         changed += backup_copy.replicate(client, owner, name, {})
-        unless(lambda: backup_catch_up.delete_traces(s3, name), *DENIED)
+        if not unless(lambda: backup_catch_up.delete_traces(s3, name), *DENIED):
+            notes.append(
+                f"The controller may not delete {' and '.join(backup_catch_up.TRACES)} in {name}. If the"
+                " bucket holds no backups, empty and delete it yourself."
+            )
 
         # S3 itself refuses while there is a backup, or an old version of one.
         if unless(lambda: s3.delete_bucket(Bucket=name), "BucketNotEmpty"):

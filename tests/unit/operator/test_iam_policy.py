@@ -1,11 +1,44 @@
-"""`primacy iam-policy` names the settings that have no effect, and keeps that out of the policy."""
+"""`primacy iam-policy` lets the controller delete no backup, and names the settings that have no effect."""
 
 import json
+from unittest.mock import Mock
 
 import pytest
+from botocore.exceptions import ClientError
 from click.testing import CliRunner
 
+from ec2_lab.api.policies import Decision, Request, decide
 from primacy.cli.main import main
+from primacy.controller.backup_catch_up import PROBE, TRACES, CatchUp, Target
+from primacy.controller.preflight import controller_policy
+
+BUCKET = "arn:aws:s3:::primacy-shop-123456789012-eu-central-1"
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("copy_region", ["", "eu-west-1"])  # a former copy leaves its traces too
+@pytest.mark.parametrize("action", ["s3:DeleteObject", "s3:DeleteObjectVersion"])
+def test_the_controller_may_delete_its_test_object_and_receipt_but_no_backup(action, copy_region):
+    settings = {"primacy_cluster": "shop", "primacy_region": "eu-central-1", "primacy_backup": True}
+    settings["primacy_backup_copy_region"] = copy_region
+    statements = controller_policy.build(controller_policy.Settings(settings))["Statement"]
+
+    def may_delete(key):
+        return decide(statements, Request(action, f"{BUCKET}/{key}", {})) is Decision.ALLOWED
+
+    keys = (*TRACES, "primacy/backup/shop/backup.info", f"{PROBE}/x")
+    assert tuple(filter(may_delete, keys)) == TRACES
+
+
+def test_a_controller_that_may_not_delete_the_test_object_warns_and_continues(monkeypatch):
+    s3, warn = Mock(), Mock()
+    s3.head_object.return_value = {"ReplicationStatus": "COMPLETED"}
+    s3.delete_object.side_effect = ClientError({"Error": {"Code": "AccessDenied"}}, "DeleteObject")
+    monkeypatch.setattr("primacy.controller.program.warn", warn)
+
+    CatchUp(s3, "own", Mock(), Target("copy"))._await_replication()
+
+    assert f"may not delete {PROBE}" in str(warn.call_args.args[0])
 
 
 @pytest.mark.playbook

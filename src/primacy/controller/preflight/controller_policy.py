@@ -12,6 +12,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from primacy.common.ownership import CLUSTER, Owner
+from primacy.controller.backup_catch_up import TRACES
 from primacy.controller.backup_copy import copy_names
 from primacy.controller.backup_destination import KEY_USES
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name
@@ -233,6 +234,8 @@ def _of_storage(settings: Settings, restore_buckets: Sequence[str]) -> Iterator[
 
     cluster, features, named = settings.cluster, settings.features(), settings.text("backup_bucket")
     own = [Owner(cluster, settings.region).bucket(ANY_ACCOUNT)] * ("bucket" in features)
+    # Before the scopes of whole buckets, so that the controller cannot delete a backup.
+    yield Scope("s3:DeleteObject*", settings.arns("s3", *(f"{name}/{key}" for name in own for key in TRACES)))
     if "copy" in features and (foreign := settings.text("backup_copy_bucket")):
         yield Scope("s3:Get* s3:List* s3:PutObject", buckets(foreign), is_last=False)
     elif "copy" in features:

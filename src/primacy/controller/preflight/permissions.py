@@ -130,6 +130,7 @@ UNCHECKED: Rows = {
         "copy",
         _of(s3="AbortMultipartUpload PutObject PutReplicationConfiguration", iam="DeleteRole"),
     ),
+    "deleting the copy's test object and receipt": ("bucket", _of(s3="DeleteObject DeleteObjectVersion")),
     "a partner": (
         "partner",
         _of(
