@@ -1,6 +1,6 @@
 """Waits until a host runs a command. A silent one is named after seconds, unless it was just started.
 
-It may be rebooting, which EC2 does not report, so the wait then goes on until `timeout`. With `gives_up`, and
+It may be rebooting, which EC2 does not report, so the wait continues until `timeout`. With `gives_up`, and
 in check mode, it fails instead. The other arguments are those of `wait_for_connection`.
 
 With `is_probe`, it never waits for a boot. After two attempts it warns, and reports the host as unreachable.
