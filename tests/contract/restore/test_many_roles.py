@@ -83,8 +83,9 @@ def test_a_session_that_hangs_is_ended(node: Node, monkeypatch) -> None:
     stopped: list[int] = []
 
     def hang(_progress: str) -> None:
-        if not stopped:
-            ((pid,),) = node.sql("SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction'")
+        if stopped:
+            return
+        for (pid,) in node.sql("SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction'"):
             stopped.append(pid)
             os.kill(pid, signal.SIGSTOP)
 
