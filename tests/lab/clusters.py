@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from rehearsal.benchmarks import resets
 from rehearsal.benchmarks.aws_s3 import BUCKET
@@ -110,6 +110,21 @@ UPGRADABLE_PAIR = ClusterSpec(
 # These hosts can install PostgreSQL 17 and 19.
 NEWEST = ClusterSpec(nodes=2, mode="async", backup=True, postgres=19)
 BEFORE_NEWEST = ClusterSpec(nodes=2, stack="agents", pooler="pgbouncer", backup=True, upgradable_to=19)
+
+
+@dataclass(frozen=True, slots=True)
+class InitSpec(ClusterSpec):
+    """A cluster that `primacy init` writes with `options`. `nodes` and `stack` only say what to expect."""
+
+    options: tuple[str, ...] = ()
+
+
+# For the fixture `shop`.
+INIT_PRODUCTION = InitSpec(nodes=3, options=("--production", "--alerts=dba@example.com", "--pooler=pgpool"))
+INIT_DEVELOPMENT = InitSpec(nodes=1, stack="agents", options=("--development",))
+INIT_PACEMAKER = InitSpec(
+    nodes=3, stack="pacemaker", options=("--production", "--alerts=none", "--ha-stack=pacemaker")
+)
 
 # Only tests/long uses this one.
 WITH_POOL_VIP = ClusterSpec(nodes=3, stack="agents", pooler="pgbouncer", pool_vip=resets.POOL_VIP)

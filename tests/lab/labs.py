@@ -54,18 +54,24 @@ def from_nothing(spec: ClusterSpec, lab_name: str) -> Iterator[Cluster]:
 
 
 @contextmanager
-def copy_of(spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing) -> Iterator[Cluster]:
+def copy_of(
+    spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing, inputs: str = ""
+) -> Iterator[Cluster]:
     """A healthy copy of what `built` returns, removed afterwards."""
-    name = built(spec, lab_name, build)
+    name = built(spec, lab_name, build, inputs)
     with removed_afterwards(lab_name) as lab:
         frozen.thaw(Cluster(lab), spec, name)
         yield Cluster(lab)
 
 
-def built(spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing) -> str:
-    """The name of the frozen region with the cluster that `build` yields. Only the first caller builds it."""
+def built(spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing, inputs: str = "") -> str:
+    """The name of the frozen region with the cluster that `build` yields. Only the first caller builds it.
+
+    `inputs` is whatever else determines the cluster, besides the product and the source of `build`.
+    """
     assert spec in clusters.ALL, "take a cluster from tests/lab/clusters.py, or add this one there"
-    with frozen.reserved(spec, variant="" if build is from_nothing else inspect.getsource(build)) as name:
+    steps = "" if build is from_nothing else inspect.getsource(build)
+    with frozen.reserved(spec, variant=steps + inputs) as name:
         if not frozen.is_usable(name):
             with build(spec, lab_name) as cluster:
                 count_cpu_until_now(lab_name)

@@ -1,14 +1,16 @@
-"""Each file builds a cluster with `primacy init`. PRIMACY_SHOP_LAB names a lab that already has one."""
+"""Each file starts its own copy of a cluster that `primacy init` wrote: the production one, or its CLUSTER.
+
+PRIMACY_SHOP_LAB names a lab that already has one.
+"""
 
 import os
 
 import pytest
 
 from rehearsal.lab import Lab
-from tests.lab.labs import LAB, fresh_lab
-from tests.lab.replace.shop import Shop
-
-PRODUCTION = ("--production", "--alerts=dba@example.com", "--pooler=pgpool")
+from tests.lab.clusters import INIT_PRODUCTION
+from tests.lab.labs import copy_of
+from tests.lab.replace.shop import Shop, from_init, inputs_of
 
 
 @pytest.fixture(scope="module")
@@ -18,7 +20,6 @@ def shop(request):
         yield Shop(Lab(running))
         return
 
-    with fresh_lab(LAB) as lab:
-        built = Shop(lab)
-        built.build(*getattr(request.module, "INIT_OPTIONS", PRODUCTION))
-        yield built
+    spec = getattr(request.module, "CLUSTER", INIT_PRODUCTION)
+    with copy_of(spec, build=from_init, inputs=inputs_of(spec)) as copy:
+        yield Shop(copy.lab)

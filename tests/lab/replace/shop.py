@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import shutil
 import subprocess
 import time
@@ -20,8 +21,10 @@ from rehearsal.clients.recorder import POOL, Recorder
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
+from tests.lab.backups import back_up_what_is_due
+from tests.lab.clusters import InitSpec
 from tests.lab.judgement import assert_all_there, assert_one_writer
-from tests.lab.labs import CONNECT_S, LOGS
+from tests.lab.labs import CONNECT_S, LOGS, fresh_lab
 
 RUN_S = 3600.0
 SOON_S = 300.0
@@ -47,10 +50,6 @@ class Shop:
     @cached_property
     def ec2(self) -> Any:
         return client(self.lab)
-
-    def build(self, *options: str) -> None:
-        self.init(*options)
-        self.primacy("apply")
 
     def init(self, *options: str) -> None:
         inventory = self.lab.own_inventory
@@ -147,3 +146,21 @@ class Shop:
         wait_for("a new commit", lambda: recorder.acked_since(now), SOON_S)
         if recorder.pooled:
             wait_for("a new commit through the pooler", lambda: recorder.acked_since(now, POOL), SOON_S)
+
+
+@contextmanager
+def from_init(spec: InitSpec, lab_name: str) -> Iterator[Cluster]:
+    """Build a cluster to be frozen. Copies get its inventory and secrets, which are with the disks."""
+    with fresh_lab(lab_name) as lab:
+        shop = Shop(lab)
+        shop.init(*spec.options)
+        shop.primacy("apply")
+        if "--production" in spec.options:
+            back_up_what_is_due(shop.cluster)  # or the timer would start the first backup during some test
+        yield shop.cluster
+
+
+def inputs_of(spec: InitSpec) -> str:
+    """Return what else determines the cluster that `from_init` builds."""
+    steps = (Shop.init, Shop.set, Shop._environment)
+    return repr((Shop.name, spec.options, OF_THE_TESTS, *map(inspect.getsource, steps)))

@@ -2,11 +2,12 @@
 
 import pytest
 
+from tests.lab.clusters import INIT_PACEMAKER
 from tests.lab.pacemaker.looks import wait_until_agreed
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(5400)]
 
-INIT_OPTIONS = ("--production", "--alerts=none", "--ha-stack=pacemaker")
+CLUSTER = INIT_PACEMAKER
 
 
 def fence_count(shop, node):

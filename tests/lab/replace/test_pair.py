@@ -6,11 +6,12 @@ from ec2_lab.model import REGIONS
 from rehearsal.lab import Lab
 from rehearsal.pair import WITNESS_REGION
 from rehearsal.waiting import wait_for
+from tests.lab.clusters import INIT_DEVELOPMENT
 from tests.lab.replace.shop import SOON_S, Shop
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(5400)]
 
-INIT_OPTIONS = ("--development",)
+CLUSTER = INIT_DEVELOPMENT
 
 
 def declare(shop, far):

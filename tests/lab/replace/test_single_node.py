@@ -3,10 +3,11 @@
 import pytest
 
 from primacy.controller.replacement import data_volume_of
+from tests.lab.clusters import INIT_DEVELOPMENT
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
-INIT_OPTIONS = ("--development",)
+CLUSTER = INIT_DEVELOPMENT
 
 
 def test_its_volume_brings_back_every_commit(shop):
