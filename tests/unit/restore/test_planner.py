@@ -216,6 +216,22 @@ def test_a_restore_to_before_a_switchover_leaves_no_gap(model):
     assert model.recover(model.plan(Target("latest"))) == rows_of([kept, last])
 
 
+def test_the_wal_of_a_large_transaction_before_the_target_is_read_only_once(model):
+    archived(model)
+    without_commits = [model.switch() for _ in range(40)]
+    kept, _ = (archived(model) for _ in range(2))
+    fetched = []
+
+    def read(names):
+        fetched.append(next(names))
+        return model.archive[fetched[-1]]
+
+    found = plan(model.catalog(), at(kept), read)
+
+    assert found.end_lsn == kept.end_lsn
+    assert max(map(fetched.count, without_commits)) == 1
+
+
 def test_of_the_delayed_standbys_that_have_not_passed_the_target_the_furthest_is_taken(model):
     first, second, _ = (archived(model) for _ in range(3))
     hour, minutes = (

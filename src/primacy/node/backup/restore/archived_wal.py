@@ -30,6 +30,7 @@ class ArchivedWal:
         self.backups.sort(key=lambda backup: backup.end_lsn)
         self._read = read
         self._cache: dict[int, Sequence[Record]] = {}
+        self._without_records: set[int] = set()  # a large transaction fills more than the cache holds
 
     def name(self, number: int) -> str:
         timeline = wal_gaps.timeline_of(self.line, number, self.segment_bytes)
@@ -59,12 +60,21 @@ class ArchivedWal:
         return tuple(spans)
 
     def records(self, number: int) -> Sequence[Record]:
-        if number not in self._cache:
-            if len(self._cache) >= CACHED_SEGMENTS:
-                del self._cache[next(iter(self._cache))]
-            following = range(number, self.range_at(number * self.segment_bytes).stop)
-            self._cache[number] = self._read(map(self.name, following))
-        return self._cache[number]
+        if number in self._without_records:
+            return ()
+        if number in self._cache:
+            return self._cache[number]
+
+        following = range(number, self.range_at(number * self.segment_bytes).stop)
+        records = self._read(map(self.name, following))
+        if not records:
+            self._without_records.add(number)
+            return ()
+
+        if len(self._cache) >= CACHED_SEGMENTS:
+            del self._cache[next(iter(self._cache))]
+        self._cache[number] = records
+        return records
 
     def forward(self, numbers: Iterable[int]) -> Iterator[Record]:
         for number in numbers:
