@@ -216,20 +216,34 @@ def test_a_restore_to_before_a_switchover_leaves_no_gap(model):
     assert model.recover(model.plan(Target("latest"))) == rows_of([kept, last])
 
 
-def test_the_wal_of_a_large_transaction_before_the_target_is_read_only_once(model):
-    archived(model)
-    without_commits = [model.switch() for _ in range(40)]
-    kept, _ = (archived(model) for _ in range(2))
+def fetched_to_plan(model, record):
+    """Return the segments that are read to find the time of this record."""
     fetched = []
 
     def read(names):
         fetched.append(next(names))
         return model.archive[fetched[-1]]
 
-    found = plan(model.catalog(), at(kept), read)
+    assert plan(model.catalog(), at(record), read).end_lsn == record.end_lsn
+    return fetched
 
-    assert found.end_lsn == kept.end_lsn
+
+def test_the_wal_of_a_large_transaction_before_the_target_is_read_only_once(model):
+    archived(model)
+    without_commits = [model.switch() for _ in range(40)]
+    kept, _ = (archived(model) for _ in range(2))
+
+    fetched = fetched_to_plan(model, kept)
+
     assert max(map(fetched.count, without_commits)) == 1
+
+
+def test_the_wal_of_a_large_transaction_before_the_last_backup_is_not_read(model):
+    without_commits = [model.switch() for _ in range(40)]
+    model.backup()
+    *_, kept, _ = (archived(model) for _ in range(4))
+
+    assert not set(fetched_to_plan(model, kept)) & set(without_commits)
 
 
 def test_of_the_delayed_standbys_that_have_not_passed_the_target_the_furthest_is_taken(model):

@@ -109,14 +109,20 @@ class ArchivedWal:
         """Bisect `numbers` for the first segment with a later record. A segment may have no records."""
         low = 0
         high = len(self.numbers)
+        middle = min(self._index_of_backup_before(time_us), high - 1)
         while low < high:
-            middle = (low + high) // 2
             index = next((i for i in range(middle, high) if self.records(self.numbers[i])), None)
             if index is None or any(one.time_us > time_us for one in self.records(self.numbers[index])):
                 high = middle
             else:
                 low = index + 1
+            middle = (low + high) // 2
         return low
+
+    def _index_of_backup_before(self, time_us: int) -> int:
+        """Return where the last backup before this time ends. A search that begins there skips older WAL."""
+        ends = (backup.end_lsn for backup in self.backups if backup.ended <= time_us / 1e6)
+        return bisect_left(self.numbers, max(ends, default=0) // self.segment_bytes)
 
     def last_time_before(self, number: int) -> float | None:
         """Return the time, in seconds, of the last record in the range of segments before this one."""
