@@ -14,6 +14,7 @@ from rehearsal.clients import load
 from rehearsal.cluster import CHANGE_S, Cluster
 from rehearsal.errors import RehearsalError
 from rehearsal.scenarios.faults import POSTGRES_UNIT
+from rehearsal.scenarios.phases import read_phases
 from rehearsal.waiting import wait_for, wait_until
 
 LATE = "db3"
@@ -29,9 +30,11 @@ WAL = """
 create table passing as select repeat(md5(n::text), 32) from generate_series(1, 225000) n;
 drop table passing
 """
+SEGMENT_BYTES = 16 << 20
 PAIRS = 3  # per run, because throughput varies by a tenth between measurements
 COUNT_S = 20
 MARK = "select what from mark"
+NO_DELAY = "recovery_min_apply_delay = 0"
 
 
 def fill(cluster: Cluster) -> None:
@@ -47,15 +50,17 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
     _on_all(cluster, "stop", "failover-backup.timer", UNIT)
     for _ in range(runs):
         yield _timed("full backup", partial(_back_up, cluster))
+        _catch_up(cluster)
         moment = _make_a_mistake(cluster)
         yield from _on_an_empty_node(cluster, moment)
-        yield _go_back(cluster, nodes, "in-place PITR from the delayed standby", moment)
+        yield from _go_back(cluster, nodes, "in-place PITR from the delayed standby", moment)
         cluster.switch_over(cluster.successor())
         cluster.wait_until_healthy(nodes)
         for _ in range(PAIRS):
             yield from _beside_clients(cluster)
         _back_up(cluster)
-        yield _go_back(cluster, nodes, "in-place PITR from backup", _make_a_mistake(cluster), "--from-backup")
+        moment = _make_a_mistake(cluster)
+        yield from _go_back(cluster, nodes, "in-place PITR from backup", moment, "--from-backup")
     _on_all(cluster, "start", "failover-backup.timer")
 
 
@@ -63,6 +68,19 @@ def _back_up(cluster: Cluster) -> None:
     primary, since = cluster.primary(), time.time()
     cluster.lab.execute(primary, "systemctl", "start", UNIT, timeout_s=RESTORE_S)
     _expect("a full backup", "event=backup-made kind=full" in cluster.journal(primary, since, UNIT))
+
+
+def _catch_up(cluster: Cluster) -> None:
+    """Bring the delayed standby level with the backup, or it would also replay the earlier runs' WAL."""
+    overrides = f"{cluster.query(LATE, 'show data_directory')}/postgresql.auto.conf"
+    cluster.as_superuser(LATE, "sh", "-c", 'echo "$1" >>"$0"', overrides, NO_DELAY)
+    cluster.query(LATE, "select pg_reload_conf()")
+
+    cluster.wait_until_streaming(LATE, time.time(), RESTORE_S)
+    cluster.settle()
+
+    cluster.as_superuser(LATE, "sed", "-i", f"/^{NO_DELAY}$/d", overrides)
+    cluster.query(LATE, "select pg_reload_conf()")
 
 
 def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
@@ -110,8 +128,8 @@ def _on_an_empty_node(cluster: Cluster, moment: float) -> Iterator[Reading]:
     _expect("a copy of the backup", "event=copy source=2" in cluster.journal(node, began))  # its date
 
 
-def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str) -> Reading:
-    """Time an in-place restore, from the start of the command until clients are served again."""
+def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str) -> Iterator[Reading]:
+    """Time an in-place restore's command and its outage, and report the WAL that its plan names."""
     primary = cluster.wait_until_healthy(nodes)["holder"]
     command = ("failoverctl", "restore", "--to", said(moment), "--yes", "--json", *words)
     began = time.time()
@@ -121,7 +139,21 @@ def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str
     _expect(f"an {what}", (told.get("by") == LATE) != bool(words))
     _expect("the row as of the target time", cluster.query(cluster.primary(), MARK) == "kept")
     cluster.wait_until_healthy(nodes, RESTORE_S)
-    return Reading(f"{what}, s", took_s)
+    yield Reading(f"{what}, s", took_s)
+    yield Reading(f"{what}: outage, s", _locked_out_s(cluster, primary, began))
+
+    wal_bytes = told["wal_bytes"] if told.get("by") else told["wal_files"] * SEGMENT_BYTES
+    yield Reading(f"{what}: WAL, MB", wal_bytes / 1e6)
+
+
+def _locked_out_s(cluster: Cluster, primary: str, since: float) -> float:
+    """Return the time from the agent's start of the restore until a node opened its gate."""
+    words = ("journalctl", "-u", "failover-agent", "-o", "short-unix", f"--since=@{since:.3f}")
+    lines = cluster.lab.execute(primary, *words).splitlines()
+    ordered_at = next(float(line.split()[0]) for line in lines if "event=restore step=ordered" in line)
+
+    phases = read_phases(cluster.lab, cluster.nodes(), ordered_at)
+    return next(phase.at for phase in phases if phase.name == "opened") - ordered_at
 
 
 def _timed(what: str, work: Callable[[], None]) -> Reading:
