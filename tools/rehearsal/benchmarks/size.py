@@ -16,6 +16,7 @@ from rehearsal.benchmarks.series import Reading
 from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder
 from rehearsal.cluster import CHANGE_S, Cluster, ClusterSpec, Say
 from rehearsal.errors import RehearsalError
+from rehearsal.scenarios.floor import read_floor_s
 from rehearsal.scenarios.steps import StepResult, TestRun, power_loss, switchover
 from rehearsal.waiting import wait_until
 
@@ -111,9 +112,11 @@ def _grow(cluster: Cluster, smaller: int, scale: int) -> None:
 
 
 def _sizes(cluster: Cluster) -> Iterator[Reading]:
+    files = "select count(*) from pg_database, pg_ls_dir('base/' || oid) file where datname ~ '^tenant'"
     queries = {
         "databases": "select count(*) from pg_database where datname ~ '^tenant'",
-        "files": "select count(*) from pg_database, pg_ls_dir('base/' || oid) where datname ~ '^tenant'",
+        "files": files,
+        "unlogged relations": f"{files} and file ~ '_init$'",
         "role memberships": "select count(*) from pg_auth_members",
     }
     for what, query in queries.items():
@@ -133,7 +136,11 @@ def _step(name: str, run: TestRun, perform: Callable[[TestRun], StepResult]) -> 
     wait_until(time.time() + run.ttl_s)  # a node that has just rejoined does not vote yet (P1)
     done = perform(run)
     _expect(f"a {name} with one writer that loses no commit", done.good)
+    floor_s = read_floor_s(run.cluster.lab, done.began_at, done.began_at + done.phases["first_write"])
+    run.say(f"{name}: outage {done.outage_s:.2f} s, floor {floor_s:.2f} s, phases {done.phases}")
+
     yield Reading(f"{name}: outage, s", done.outage_s)
+    yield Reading(f"{name}: floor, s", floor_s)
     yield Reading(f"{name}: rejoin, s", done.rejoined_s)
 
 
