@@ -62,7 +62,7 @@ def compare(runs: int, lab_name: str, json_file: Path | None, page_file: Path | 
     )
     parts = Parts(KEPT / f"{lab_name}-parts.json", f"{command} {frozen.name_of(spec_of(asked, PROFILE))}")
     if parts:
-        print(f"Continuing after {len(parts)} parts. To begin anew, delete {parts.file}.", file=sys.stderr)
+        print(f"Continuing after {len(parts)} parts. To start again, delete {parts.file}.", file=sys.stderr)
 
     try:
         _measure_primacy(cluster, asked, parts)

@@ -45,7 +45,7 @@ class Parts:
 
     @property
     def is_safe(self) -> bool:
-        """Whether no run of Primacy lost a commit or had two writers."""
+        """True if no run of Primacy lost a commit or had two writers."""
         return all(one["is_safe"] for one in self._kept["parts"])
 
     def columns(self) -> list[Column]:
