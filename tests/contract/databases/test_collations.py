@@ -113,10 +113,10 @@ def test_the_role_refuses_only_a_new_node_and_only_unless_the_change_is_accepted
     play = {"hosts": "db", "gather_facts": False, "tasks": [restored.role("failover_agent", compare, report)]}
     (restored.place / "hosts.yml").write_text(json.dumps(inventory))
     (restored.place / "play.yml").write_text(json.dumps([play]))
+    server = {"failover_agent__server": {"bin_dir": str(restored.server.bin_dir), "port": 5432}}
+    program = Path(sys.executable).with_name("ansible-playbook")
 
-    done = restored.isolated(
-        Path(sys.executable).with_name("ansible-playbook"), "-ihosts.yml", "-clocal", "play.yml"
-    )
+    done = restored.isolated(program, "-ihosts.yml", "-clocal", "-e", json.dumps(server), "play.yml")
 
     failures = [line for line in done.stdout.splitlines() if line.startswith("fatal:")]
     assert [("[db2]" in line, "CollationChanged" in line) for line in failures] == [(True, True)], (

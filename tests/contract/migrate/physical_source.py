@@ -203,6 +203,10 @@ class Operator:
     def await_streaming(self) -> None:
         until(lambda: [m["state"] for m in self.world.status("db1")["members"]] == ["streaming"] * 2)
 
+    def await_source(self) -> None:
+        """After a switch, `back` is refused until the agents see the source stream from them."""
+        until(lambda: self.run("status")["streaming"])
+
     def do(self, action: dict[str, Any]) -> Server:
         (server,) = (server for server in self.servers if server.address == action["on"])
         for command in action["commands"]:

@@ -8,6 +8,7 @@ import pytest
 
 from tests.contract.failover.test_agents import World, world
 from tests.contract.postgres_nodes import until
+from tests.support.postgres_versions import build_has_own_libc
 
 from .physical_source import Operator, Server, give_locale, servers
 
@@ -46,12 +47,14 @@ def test_a_source_without_the_role_postgres_moves_in_and_back(world: World, serv
     operator.await_streaming()
     answer = operator.switch()
     world.nodes[answer["primary"]].sql("INSERT INTO t VALUES (1)")
+    operator.await_source()
     operator.do(operator.run("back")["action"])
 
     assert (answer["notes"], servers[0].sql("SELECT i, pg_is_in_recovery() FROM t")) == ([], [(1, False)])
     assert not operator.run("check", stdin=operator.request(ignore=["standbys"]))["source"]["is_patroni"]
 
 
+@pytest.mark.skipif(build_has_own_libc(), reason="the servers have another glibc than the nodes' programs")
 def test_a_locale_that_the_nodes_lack_or_sort_differently_is_found_before_the_switch(
     world: World, servers: Servers
 ) -> None:
@@ -135,6 +138,7 @@ def test_back_names_no_server_that_lacks_commits(world: World, servers: Servers)
     primary = world.nodes[operator.switch()["primary"]]
     lagging.stop()
     primary.sql("INSERT INTO t VALUES (1)")
+    operator.await_source()
     operator.killed("move-returned", "back")
 
     # As Patroni replaces a standby leader that has failed.
