@@ -72,6 +72,7 @@ LAB = "measure"
 STILL_S = 60.0
 INIT_GIB = 20
 LONG_RUNS_MAX = 1  # of the faults that take a minute each, unless --only names them
+REPORT_AGE_S = 5.0  # by this much, another node can understate the time since its crash
 
 Perform = Callable[[TestRun], StepResult]
 
@@ -328,7 +329,7 @@ def repeat(
                 # A node that has just rejoined does not vote for one TTL (P1), which would delay a failover.
                 wait_until(time.time() + run.ttl_s)
                 if name == "backend_killed":  # sooner, it would count as a crash loop
-                    wait_until(crashed_at + IN_A_ROW_S + 1)
+                    wait_until(crashed_at + IN_A_ROW_S + REPORT_AGE_S)
 
                 done = STEPS[name](run) if name in STEPS else disturb(run, name)
                 if isinstance(done, StepResult):
