@@ -79,6 +79,9 @@ LARGE_PACKETS = f"""\
 - *Large packets lost* drops the primary's packets above 1,400 bytes, for {black_hole.SHORTEST_S:g} s and
   until clients write again, but for at most {black_hole.LONGEST_S:g} s. Its outage is also that of a
   second client, which opens a session for each of its large rows. Both systems' hosts have `tcp_mtu_probing`.
+  Primacy replaces such a primary. Patroni keeps it, and commits continue once TCP has found a smaller size.
+  Two things favour Patroni here: neither its clients nor etcd use TLS, whose handshake has large packets, and
+  its runs share the same connections, so that a run can inherit the smaller size from an earlier one.
 """
 OTHERS = """
 ## Without a peer
