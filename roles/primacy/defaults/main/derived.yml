@@ -27,8 +27,9 @@ primacy_exporter_hosts: >-
 # The group `db` consists of the read replicas and the nodes that can become primary.
 primacy_replica_hosts: "{{ groups['db'] | default([]) | select('match', 'read[0-9]+$') | sort }}"
 primacy_node_hosts: "{{ groups['db'] | default([]) | difference(primacy_replica_hosts) | sort }}"
-# Generations (docs/how-to/upgrade-postgresql.md). The group `db` is one generation. A new one is in `db_next` until `primacy migrate finish`;
-# the playbooks that build it see it as `db`, and the current one as `db_previous` (plugins/inventory/generation.py).
+# Generations (docs/how-to/upgrade-postgresql.md). The group `db` is one generation. A new one is in `db_next` until
+# `primacy migrate finish`; the playbooks that build it see it as `db`, and the current one as `db_previous`
+# (plugins/inventory/generation.py).
 primacy_generations_dir: "{{ primacy_secrets_dir }}/generations"
 primacy_generation: >-
   {{ primacy_node_hosts
