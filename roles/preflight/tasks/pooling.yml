@@ -42,7 +42,8 @@
     # An older inventory may run with pools that exceed a lower limit in postgresql_settings.
     preflight__limit: >-
       {{ preflight_max_connections if primacy_strict_inventory | default(false) | bool
-      else [preflight_max_connections | int, postgresql_max_connections | default(0) | int] | max }}
+      else [preflight_max_connections | int, preflight__declared | int] | max }}
+    preflight__declared: "{{ postgresql_max_connections | default(primacy_defaults.postgresql_max_connections) }}"
 
 - name: Warn of pools that exceed a lower limit in postgresql_settings
   ansible.builtin.debug:

@@ -74,8 +74,8 @@ primacy_pooler: "{{ 'pgpool' if ha_stack == 'pgpool' else 'none' }}"
 # The rest is left for agents, operators and direct clients. Only a strict inventory follows a lower limit in postgresql_settings,
 # because a new value restarts pgpool-II. A user's playbook may load this file without derived.yml.
 primacy_pool_connections: >-
-  {{ ([postgresql_max_connections, primacy_max_connections | default(postgresql_max_connections)
-  if primacy_strict_inventory | default(false) | bool else postgresql_max_connections] | map('int') | min - 20) * 3 // 4 }}
+  {{ ([postgresql_max_connections, primacy_max_connections | default(none) if primacy_strict_inventory | default(false) | bool else none]
+  | select | map('int') | min - 20) * 3 // 4 }}
 primacy_drill_window: ""
 primacy_maintenance_window: ""
 primacy_auto_replace: false
