@@ -29,7 +29,7 @@ from failover_agent import killpoints
 from rehearsal.clients.history import Ack
 from tests.contract.failover.test_agents import ROOT, World
 from tests.contract.namespaces import entered
-from tests.contract.postgres_nodes import MEMBERS, USER, newest_bin_dir, until
+from tests.contract.postgres_nodes import MEMBERS, SOON_S, USER, newest_bin_dir, until
 from tests.support.certificates import Authority
 
 ADDRESSES = ("10.9.1.2", "10.9.1.3")
@@ -166,14 +166,26 @@ class Operator:
         return json.loads(self.begin(*words).communicate(json.dumps(stdin))[0])
 
     def run(self, *words: str, stdin: object = None) -> dict[str, Any]:
-        answer = self.attempt(*words, stdin=stdin)
+        output, _ = self._once_accepted(words, stdin=stdin)
+        answer = json.loads(output)
         assert answer["ok"], answer
         return answer
 
     def killed(self, point: str, *words: str) -> None:
-        process = self.begin(*words, die_at=point)
-        answer, _ = process.communicate()
-        assert (answer, process.returncode) == ("", -signal.SIGKILL), answer
+        output, status = self._once_accepted(words, die_at=point)
+        assert (output, status) == ("", -signal.SIGKILL), output
+
+    def _once_accepted(
+        self, words: tuple[str, ...], stdin: object = None, die_at: str = ""
+    ) -> tuple[str, int]:
+        """Return the output and exit status. Repeat `back` until the source streams, as its hint says."""
+        deadline = time.monotonic() + SOON_S
+        while True:
+            process = self.begin(*words, die_at=die_at)
+            output, _ = process.communicate(json.dumps(stdin))
+            is_early = words == ("back",) and "is not streaming from" in output
+            if not is_early or time.monotonic() > deadline:
+                return output, process.returncode
 
     def build(self) -> None:
         """Start the agents without a bootstrap token."""
@@ -202,10 +214,6 @@ class Operator:
 
     def await_streaming(self) -> None:
         until(lambda: [m["state"] for m in self.world.status("db1")["members"]] == ["streaming"] * 2)
-
-    def await_source(self) -> None:
-        """After a switch, `back` is refused until the agents see the source stream from them."""
-        until(lambda: self.run("status")["streaming"])
 
     def do(self, action: dict[str, Any]) -> Server:
         (server,) = (server for server in self.servers if server.address == action["on"])

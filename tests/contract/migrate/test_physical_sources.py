@@ -47,7 +47,6 @@ def test_a_source_without_the_role_postgres_moves_in_and_back(world: World, serv
     operator.await_streaming()
     answer = operator.switch()
     world.nodes[answer["primary"]].sql("INSERT INTO t VALUES (1)")
-    operator.await_source()
     operator.do(operator.run("back")["action"])
 
     assert (answer["notes"], servers[0].sql("SELECT i, pg_is_in_recovery() FROM t")) == ([], [(1, False)])
@@ -138,7 +137,6 @@ def test_back_names_no_server_that_lacks_commits(world: World, servers: Servers)
     primary = world.nodes[operator.switch()["primary"]]
     lagging.stop()
     primary.sql("INSERT INTO t VALUES (1)")
-    operator.await_source()
     operator.killed("move-returned", "back")
 
     # As Patroni replaces a standby leader that has failed.
