@@ -73,6 +73,10 @@ class CatchUp:
 
     def after_change(self) -> Iterator[str]:
         """Copy all that is missing once a new rule, role or bucket works. Until then, S3 leaves holes."""
+        if self._would_block_teardown():
+            self._warn_of_denial(f"delete {PROBE}", "replication was not tested")
+            return
+
         self._await_replication()
         yield from self._close_holes(self._compare(pending_s=0))
 
@@ -101,6 +105,8 @@ class CatchUp:
     def _close_holes(self, comparison: _Comparison) -> Iterator[str]:
         """The receipt comes last, because it ends the alert."""
         yield from self._copy(comparison.missing)
+        if self._would_block_teardown():
+            return
 
         before_s = comparison.at_s - UPLOADED_WITHIN_S
         later = {
@@ -114,6 +120,16 @@ class CatchUp:
         ):
             result = "the alert backup-copy-behind cannot see a repair"
             self._warn_of_denial(f"write {copy_receipt.KEY}", result)
+
+    def _would_block_teardown(self) -> bool:
+        """True if the bucket has no backups, and an older policy could not delete what we write to it."""
+        listing = once_visible(self.s3.list_objects_v2, Bucket=self.bucket, Prefix=PREFIX, MaxKeys=1)
+        if listing.get("Contents"):
+            return False
+
+        # The test object never has this version, and naming one leaves no delete marker.
+        delete = partial(self.s3.delete_object, Bucket=self.bucket, Key=PROBE, VersionId="null")
+        return unless(delete, *DENIED) is None
 
     def _await_replication(self) -> None:
         """Wait until a test object has reached the copy, and its deletion too. Warns if one does not."""
