@@ -27,6 +27,7 @@ import yaml
 
 from failover_agent import killpoints
 from rehearsal.clients.history import Ack
+from rehearsal.waiting import wait_for
 from tests.contract.failover.test_agents import ROOT, World
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import MEMBERS, SOON_S, USER, newest_bin_dir, until
@@ -179,13 +180,14 @@ class Operator:
         self, words: tuple[str, ...], stdin: object = None, die_at: str = ""
     ) -> tuple[str, int]:
         """Return the output and exit status. Repeat `back` until the source streams, as its hint says."""
-        deadline = time.monotonic() + SOON_S
-        while True:
+
+        def accepted() -> tuple[str, int] | None:
             process = self.begin(*words, die_at=die_at)
             output, _ = process.communicate(json.dumps(stdin))
             is_early = words == ("back",) and "is not streaming from" in output
-            if not is_early or time.monotonic() > deadline:
-                return output, process.returncode
+            return None if is_early else (output, process.returncode)
+
+        return wait_for("the source to stream", accepted, SOON_S)
 
     def build(self) -> None:
         """Start the agents without a bootstrap token."""
