@@ -171,6 +171,19 @@ def test_locked_and_failing_tables_and_closed_databases_hold_up_no_other(primary
     assert counts(primary, "analyze_count") == {"sound": 1, "locked": 1, "failing": 1}
 
 
+def test_a_database_whose_name_is_not_utf8_is_left_until_it_is_renamed(primary: Node) -> None:
+    primary.sql("CREATE TABLE sound AS SELECT 1 AS n")
+    primary.sql("CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
+    misnamed = r'U&"b\00fccher"'
+    primary.sql(f"CREATE DATABASE {misnamed}", "latin")
+
+    assert list(run_job(primary).values()) == [job.MISNAMED]
+    assert counts(primary, "analyze_count") == {"sound": 1}
+
+    primary.sql(f"ALTER DATABASE {misnamed} RENAME TO books", "latin")
+    assert run_job(primary, LATER) == {}
+
+
 def test_it_continues_where_it_was_interrupted(primary: Node) -> None:
     primary.sql(SLOW_TABLE)
     running = run_until_slow(primary)

@@ -22,6 +22,7 @@ RECORD = "record.json"
 FIRST_PAUSE_S = 30.0  # doubles with each attempt that leaves something
 LONGEST_PAUSE_S = 3600.0
 CLOSED = "it does not allow connections"
+MISNAMED = "its name is not valid UTF-8, so no session can be opened; rename it"
 _SERVER = """
 SELECT pg_is_in_recovery(), pg_postmaster_start_time()::text,
        current_setting('autovacuum')::bool AND current_setting('track_counts')::bool
@@ -58,8 +59,9 @@ def attempt(plan: PostgresPlan, directory: Path, clock: Callable[[], float] = wa
         found = connection.execute(_DATABASES).fetchall() if has_autovacuum else []
         due = [row for row in found if row[0] not in record.done]
         left = {name: CLOSED for _, name, is_open in due if not is_open}
+        left |= {name: MISNAMED for _, name, _ in due if databases.UNDECODABLE in name}
         try:
-            left |= _catch_up(plan, Lookout(connection), [name for _, name, is_open in due if is_open])
+            left |= _catch_up(plan, Lookout(connection), [name for _, name, _ in due if name not in left])
         except tables.ClusterStops:
             return {}
 
