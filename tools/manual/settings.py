@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import textwrap
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -75,6 +75,7 @@ class Setting:
     default: str  # empty: it must be set
     meaning: str
     change: str
+    keys: Mapping[str, str] = field(default_factory=dict)  # of its entries, with their meanings
 
 
 def page() -> str:
@@ -90,7 +91,8 @@ def page() -> str:
 
 def _entry(setting: Setting) -> str:
     facts = {"Default": setting.default or "none; it must be set", "After a change": setting.change}
-    return entry(setting.name, setting.meaning, facts)
+    keys = {f"Key `{key}`": meaning for key, meaning in setting.keys.items()}
+    return entry(setting.name, setting.meaning, facts | keys)
 
 
 def thresholds() -> str:
@@ -99,10 +101,11 @@ def thresholds() -> str:
     return "\n".join(("# The alerts that have a threshold. `python -m manual` writes this file.", *names, ""))
 
 
-def data() -> list[dict[str, str]]:
+def data() -> list[dict[str, Any]]:
     """Return the settings as the agent's package ships them."""
     of_roles = (setting for settings in sections().values() for setting in settings)
-    return [asdict(setting) for setting in (*of_roles, *_limit_settings())]
+    described = map(asdict, (*of_roles, *_limit_settings()))
+    return [{name: value for name, value in one.items() if value != {}} for one in described]
 
 
 @cache
@@ -134,9 +137,17 @@ def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
             continue
         told = option["description"]
         meaning, *change = told if isinstance(told, list) else [told]
-        yield Setting(
-            name, default, meaning, changes.effect(name) or (change[0] if change else _change(role, name))
-        )
+        effect = changes.effect(name) or (change[0] if change else _change(role, name))
+        yield Setting(name, default, meaning, effect, _keys(option, meaning))
+
+
+def _keys(option: Mapping[str, Any], meaning: str) -> dict[str, str]:
+    """Return the nested options that `meaning` does not name itself."""
+    return {
+        key: f"Required. {nested['description']}" if nested.get("required") else nested["description"]
+        for key, nested in option.get("options", {}).items()
+        if f"`{key}`" not in meaning
+    }
 
 
 def _change(role: str, name: str) -> str:
@@ -173,7 +184,7 @@ def _shown(value: object) -> str:
 def _limit_settings() -> Iterator[Setting]:
     """Yield each limit of the profiles, with its value in each."""
     for part, profiles in ((TimingsPart, PROFILES), (LivenessPart, LIMITS)):
-        for name, field in part.model_fields.items():
-            if field.description:
+        for name, limit in part.model_fields.items():
+            if limit.description:
                 values = (f"{getattr(profiles[one], name):g} with `{one}`" for one in PROFILES)
-                yield Setting(name, ", ".join(values), field.description, AGENTS)
+                yield Setting(name, ", ".join(values), limit.description, AGENTS)

@@ -57,6 +57,12 @@ def test_a_setting_is_found_with_and_without_its_prefix() -> None:
     assert explained("leave_after_s") == explained("failover_agent_leave_after_s")
 
 
+def test_a_setting_is_explained_with_the_keys_of_its_entries() -> None:
+    (found,) = explained("postgresql_iam_logins")
+
+    assert all(f"`{key}`" in found["meaning"] for key in ("role", "principals", "databases", "networks"))
+
+
 def test_the_nearest_names_are_suggested_where_several_are_alike() -> None:
     with pytest.raises(NameNotKnown) as refused:
         about("clone-a")

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from functools import cache
 from importlib.resources import files
+from typing import Any
 
 from failover_agent.core.monitoring.alarms import ALARMS
 from failover_agent.core.monitoring.member_states import MEMBER_STATES
@@ -46,7 +47,8 @@ def all_topics() -> Iterator[Topic]:
         yield Topic(alert.name, "alert", f"{alert.summary}.", f"{alert.action} See {RUNBOOK}#{alert.anchor}.")
     for setting in settings():
         default = f"Default: {setting['default']}." if setting["default"] else "It has no default."
-        meaning = f"{setting['meaning']}\n\n{default} {setting['change']}"
+        keys = "".join(f"\n  `{key}`: {meaning}" for key, meaning in setting.get("keys", {}).items())
+        meaning = f"{setting['meaning']}{keys}\n\n{default} {setting['change']}"
         yield Topic(setting["name"], "setting in the inventory", meaning)
     for name, meaning in ARGUMENTS.items():
         yield Topic(name, "argument of a playbook, for -e", meaning)
@@ -62,9 +64,9 @@ def error_catalog() -> dict[str, Topic]:
     }
 
 
-def settings() -> list[dict[str, str]]:
+def settings() -> list[dict[str, Any]]:
     """Load each setting's name, default, meaning and effect of a change, as `python -m manual` wrote them."""
-    found: list[dict[str, str]] = json.loads(files("primacy.node.ctl").joinpath("settings.json").read_text())
+    found: list[dict[str, Any]] = json.loads(files("primacy.node.ctl").joinpath("settings.json").read_text())
     return found
 
 
