@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from failover_agent.core.model import Unknown
 from failover_agent.core.rules.rule import Decision
-from failover_agent.errors import AgentError, from_fields
+from failover_agent.errors import AgentError, PostgresFailed, from_fields
 from primacy.common import logfmt
 
 PROBLEM_LASTS_S = 60.0
@@ -33,6 +33,7 @@ class Journal:
         self._sink = sink
         self._logged: dict[str, object] = {}
         self._troubles: dict[str, tuple[float, AgentError]] = {}  # where → last time seen, error
+        self._of_holder: set[str] = set()  # the activities that end with the lease
 
     def event(self, event: str, **values: object) -> None:
         self._sink(event, values)
@@ -61,16 +62,21 @@ class Journal:
             self._logged[key] = text
             self._sink("trouble", {"where": where, "why": text})
 
+    def holders_problem(self, where: str, why: object) -> None:
+        """Like `problem`, for an activity that only the lease's holder repeats."""
+        self._of_holder.add(where)
+        self.problem(where, why)
+
     def resolved(self, where: str) -> None:
         """Clear the problem reported for `where`, if any."""
         self._troubles.pop(where, None)
         if self._logged.pop(f"trouble {where}", None) is not None:
             self._sink("fine", {"where": where})
 
-    def resolve_all(self, kind: type[AgentError]) -> None:
-        """Clear every problem of this class. One that persists is reported again."""
+    def resolve_earlier_role(self) -> None:
+        """Clear the problems of PostgreSQL and of the lease's holder. One that persists is reported again."""
         for where, (_, error) in self._troubles.copy().items():
-            if isinstance(error, kind):
+            if isinstance(error, PostgresFailed) or where in self._of_holder:
                 self.resolved(where)
 
     def problems(self) -> tuple[AgentError, ...]:

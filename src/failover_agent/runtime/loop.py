@@ -31,7 +31,7 @@ from failover_agent.core.model import LeaseSeen, ServerState
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import HeldLease, Snapshot
-from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
+from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.runtime.actions.execute import Executor
 from failover_agent.runtime.commands.registry import COMMANDS
 from failover_agent.runtime.context import AgentContext
@@ -264,14 +264,14 @@ class Loop:
     # Single steps of the phases
 
     def _forget_earlier_role(self) -> None:
-        """Clear PostgreSQL's failures once it works in a new role or epoch: most are never tried again."""
+        """Clear failures once this node works in a new role or epoch: most are never tried again."""
         role = (self._observer.last_epoch, self.rule)
         if self.rule not in CALM or role == self._role:
             return
 
         _, earlier_rule = self._role
         if earlier_rule:
-            self._context.journal.resolve_all(PostgresFailed)
+            self._context.journal.resolve_earlier_role()
         self._role = role
 
     def _refuse_switchover_without_lease(self, rule: str, held_lease: HeldLease | None) -> None:

@@ -189,7 +189,7 @@ class Routes:
             answer = context.ports.routes.point(table, endpoint.vip, interface)
         except AgentError as error:  # such as a deleted table: retries would use up the account's limit
             self._pause(target, failures + 1)
-            context.journal.problem(where, error)
+            context.journal.holders_problem(where, error)
             if isinstance(error, RouteTableMissing):
                 self._omit_deleted(table)
             return
@@ -199,7 +199,7 @@ class Routes:
         if is_throttled(answer):
             self._pause(target, failures + 1)
         if isinstance(answer, Unknown):
-            context.journal.problem(where, answer)
+            context.journal.holders_problem(where, answer)
             return
 
         with self._lock:

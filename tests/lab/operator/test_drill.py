@@ -24,10 +24,10 @@ Json = dict[str, Any]
 
 @pytest.fixture
 def primary(cluster: Cluster) -> str:
-    """Wait until a drill would be accepted: an earlier test's primary may be in cooldown."""
+    """Wait until every node would accept a drill: an earlier test's primary may be in cooldown."""
 
     def accepted() -> bool:
-        return "notices" in on_node(cluster, "db1", "check", "nat")
+        return all("notices" in on_node(cluster, node, "check", "nat") for node in cluster.nodes())
 
     wait_for("a cluster that would survive a drill", accepted, DRILL_S)
     return cluster.primary()

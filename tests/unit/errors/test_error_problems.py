@@ -43,6 +43,7 @@ from failover_agent.errors import (
     WalNotArchived,
 )
 from failover_agent.journal import Journal
+from failover_agent.runtime import routes
 
 NOW = 1000.0
 DB1, DB2 = (Member(f"db{i}", f"10.0.0.{i}", f"az-{i}", f"i-{i}") for i in (1, 2))
@@ -199,3 +200,38 @@ def test_no_primary_names_the_missing_nodes_and_is_not_reported_during_a_failove
     [problem] = [e for e in world.nodes[others[1]].agent.problems() if isinstance(e, NoPrimary)]
     assert any(missing in problem.value for missing in (new, others[0])), problem
     assert "crm_mon" not in problem.fields()["remedy"]
+
+
+@pytest.mark.parametrize("fault", ["cut off", "cut off after a relayed renewal"])
+def test_a_primary_that_has_rejoined_reports_no_problem_of_its_lost_lease(fault: str) -> None:
+    world = World("db1", "db2", "db3", mode="quorum", failsafe=True, relay=True)
+    old = world.nodes[world.bring_up()].agent
+    world.run(world.timings.ttl_s)
+    world.no_api.add("db1")
+    if "relayed" in fault:
+        world.run_until(lambda: bool(world.said("renewed-through")))
+    world.cut_links |= {frozenset(("db1", other)) for other in ("db2", "db3")}
+    world.run_until(lambda: world.acknowledges("db2") or world.acknowledges("db3"))
+    assert old.problems()
+
+    world.no_api.clear()
+    world.cut_links.clear()
+    world.run_until(world.is_healthy)
+
+    next_read_s = routes.IDLE_S + 1
+    world.run_until(lambda: not old.problems(), limit_s=next_read_s)
+
+
+def test_a_missing_promise_is_no_problem_once_the_lease_is_renewed() -> None:
+    world = World("db1", "db2", "db3", mode="quorum", failsafe=True)
+    holder = world.nodes[world.bring_up()].agent
+    world.run(world.timings.ttl_s)
+    world.cut_links.add(frozenset(("db1", "db3")))
+    world.store.silence("away")
+    world.run_until(lambda: "asking for promises" in {problem.object for problem in holder.problems()})
+
+    world.store.answer()
+    world.cut_links.clear()
+
+    world.run_until(lambda: not holder.problems(), limit_s=5)
+    assert world.said("lease-lost") == []

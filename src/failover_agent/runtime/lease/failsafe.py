@@ -22,11 +22,10 @@ from failover_agent.core.lease.promises import (
 from failover_agent.core.model import LeaseItem, PeerReport, Timings, Unknown
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Peers
-from failover_agent.runtime.lease.state import Lapsed, LeaseState
+from failover_agent.runtime.lease.state import ASKING_FOR_PROMISES, Lapsed, LeaseState
 from primacy.common.threads import Workers
 
 AGAIN_S = 0.2  # between two requests to the same member
-WHERE = "asking for promises"
 
 
 class Failsafe:
@@ -92,7 +91,8 @@ class Failsafe:
         silent = [name for name in names if not isinstance(reports.get(name), PeerReport)]
         if silent:
             # One unreachable member makes the other promises useless, so do not bind the others.
-            self._journal.problem(WHERE, f"no answer from {', '.join(silent)}, so the lease will expire")
+            why = f"no answer from {', '.join(silent)}, so the lease will expire"
+            self._journal.holders_problem(ASKING_FOR_PROMISES, why)
             return
 
         self._send(lease, item, names, passes_item=self._agreed_until(item.epoch, names) is not None)
@@ -108,7 +108,8 @@ class Failsafe:
             answer = reports.get(name)
             why = why_not_ask(item, answer.report) if isinstance(answer, PeerReport) else "it does not answer"
             if why:
-                self._journal.problem(WHERE, f"{name} keeps this node from resuming without DynamoDB: {why}")
+                problem = f"{name} keeps this node from resuming without DynamoDB: {why}"
+                self._journal.holders_problem(ASKING_FOR_PROMISES, problem)
                 return
 
         self._send(lease, item, self._members, passes_item=False)
@@ -163,7 +164,7 @@ class Failsafe:
             answer = self._peers.ask_promise(name, promise)
             if answer != "":
                 why = answer.why if isinstance(answer, Unknown) else answer
-                self._journal.problem(WHERE, f"{name}: {why}")
+                self._journal.holders_problem(ASKING_FOR_PROMISES, f"{name}: {why}")
                 return
 
             self._extend(lease, name, promise.epoch, until)
@@ -184,7 +185,7 @@ class Failsafe:
         names = self._possible_claimants(lease)  # again: there may be more by now
         earliest_end = extended_until(promised, names)
         if earliest_end is not None and lease.extend_by_promises(epoch, earliest_end, names):
-            self._journal.resolved(WHERE)
+            self._journal.resolved(ASKING_FOR_PROMISES)
 
     def _has_not_claimed(self, name: str, item: LeaseItem) -> bool:
         answer = self._peers.ask(name)
@@ -199,4 +200,4 @@ class Failsafe:
 
         earliest_end = self._agreed_until(epoch, self._members)
         if earliest_end is not None and lease.resume_by_agreement(epoch, earliest_end, self._members):
-            self._journal.resolved(WHERE)
+            self._journal.resolved(ASKING_FOR_PROMISES)

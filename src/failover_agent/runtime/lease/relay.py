@@ -93,7 +93,7 @@ class RelayedStore:
         if self.through != name and not refused:
             self.through = name
             self._journal.event("renewed-through", peer=name)
-        self._journal.problem(RENEWING, _renewed_through(name, own))
+        self._journal.holders_problem(RENEWING, _renewed_through(name, own))
 
     def _record_direct_write(self) -> None:
         self.through = ""

@@ -50,6 +50,8 @@ from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
 
 RETRY_S = 0.05  # between two attempts of an unanswered write
 REACHING_STORE = "reaching DynamoDB"
+RENEWAL = "the lease's renewal"
+ASKING_FOR_PROMISES = "asking for promises"
 Change = Callable[[LeaseItem], LeaseItem]
 
 
@@ -378,7 +380,7 @@ class LeaseState:
         if has_landed(outcome, pending.item):
             self._record_accepted_write(pending)
         elif isinstance(outcome, Unknown):
-            self.journal.problem("the lease's renewal", outcome)
+            self.journal.holders_problem(RENEWAL, outcome)
             self._unanswered = pending.item.token if is_no_answer(outcome) else ""
             if is_silence(outcome):
                 self._unavailable = pending.item.token
@@ -391,7 +393,7 @@ class LeaseState:
 
     def _record_accepted_write(self, pending: Pending) -> None:
         """Make the accepted item the held lease, and move the gate's deadline in the same step."""
-        self.journal.resolved("the lease's renewal")
+        self.journal.resolved(RENEWAL)
 
         with self.gate.lock:
             if self.pending is not pending:
@@ -435,6 +437,7 @@ class LeaseState:
             self.journal.event("store-back", carried_by=",".join(self.extended_by))
             self.extended_by = ()
         self.journal.resolved(REACHING_STORE)
+        self.journal.resolved(ASKING_FOR_PROMISES)
 
     def _measure(self, old: HeldLease) -> None:
         """Record how much of the lease this renewal used, not counting any extension by promises.
