@@ -189,7 +189,9 @@ def test_it_continues_where_it_was_interrupted(primary: Node) -> None:
     running = run_until_slow(primary)
 
     # Without the session that watches for clients, no statement may continue.
-    primary.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ~ '^\\s*SELECT EXISTS'")
+    lookout = "FROM pg_stat_activity WHERE application_name ~ 'housekeeping' AND query ~ 'pg_locks'"
+    primary.wait_for(f"EXISTS (SELECT {lookout})")
+    primary.sql(f"SELECT pg_terminate_backend(pid) {lookout}")
 
     assert isinstance(running.exception(60), PostgresFailed)
     assert counts(primary, "analyze_count").keys() == {"brake", "small"}
