@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from primacy.cli.commands.drill.remote import PROGRAM
+from rehearsal import dead_ends
 from rehearsal.aws import nat_of
 from rehearsal.cluster import Cluster, is_healthy
 from rehearsal.waiting import wait_for
@@ -132,6 +133,7 @@ def test_a_fault_expires_though_the_victims_part_is_killed(cluster: Cluster, pri
             "a failover",
             lambda: (cluster.status_of(standby) or {}).get("holder") not in (None, "", primary),
             DRILL_S,
+            check=dead_ends.failure_of(process),
         )
         drill_id = on_node(cluster, standby, "list")["running"]
         cluster.lab.execute(primary, "systemctl", "kill", "--signal=KILL", f"failover-drill-{drill_id}")
