@@ -45,6 +45,13 @@ def test_a_slack_webhook_is_not_subscribed_to_the_topic(tmp_path: Path, emails: 
     assert ("primacy_sns_subscriptions" in done.stderr) == (not emails)
 
 
+@pytest.mark.parametrize(("region", "is_written"), [("eu-central-1", True), ("us-east-1", False)])
+def test_a_topic_must_be_in_the_region_of_the_alarms(tmp_path: Path, region: str, is_written: bool) -> None:
+    done = init(tmp_path, f"arn:aws:sns:{region}:123456789012:db")
+
+    assert (done.exit_code == 0, any(tmp_path.iterdir())) == (is_written, is_written)
+
+
 def test_a_second_slack_webhook_is_refused_without_showing_it(tmp_path: Path) -> None:
     done = init(tmp_path, SLACK, f"{SLACK}2")
 

@@ -198,3 +198,11 @@ def test_added_settings_are_read_with_the_others(text: str) -> None:
 )
 def test_the_witness_is_in_a_third_region_of_the_partition(first: str, second: str, witness: str) -> None:
     assert standby.witness_region(first, second) == witness
+
+
+@pytest.mark.usefixtures("_first")
+@pytest.mark.parametrize(("region", "is_written"), [("eu-west-1", True), ("eu-central-1", False)])
+def test_a_topic_must_be_in_the_standby_clusters_region(region: str, is_written: bool) -> None:
+    done = typed(f"{OFFLINE} --alerts arn:aws:sns:{region}:123456789012:db")
+
+    assert (done.exit_code == 0, DR.exists()) == (is_written, is_written)

@@ -87,8 +87,11 @@ def alert_targets(typed: Sequence[str]) -> list[str]:
     return [] if [one.lower() for one in typed] in (["none"], ["no"], ["off"]) else list(typed)
 
 
-def of_alerts(targets: Sequence[str], region: str) -> dict[str, Any]:
-    """`targets` are subscribers of a new topic, or an existing topic, and at most one Slack webhook."""
+def of_alerts(targets: Sequence[str], beside: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings for `targets`. Raises Failure if they cannot work `beside` these other settings.
+
+    `targets` are subscribers of a new topic, or an existing topic, and at most one Slack webhook.
+    """
     slack = [one for one in targets if one.startswith(SLACK)]  # it would never confirm a subscription
     if len(slack) > 1:
         raise Failure("BadArgument", f"--alerts has {len(slack)} Slack webhooks", "Name only one.")
@@ -98,10 +101,10 @@ def of_alerts(targets: Sequence[str], region: str) -> dict[str, Any]:
         topic = {"primacy_sns_topic": others[0]}
     alerts = topic | ({"primacy_slack_url": slack[0]} if slack else {})
     try:
-        events.check({**alerts, "primacy_region": region})
+        events.check({**beside, **alerts})
     except Refused as refused:
         raise Failure(refused.name, refused.message, f"For --alerts, {refused.hint}") from None
-    return alerts | {"primacy_monitoring": ["cloudwatch"]}
+    return alerts
 
 
 def text(settings: Mapping[str, Any]) -> str:

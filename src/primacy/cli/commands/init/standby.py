@@ -208,8 +208,8 @@ def _settings(
     settings |= _addresses(first, name, options, needed)
 
     if options.alerts:
-        alerts = files.of_alerts(files.alert_targets(options.alerts), options.region)
-        settings |= {key: one for key, one in alerts.items() if key != "primacy_monitoring"}
+        copied = {"primacy_monitoring": defaults.setting(values, "primacy_monitoring")}
+        settings |= files.of_alerts(files.alert_targets(options.alerts), copied | settings)
     settings |= _connection(first, options.region)
 
     named = {"cluster": first.name, "region": first.region}
