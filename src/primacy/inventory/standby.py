@@ -30,7 +30,8 @@ _CREATED = ("primacy_kms_key", "primacy_sns_topic")  # an ARN works only in its 
 READ = (
     *("primacy_cluster", "primacy_region", "primacy_secrets_dir", "primacy_copy_of", "primacy_node_count"),
     *("primacy_instance_types", "primacy_endpoints", "primacy_client_cidrs", "primacy_backup_copy_region"),
-    *("primacy_endpoint_urls", "primacy_fencing", *VIPS, *OF_PLACE, *OF_RESOURCES, *_CREATED),
+    *("primacy_endpoint_urls", "primacy_fencing", "primacy_monitoring"),
+    *(*VIPS, *OF_PLACE, *OF_RESOURCES, *_CREATED),
 )
 # Those that need no opt-in, by the start of a cluster's region, in the order of preference.
 _WITNESSES = {
