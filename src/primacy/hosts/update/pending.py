@@ -24,6 +24,7 @@ DIRECTORY = Path("/var/lib/primacy-updates")
 REPORT, METRICS = "updates.json", "updates.prom"
 ROOT = Path("/")
 APT_S = 600
+SYSTEMD_S = 30
 
 # Inst libssl3t64 [3.5.1-1] (3.5.1-1+deb13u1 Debian:13.1/stable, Debian-Security:13/stable-security [amd64])
 _INSTALL = re.compile(r"^Inst (\S+) (?:\[(\S+)\] )?\((\S+) ([^)]*)\)", re.MULTILINE)
@@ -74,7 +75,10 @@ def _kernel_version(release: str) -> list[int]:
 
 
 def restart(root: Path = ROOT) -> list[str]:
-    """Return the services that run a replaced program or library; `init.scope` is systemd. Needs root."""
+    """Return the services that run a replaced program or library; `init.scope` is systemd. Needs root.
+
+    A process that a restart would leave running does not count, because the restart would stay due.
+    """
     units = set()
     for process in (root / "proc").glob("[0-9]*"):
         unit = re.search(
@@ -83,9 +87,25 @@ def restart(root: Path = ROOT) -> list[str]:
             re.MULTILINE,
         )
         name = (unit[1] or unit[2]).decode() if unit else ""
-        if name and name not in units and _REPLACED.search(_read(process / "maps")):
+        is_stale = name and name not in units and _REPLACED.search(_read(process / "maps"))
+        if is_stale and not _outlives_restart(process.name, name):
             units.add(name)
     return sorted(units)
+
+
+def _outlives_restart(pid: str, unit: str) -> bool:
+    """True for a cron job or an SSH session, for example, whose unit stops only its main process."""
+    shown = _properties(unit)
+    return "KillMode=process" in shown and f"MainPID={pid}" not in shown
+
+
+def _properties(unit: str) -> list[str]:
+    """Return how systemd stops `unit`, as NAME=VALUE. Empty if it does not answer."""
+    command = ("systemctl", "show", "--property=KillMode,MainPID", "--", unit)
+    try:
+        return programs.run(command, timeout_s=SYSTEMD_S).out.split()
+    except (OSError, programs.TookTooLong):
+        return []
 
 
 def refresh(lists: Path | None = None) -> None:
