@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from botocore.exceptions import ClientError
 
+from primacy.common import copy_receipt
 from tests.unit.ec2_lab.api_lab import Lab
 
 REGIONS = ("eu-central-1", "eu-west-1", "eu-north-1")
@@ -172,7 +173,9 @@ def _buckets(of: Clients) -> Found:
         named = {"Bucket": bucket["Name"]}
         found = {name: _if_set(getattr(s3, f"get_bucket_{name}"), **named) for name in BUCKET_SETTINGS}
         found["access"] = _if_set(s3.get_public_access_block, **named)
-        found["objects"] = s3.list_object_versions(**named)
+        listing = s3.list_object_versions(**named)
+        versions = (*listing.get("Versions", ()), *listing.get("DeleteMarkers", ()))
+        found["objects"] = [one for one in versions if one["Key"] != copy_receipt.KEY]  # each run renews it
         yield "bucket", bucket["Name"], found | _tags(found["tagging"].get("TagSet"))
 
 

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 import yaml
 
+from primacy.controller.backup_catch_up import PROBE
 from primacy.node.monitor.cloudwatch import names
 from rehearsal.release import unpack
 from tests.contract.provisioning.account import REGIONS, Account, Key, Snapshot, differences
@@ -44,9 +45,10 @@ FEATURES: dict[str, dict[str, Any]] = {
     "24e36fc": FIRST | THREE_ZONES | {"primacy_backup": True, "primacy_fencing": {"method": "isolate"}},
     "a42a8e5": FIRST,
 }
-# Kind → what today's playbooks change besides tags. The secret now also holds cluster.json, and the
-# balancer gets zone affinity.
+# Kind → what today's playbooks change besides tags. The secret now also holds cluster.json, the
+# balancer gets zone affinity, and the replication of the backups is tested.
 SINCE_345BC99B = {
+    "bucket": {"objects"},
     "stack": {"StackStatus"},
     "secret": {"SecretVersionsToStages", "LastChangedDate"},
     "load balancer": {"Attributes"},
@@ -150,6 +152,15 @@ def test_nothing_is_replaced_and_little_but_tags_changes(cluster: Cluster, upgra
     } == {}
     added = {key.kind for key in upgraded.keys() - cluster.released.keys()}
     assert added <= (set() if is_latest else CONNECT_ENDPOINT)
+
+
+def test_only_the_replication_test_writes_to_the_buckets(cluster: Cluster, upgraded: Snapshot) -> None:
+    def versions(bucket: dict[str, Any]) -> set[tuple[str, str]]:
+        return {(one["Key"], one["VersionId"]) for one in bucket["objects"]}
+
+    for key in (key for key in cluster.released if key.kind == "bucket"):
+        changed = versions(cluster.released[key]) ^ versions(upgraded[key])
+        assert {name for name, _ in changed} <= {PROBE}, key
 
 
 def test_every_tag_and_every_rule_is_kept(cluster: Cluster, upgraded: Snapshot) -> None:
