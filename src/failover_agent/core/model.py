@@ -315,6 +315,7 @@ class Server:
     replay_blocked: bool = False  # standby: replay waits for a query, whose session a promotion ends
     crashed: bool = False  # stopped: because one of its child processes crashed
     receiver_hung_s: float = 0.0  # standby: for how long its WAL receiver has overrun its own timeout
+    wal_unreadable: bool = False  # standby: replay waits for WAL, although more than that was received
 
 
 @dataclass(frozen=True, slots=True)

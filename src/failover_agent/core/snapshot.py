@@ -80,6 +80,7 @@ class Snapshot:
     unmoved_s: float = 0.0  # for how long a standby that does not stream got no WAL from anywhere either
     replay_still_s: float = 0.0  # for how long a standby has replayed nothing
     waiting_for_wrong_primary_s: float = 0.0  # starting, and waiting for WAL from a non-primary
+    connecting_s: float = 0.0  # for how long a standby has tried to stream from the node that serves
     lacking_s: float = 0.0  # for how long this standby has lacked the primary's reports or WAL (S13)
     store_delay_s: float = 0.0  # how late DynamoDB answers (L10); 0: in time, or not at all
     unanswered: bool = False  # this holder's last lease write got no response at all

@@ -6,7 +6,11 @@ import threading
 from collections.abc import Mapping
 from dataclasses import replace
 
-from failover_agent.core.facts.peers import WRONG_PRIMARY_S, i_start_with_the_wrong_upstream
+from failover_agent.core.facts.peers import (
+    WRONG_PRIMARY_S,
+    i_am_still_connecting,
+    i_start_with_the_wrong_upstream,
+)
 from failover_agent.core.facts.slots import without_refused_stream
 from failover_agent.core.failover.promotion import PromotionStatus
 from failover_agent.core.failover.revocation import i_lack_the_primary, i_miss_the_primary
@@ -44,6 +48,7 @@ class Observer:
         self._unmoved: tuple[int, float] | None = None  # a standby's end of WAL, and since when
         self._replayed: tuple[int, float] | None = None  # a standby's replay position, and since when
         self._wrong_primary_since: float | None = None
+        self._connecting_since: float | None = None
         self._lacking: tuple[int, float] | None = None  # the epoch whose primary it lacks, and since when
         self._lacks_wal: bool | None = None  # True if the starting server lacks WAL; None: not read
         self._wal_end = 0  # the stopped server's end of WAL; 0: not read
@@ -150,6 +155,7 @@ class Observer:
         return seen.but(
             may_claim_early=isinstance(lease, LeaseSeen) and self._context.sealer.may_claim_early(lease),
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
+            connecting_s=self._time_connecting(seen),
             lacking_s=self._time_lacking(seen),
             replay_delay_min=self._context.settings.replay_delay_min,
             unasked_s=self._context.restores.since_contact_s(),
@@ -157,6 +163,13 @@ class Observer:
             reinit_epoch=self._context.reinit.open_epoch(),
             reinit_single_copy=self._context.reinit.request.single_copy,
         )
+
+    def _time_connecting(self, seen: Snapshot) -> float:
+        if not i_am_still_connecting(seen):
+            self._connecting_since = None
+        elif self._connecting_since is None:
+            self._connecting_since = seen.now
+        return _lasts_s(self._connecting_since, seen.now)
 
     def _time_lacking(self, seen: Snapshot) -> float:
         """Return how long this standby has lacked the current primary. A failed read interrupts nothing."""
@@ -358,6 +371,7 @@ class Observer:
         self._unmoved = None
         self._replayed = None
         self._wrong_primary_since = None
+        self._connecting_since = None
         self._lacking = None
         self._lacks_wal = None
         self._context.health_monitor.forget()

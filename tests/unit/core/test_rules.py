@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from failover_agent.core import snapshot as a
-from failover_agent.core.facts.peers import CONNECT_S, STARTING_WAIT_S
+from failover_agent.core.facts.peers import CONNECT_S, STARTING_WAIT_S, UNREADABLE_S
 from failover_agent.core.model import (
     Fork,
     Holder,
@@ -384,6 +384,21 @@ def test_a_running_standby_gets_time_to_connect_before_its_wal_is_doubted() -> N
 
     assert decide(seen.but(unstreamed_s=CONNECT_S - 0.1)).rule == "connecting"
     assert decide(seen.but(unstreamed_s=CONNECT_S)).actions == (a.Rewind("db1"),)
+
+
+def test_a_standby_that_is_stuck_at_invalid_wal_restarts_only_while_its_primary_serves() -> None:
+    server = replace(STANDBY, streaming=False, wal_unreadable=True)
+    stuck = following.but(server=server, connecting_s=UNREADABLE_S, replay_still_s=UNREADABLE_S)
+
+    assert decide(stuck).actions == (a.StopPostgres(),)
+    for other in (
+        stuck.but(connecting_s=UNREADABLE_S - 1),
+        stuck.but(replay_still_s=UNREADABLE_S - 1),
+        stuck.but(server=replace(server, wal_unreadable=False)),
+        stuck.but(server=replace(server, upstream="db3")),
+        stuck.but(peer_reports=DB1_STANDS_BY),
+    ):
+        assert a.StopPostgres() not in decide(other).actions
 
 
 def test_a_standby_whose_replay_is_held_restarts_only_if_it_receives_nothing() -> None:

@@ -20,6 +20,7 @@ from failover_agent.core.snapshot import Snapshot
 
 CONNECT_S = 5.0  # how long a running standby may take to stream before its WAL is doubted
 WRONG_PRIMARY_S = 3.0  # minimum time that it must be seen waiting in vain
+UNREADABLE_S = 15.0  # a standby that only lacks the end of a record has connected by then
 STARTING_WAIT_S = 30.0  # how long an election waits for a node that is replaying
 READY_WAIT_S = 5.0  # and for a stopped node, which starts as soon as it sees the lease free
 
@@ -317,6 +318,21 @@ def i_start_with_the_wrong_upstream(s: Snapshot) -> bool:
 
 def i_wait_for_the_wrong_primary(s: Snapshot) -> bool:
     return i_start_with_the_wrong_upstream(s) and s.waiting_for_wrong_primary_s >= WRONG_PRIMARY_S
+
+
+def i_am_still_connecting(s: Snapshot) -> bool:
+    """True if this standby does not stream from the node that serves, although it is set to."""
+    is_unstreamed = node_facts.i_am_a_standby(s) and node_facts.i_do_not_stream(s)
+    return is_unstreamed and another_node_serves(s) and not i_follow_the_wrong_node(s)
+
+
+def my_received_wal_is_unreadable(s: Snapshot) -> bool:
+    """True if replay is stuck at invalid WAL that this standby has received.
+
+    PostgreSQL reads that WAL again, and ends each new WAL receiver before it can replace it.
+    """
+    is_stuck = min(s.connecting_s, s.replay_still_s) >= UNREADABLE_S
+    return isinstance(s.server, Server) and s.server.wal_unreadable and is_stuck
 
 
 def my_copy_can_never_be_consistent(s: Snapshot) -> bool:

@@ -174,6 +174,14 @@ STANDBY = (
         detail=details.what_holds_replay,
     ),
     Rule(
+        "restart-unreadable",
+        when=(peer_facts.i_am_still_connecting, peer_facts.my_received_wal_is_unreadable),
+        then=do(StopPostgres()),
+        because="replay is stuck at received WAL that is invalid: restarting, so that it is streamed again",
+        do="If it repeats, the primary's WAL or this node's volume is damaged: see"
+        " `journalctl -u primacy-postgresql` and `journalctl -k` on both.",
+    ),
+    Rule(
         "without-slot",
         when=(node_facts.i_am_a_standby, peer_facts.another_node_serves, slot_facts.my_slot_may_stop_me),
         then=lambda s: (Follow(details.holder(s)),),

@@ -33,6 +33,8 @@ IS_NOT_THE_AGENT = "(application_name, client_port) IS DISTINCT FROM ('failover-
 # PostgreSQL 19 has renamed BufferPin to BufferCleanup.
 REPLAY_IS_BLOCKED = """EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup' AND (
     wait_event_type = 'Lock' OR wait_event ~ '^(BufferPin$|BufferCleanup$|RecoveryConflict)'))"""
+_WAL_IS_UNREADABLE = """(pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()) IS TRUE AND EXISTS (
+    SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryRetrieveRetryInterval')"""
 STATE_QUERY = f"""
 SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        CASE WHEN r.yes THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
@@ -52,7 +54,8 @@ SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        {{held}} AS held,
        CASE WHEN r.yes THEN pg_is_wal_replay_paused() OR current_setting('recovery_min_apply_delay') <> '0'
             ELSE false END AS replay_waits,
-       r.yes AND {REPLAY_IS_BLOCKED} AS replay_blocked
+       r.yes AND {REPLAY_IS_BLOCKED} AS replay_blocked,
+       r.yes AND {_WAL_IS_UNREADABLE} AS wal_unreadable
   FROM pg_control_system() s, pg_control_checkpoint() c, pg_control_recovery() m,
        (SELECT pg_is_in_recovery() AS yes) r
   LEFT JOIN pg_stat_wal_receiver w ON true

@@ -167,6 +167,7 @@ class ServerObserver:
             replay_waits=row.replay_waits,
             replay_blocked=row.replay_blocked,
             receiver_hung_s=hung_s,
+            wal_unreadable=row.wal_unreadable,
         )
 
     def _local_end(self, row: Any) -> on_disk.Flushed:
