@@ -74,7 +74,7 @@ def test_the_service_does_not_start_while_nothing_is_due(cluster: Cluster) -> No
         shown = cluster.lab.execute("db1", "systemctl", "show", "-P", "ConditionResult", "failover-schedule")
         return shown.strip() == "no"
 
-    wait_for("its condition fails", is_skipped, 90)
+    wait_for("its condition fails", is_skipped, 90, every_s=3)  # systemd allows five starts in 10 s
 
 
 def test_a_new_primary_analyzes_its_tables_once(cluster: Cluster) -> None:
