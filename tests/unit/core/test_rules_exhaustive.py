@@ -179,6 +179,11 @@ REST: tuple[dict[str, object], ...] = (
     {"server": replace(STOPPED, crashed=True), "health": CRASHED, "peer_reports": DB1_HAS_CRASHED},
     {"server": replace(STOPPED, damage="invalid page"), "peer_reports": DB1_KEEPS},
     {"server": replace(STANDBY, streaming=False, held="max_connections is 1, the primary's 2")},
+    {
+        "server": replace(STANDBY, streaming=False, wal_unreadable=True),
+        "connecting_s": 100.0,
+        "replay_still_s": 100.0,
+    },
 )
 NEEDS_THE_LEASE = (
     a.TakeOver,

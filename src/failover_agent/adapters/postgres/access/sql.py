@@ -33,8 +33,11 @@ IS_NOT_THE_AGENT = "(application_name, client_port) IS DISTINCT FROM ('failover-
 # PostgreSQL 19 has renamed BufferPin to BufferCleanup.
 REPLAY_IS_BLOCKED = """EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup' AND (
     wait_event_type = 'Lock' OR wait_event ~ '^(BufferPin$|BufferCleanup$|RecoveryConflict)'))"""
-_WAL_IS_UNREADABLE = """(pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()) IS TRUE AND EXISTS (
-    SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryRetrieveRetryInterval')"""
+# Until a receiver has written, its position is the start of the segment that it asks for.
+_WAL_IS_UNREADABLE = """(pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()
+    AND mod(pg_last_wal_receive_lsn() - '0/0', pg_size_bytes(current_setting('wal_segment_size'))) > 0
+    AND EXISTS (SELECT FROM pg_stat_get_activity(NULL)
+                 WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RestoreCommand'))) IS TRUE"""
 STATE_QUERY = f"""
 SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        CASE WHEN r.yes THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
