@@ -51,7 +51,7 @@ def test_only_a_newer_kernel_needs_a_reboot(tmp_path: Path, installed: str, is_d
 
 
 def test_only_services_that_run_replaced_code_need_a_restart(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(updates, "_properties", lambda _: [])
+    monkeypatch.setattr(updates, "_main_pid", lambda _: "")
     replaced = "r-xp 0 08:01 7    /usr/lib/libssl.so.3 (deleted)"
     processes = (
         ("init.scope", replaced),
@@ -70,17 +70,18 @@ def test_only_services_that_run_replaced_code_need_a_restart(tmp_path: Path, mon
 
 
 @pytest.mark.parametrize(
-    ("kill_mode", "main_pid", "is_due"), [("process", 7, True), ("process", 1, False), ("mixed", 1, True)]
+    ("unit", "main_pid", "is_due"),
+    [("ssh", "7", True), ("ssh", "1", False), ("ssh", "0", True), ("pacemaker", "1", True)],
 )
 def test_no_restart_is_due_for_a_process_that_would_outlive_it(
-    tmp_path: Path, monkeypatch, kill_mode: str, main_pid: int, is_due: bool
+    tmp_path: Path, monkeypatch, unit: str, main_pid: str, is_due: bool
 ) -> None:
-    monkeypatch.setattr(updates, "_properties", lambda _: [f"MainPID={main_pid}", f"KillMode={kill_mode}"])
+    monkeypatch.setattr(updates, "_main_pid", lambda _: main_pid)
     (process := tmp_path / "proc/7").mkdir(parents=True)
-    (process / "cgroup").write_text("0::/system.slice/ssh.service\n")
+    (process / "cgroup").write_text(f"0::/system.slice/{unit}.service\n")
     (process / "maps").write_text("7f00-7f10 r-xp 00000000 fe:01 7    /usr/lib/libssl.so.3 (deleted)\n")
 
-    assert updates.restart(tmp_path) == (["ssh.service"] if is_due else [])
+    assert updates.restart(tmp_path) == ([f"{unit}.service"] if is_due else [])
 
 
 def test_ages_survive_later_checks_and_a_failed_refresh() -> None:

@@ -23,6 +23,8 @@ from ...common.files import write_durably
 DIRECTORY = Path("/var/lib/primacy-updates")
 REPORT, METRICS = "updates.json", "updates.prom"
 ROOT = Path("/")
+# Their restart leaves sessions and jobs running, which end by themselves.
+START_SESSIONS = ("atd.service", "cron.service", "ssh.service")
 APT_S = 600
 SYSTEMD_S = 30
 
@@ -77,7 +79,7 @@ def _kernel_version(release: str) -> list[int]:
 def restart(root: Path = ROOT) -> list[str]:
     """Return the services that run a replaced program or library; `init.scope` is systemd. Needs root.
 
-    A process that a restart would leave running does not count, because the restart would stay due.
+    An SSH session or a cron job does not count: it outlives a restart, which would therefore stay due.
     """
     units = set()
     for process in (root / "proc").glob("[0-9]*"):
@@ -88,24 +90,21 @@ def restart(root: Path = ROOT) -> list[str]:
         )
         name = (unit[1] or unit[2]).decode() if unit else ""
         is_stale = name and name not in units and _REPLACED.search(_read(process / "maps"))
-        if is_stale and not _outlives_restart(process.name, name):
+        if is_stale and not _is_session(process.name, name):
             units.add(name)
     return sorted(units)
 
 
-def _outlives_restart(pid: str, unit: str) -> bool:
-    """True for a cron job or an SSH session, for example, whose unit stops only its main process."""
-    shown = _properties(unit)
-    return "KillMode=process" in shown and f"MainPID={pid}" not in shown
+def _is_session(pid: str, unit: str) -> bool:
+    return unit in START_SESSIONS and _main_pid(unit) not in ("", "0", pid)
 
 
-def _properties(unit: str) -> list[str]:
-    """Return how systemd stops `unit`, as NAME=VALUE. Empty if it does not answer."""
-    command = ("systemctl", "show", "--property=KillMode,MainPID", "--", unit)
+def _main_pid(unit: str) -> str:
+    """Empty if systemd does not answer."""
     try:
-        return programs.run(command, timeout_s=SYSTEMD_S).out.split()
+        return programs.run(("systemctl", "show", "-P", "MainPID", unit), timeout_s=SYSTEMD_S).out.strip()
     except (OSError, programs.TookTooLong):
-        return []
+        return ""
 
 
 def refresh(lists: Path | None = None) -> None:
