@@ -9,7 +9,7 @@ import json
 from pathlib import Path
 
 from failover_agent.config import Config
-from primacy.common import database_names, programs, switchover_loss, wait
+from primacy.common import database_names, programs, session_options, switchover_loss, wait
 from primacy.common.psql import psql
 from primacy.node.ctl.control import agent_config
 
@@ -61,7 +61,7 @@ def _column(config: Config, database: str, query: str) -> list[str] | None:
             user=server.user,
             database=database,
             timeout_s=2 * TIMEOUT_S,  # for the login and the statement
-            settings=_SETTINGS,
+            settings=session_options.settings(_SETTINGS, server.version),
         )
     except (programs.TookTooLong, OSError):
         return None
