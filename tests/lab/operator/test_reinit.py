@@ -23,6 +23,7 @@ def reinit(cluster: Cluster, on: str, *words: str) -> dict[str, Any]:
     told = cluster.lab.execute(
         on, "failoverctl", "reinit", *words, "--json", timeout_s=PATIENCE_S, check=False
     )
+    print(told)
     answer: dict[str, Any] = json.loads(told)
     return answer
 
@@ -38,6 +39,11 @@ def beside(cluster: Cluster, node: str, kind: str) -> list[str]:
 def roles(cluster: Cluster) -> tuple[str, str, str]:
     primary = str(cluster.wait_until_healthy(SPEC.nodes)["holder"])
     other, standby = sorted(set(cluster.nodes()) - {primary})
+
+    def synchronous() -> list[str]:
+        return sorted(cluster.wait_until_healthy(SPEC.nodes)["sync"]["members"])
+
+    wait_for("both standbys in the sync set", lambda: synchronous() == [other, standby], PATIENCE_S)
     return primary, other, standby
 
 
