@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="no needless failover",
     wrong="one missing response ends the lease",
     function=LeaseState.send,
-    text='self.journal.problem("the lease\'s renewal", outcome)',
+    text="self.journal.holders_problem(RENEWAL, outcome)",
     instead='self.drop("no answer")',
 )

@@ -247,7 +247,8 @@ def _as_init_writes(spec: ClusterSpec) -> ClusterSpec:
     variables = {
         **init_files.of_database(types, INIT_GIB, is_production=True),
         **init_files.of_software(spec.pooler or "none", spec.stack),
-        **init_files.of_alerts([], ""),
+        **init_files.of_alerts([], init_files.MONITORING),
+        **init_files.MONITORING,
         "primacy_app_host": True,
         "postgresql_wal_level": "replica",  # the default, which the lab's inventory changes
         **spec.variables,

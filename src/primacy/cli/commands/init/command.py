@@ -186,8 +186,7 @@ def _settings(name: str, options: SimpleNamespace) -> dict[str, Any]:
     targets = files.alert_targets(options.alerts)
     alerts: dict[str, Any] = {}
     if is_production or targets:
-        monitoring = {"primacy_monitoring": ["cloudwatch"]}
-        alerts = files.of_alerts(targets, {"primacy_region": region, **monitoring}) | monitoring
+        alerts = files.of_alerts(targets, {"primacy_region": region, **files.MONITORING}) | files.MONITORING
     types = {"db": options.instance_type, "nat": "t3.micro" if is_production else "t3.nano"}
     network = _network(name, options, [types["db"]] if options.subnets else list(types.values()))
     database = files.of_database(types, options.storage_gib, is_production=is_production)

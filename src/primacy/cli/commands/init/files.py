@@ -22,6 +22,7 @@ COPIED = {
 }
 BUCKET_NAME_MAX = 63
 SLACK = "https://hooks.slack.com/"
+MONITORING = {"primacy_monitoring": ["cloudwatch"]}  # of a cluster with alerts
 HEAD = "---\n# All settings: docs/reference/settings.md. After a change, run `primacy plan` and `apply`.\n"
 # A comment, after an empty line, for the setting that it precedes.
 COMMENTS = {
