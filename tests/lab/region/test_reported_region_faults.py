@@ -101,7 +101,8 @@ def restart_while_it_cannot_stream(cluster, node):
         cluster.lab.execute(node, "nft", "delete table inet no_stream")
 
 
-def test_a_timeline_that_the_old_writer_passed_over_keeps_the_partners_history(pair):
+@pytest.mark.parametrize("skips_archive", [True, False])
+def test_a_timeline_that_the_old_writer_passed_over_keeps_the_partners_history(pair, skips_archive):
     """Patroni's issue 1747 is about history files, too. Here the archive has another one of that name."""
     old, new = pair.wait_until_healthy(NODES)
     before = [copied_at(cluster) for cluster in pair.both]
@@ -112,7 +113,7 @@ def test_a_timeline_that_the_old_writer_passed_over_keeps_the_partners_history(p
     old.change("insert into lost values (2); select pg_switch_wal()")
     ready = "select count(*) from pg_ls_archive_statusdir() where name ~ 'ready'"
     wait_for("the archiver", lambda: old.try_query(primary, ready) == "0", SETTLE_S)
-    region(new, "takeover", "--accept-loss", "--yes")
+    region(new, "takeover", "--accept-loss", "--yes", *["--skip-archive"] * skips_archive)
     pair.fault("peering", "up")
     pair.wait_until_healthy(NODES, new)
     newest = "cat $(ls -d $0/../diverged/*/diverged.json | tail -n 1)"
@@ -124,4 +125,8 @@ def test_a_timeline_that_the_old_writer_passed_over_keeps_the_partners_history(p
 
     pair.wait_until_healthy(NODES, old)
     assert [copied_at(cluster) for cluster in pair.both] == before
-    assert {"table": "postgres.public.lost", "rows": 2} in kept["lost"].get("tables", ()), kept
+    if skips_archive:
+        assert {"table": "postgres.public.lost", "rows": 2} in kept["lost"].get("tables", ()), kept
+    else:
+        assert old.query(old.primary(), "select count(*) from public.lost") == "2"
+        old.change("drop table public.lost")
