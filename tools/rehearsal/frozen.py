@@ -20,6 +20,7 @@ from ec2_lab import frozen
 from ec2_lab.errors import NoSuchFrozenRegion
 from ec2_lab.image import recipe
 from ec2_lab.model import LabPaths
+from primacy.common.wait import wait_until
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
 
 # Everything that site.yml reads.
@@ -42,6 +43,7 @@ PREFIX = "run-"  # only regions with this prefix are ever deleted
 MAX_AGE_S = 24 * 3600  # an older copy would start with an overdue backup
 FREE_BYTES = 12 << 30  # for one more region, of 2 to 3 GB, and the labs that run meanwhile
 STARTING_S = 120  # a region that was asked for this recently may be about to be copied
+JOINING_S = 30  # for the last standby to join the sync set
 REGIONS = frozen.FrozenRegions(LabPaths("any").frozen)
 
 
@@ -151,4 +153,10 @@ def _make_room(new: str) -> None:
 def thaw(cluster: Cluster, spec: ClusterSpec, name: str) -> None:
     """Start the cluster's lab as a copy of `name`, and wait until the cluster is healthy."""
     cluster.lab.call("up", "--from", name, timeout_s=600)
-    cluster.wait_until_healthy(spec.nodes)
+
+    def is_settled() -> bool:
+        sync = cluster.wait_until_healthy(spec.nodes)["sync"]
+        return sync is None or len(sync["members"]) == spec.nodes - 1
+
+    # Only a member of the sync set can take over. A standby that is delayed or drained never joins.
+    wait_until(is_settled, JOINING_S)
