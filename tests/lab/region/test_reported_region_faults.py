@@ -110,7 +110,8 @@ def test_a_timeline_that_the_old_writer_passed_over_keeps_the_partners_history(p
     old.change("create table lost (i int); insert into lost values (1)")
     old.switch_over(old.successor())
     primary = old.primary()
-    old.change("insert into lost values (2); select pg_switch_wal()")
+    old.change("insert into lost values (2)")
+    old.change("select pg_switch_wal()")  # by itself, or the commit would be in the next segment
     ready = "select count(*) from pg_ls_archive_statusdir() where name ~ 'ready'"
     wait_for("the archiver", lambda: old.try_query(primary, ready) == "0", SETTLE_S)
     region(new, "takeover", "--accept-loss", "--yes", *["--skip-archive"] * skips_archive)
