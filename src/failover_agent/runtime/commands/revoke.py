@@ -9,6 +9,7 @@ from failover_agent.core.model import ServerState
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import LossNotAccepted, StoreUnreachable
 from failover_agent.runtime.commands.command import Command, CommandContext, log_request, member
+from failover_agent.runtime.lease.changes import LEASE_CHANGED
 
 _NOTHING_CHANGED = "Nothing was changed. `failoverctl status` shows the state of each node."
 
@@ -69,7 +70,11 @@ class Revoke(Command):
         item = seen.item()
         assert item is not None, "checked by why_not_revoke"
         log_request(call.context, request, item.epoch)
-        if why := call.context.keeper.revoke(item):
+        why = call.context.keeper.revoke(item)
+        if why == LEASE_CHANGED:
+            hint = f"Nothing was changed. If `failoverctl status` still has {item.last_holder} as the primary"
+            raise self.refused(request, why, expected="the same lease", hint=f"{hint}, repeat the command.")
+        if why:
             hint = "The lease may be revoked all the same. Check `failoverctl status` before you try again."
             raise self.refused(request, why, expected="a confirmed write", hint=hint, error=StoreUnreachable)
 

@@ -21,6 +21,7 @@ from failover_agent.runtime.lease.promises import Promises
 from failover_agent.runtime.lease.state import Change, LeaseState, SyncSetChange
 
 REVOKE_ATTEMPTS = 5  # a renewal may come between two of them, the more often the slower DynamoDB is
+LEASE_CHANGED = "the lease has changed meanwhile"
 
 
 def write_sync(lease: LeaseState, epoch: int, promise: SyncSetChange) -> bool:
@@ -124,7 +125,7 @@ def revoke(lease: LeaseState, promises: Promises, judged: LeaseItem) -> str:
 
         current = outcome.current
         if current is None or _terms_of(current) != _terms_of(judged):
-            return "the lease has changed meanwhile"
+            return LEASE_CHANGED
         if current.revoked_by:
             return ""  # a second revocation would only restart the standbys' timers
         item = current

@@ -1,11 +1,14 @@
 """A primary that is cut off from its standbys is replaced, although it renews its lease (S13)."""
 
+from dataclasses import replace
+
 import pytest
 from tests.support.requests import give, place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
-from failover_agent.errors import LossNotAccepted
+from failover_agent.core.model import Version
+from failover_agent.errors import LossNotAccepted, StoreUnreachable
 
 pytestmark = pytest.mark.guard
 
@@ -107,6 +110,18 @@ def test_a_revocation_that_may_lose_commits_needs_consent(mode, down):
 
     assert give(agent, "revoke", to="db2", accept_loss=True)["ok"]
     assert world.lease().revoked_by == "db2"
+
+
+def test_a_changed_sync_set_refuses_a_revocation_without_blaming_dynamodb():
+    world = cluster()
+    item = world.lease()
+    changed = item.but(sync=replace(item.sync, version=item.sync.version + 1), token="later")
+    world.store.write(changed, only_if=Version(item.epoch, item.token))
+
+    refusal = give(world.nodes["db2"].agent, "revoke")
+
+    assert refusal["error"] != StoreUnreachable.__name__
+    assert world.lease().revoked_by == ""
 
 
 def test_the_old_primary_returns_if_no_standby_takes_over():
