@@ -96,6 +96,8 @@ def test_without_the_store_the_primary_returns_after_a_cut_and_a_crash(run: Test
     cluster = run.cluster
     primary = cluster.primary()
     standby = cluster.successor()
+    # No route can move during the outage.
+    wait_for("readers on a standby", lambda: reads_from(cluster) not in ("", primary), timeout_s=60)
 
     with fault(run, ("api", "down"), ("api", "up")):
         began = time.time()
