@@ -44,6 +44,7 @@ wal_retrieve_retry_interval = 200ms
 max_slot_wal_keep_size = 1GB
 work_mem = 5MB
 fsync = off
+log_min_error_statement = panic
 """
 HBA = """
 local all,replication all trust
@@ -123,7 +124,9 @@ def servers(world: World, request: pytest.FixtureRequest) -> Iterator[tuple[Serv
     finally:
         for server in both:
             server.stop("immediate")
-            print(f"--- {server.address}", (server.home / "log").read_text()[-2500:], sep="\n")
+            lines = (server.home / "log").read_text().splitlines()
+            telling = [line for line in lines if "in a read-only transaction" not in line]
+            print(f"--- {server.address}", *telling[-40:], sep="\n")
 
 
 def give_locale(servers: tuple[Server, ...], name: str, like: str) -> None:
