@@ -13,7 +13,7 @@ from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.replication import Subscription
 from primacy.node.migrate.server import standbys_have_all
 
-from .servers import Move, until
+from .servers import PATIENCE_S, Move, until
 from .stepped import EXTENSIONS_TABLE, FOREIGN_SLOTS, refusal_of, slots
 
 pytestmark = [pytest.mark.needs("root"), pytest.mark.guard]
@@ -125,6 +125,18 @@ def test_writers_that_cannot_be_stopped_refuse_the_switch(verified):
     move.source.sql("CREATE ROLE heir LOGIN IN ROLE mover")
     with move.work() as work:
         assert refusal_of(clients.ConnectGate(work, "source").close) == "WritersNotStopped"
+
+
+def test_a_superuser_who_connects_in_the_pause_is_awaited_and_not_signaled(verified):
+    with verified.work() as work:
+
+        def end_sessions(timeout_s):
+            clients.end_sessions(work.source.session(), ["shop"], generation=False, timeout_s=timeout_s)
+
+        with verified.source.connect("postgres"):
+            assert refusal_of(end_sessions, BRIEF_S) == "WritersNotStopped"
+
+        end_sessions(PATIENCE_S)
 
 
 @pytest.mark.parametrize(

@@ -28,6 +28,7 @@ _GRANTEES = """
       FROM pg_database, aclexplode(coalesce(datacl, acldefault('d', datdba)))
       LEFT JOIN pg_roles r ON r.oid = grantee
      WHERE datname = $1 AND privilege_type = 'CONNECT' GROUP BY 1"""
+_SUPERUSERS = "SELECT oid FROM pg_roles WHERE rolsuper"
 # Replication and maintenance are no clients. Without pg_read_all_stats, backend_type is null.
 _SESSIONS = f"""
     FROM pg_stat_activity WHERE datname = ANY ($1) AND usename IS NOT NULL AND usename !~ '{roles.OF_RDS}'
@@ -35,6 +36,11 @@ _SESSIONS = f"""
      AND NOT (application_name ~ '^(primacy|failover)-' AND usename IN ('postgres', session_user))
      AND coalesce(backend_type, '') <> 'parallel worker' AND pid NOT IN (SELECT pid FROM pg_stat_replication)
      AND pid NOT IN (SELECT pid FROM pg_stat_subscription WHERE pid IS NOT NULL)"""
+# Only a superuser may end a superuser's session. Another role waits for it: that of a monitor is short.
+_END_SESSIONS = f"""
+    SELECT array_agg(usename::text) FILTER (WHERE
+           CASE WHEN current_setting('is_superuser') = 'off' AND usesysid IN ({_SUPERUSERS}) THEN true
+                ELSE pg_terminate_backend(pid) END) {_SESSIONS}"""
 # A backend holds this lock from before its privilege is checked until it is in pg_stat_activity.
 _LOGGING_IN = """
     SELECT array_agg(virtualtransaction) FROM pg_locks
@@ -54,20 +60,19 @@ def grantees(session: Session, database: str) -> dict[str, bool]:
 def unstoppable(session: Session, databases: list[str]) -> list[str]:
     """Return the roles with sessions that no privilege would keep from coming back."""
     query = f"""SELECT DISTINCT usename {_SESSIONS}
-                AND (usename = session_user OR usesysid IN (SELECT oid FROM pg_roles WHERE rolsuper))"""
+                AND (usename = session_user OR usesysid IN ({_SUPERUSERS}))"""
     return session.column(query, databases, "^$")
 
 
 def end_sessions(session: Session, databases: list[str], generation: bool, timeout_s: float) -> None:
     """Return once no client is left in the databases. New clients must be refused already."""
-    terminate = f"SELECT array_agg(usename::text) FILTER (WHERE pg_terminate_backend(pid)) {_SESSIONS}"
     logins = _logins_under_way(session, databases)
 
     # Logins are read before sessions, so that a client which passes from one to the other is in either.
     for _ in poll(timeout_s, POLL_S):
         if logins:
             logins &= _logins_under_way(session, databases)
-        users = session.value(terminate, databases, own_roles(session, generation))
+        users = session.value(_END_SESSIONS, databases, own_roles(session, generation))
         if not users and not logins:
             return
 
