@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field, replace
 
 from failover_agent.core.timings import PROFILES
@@ -120,10 +121,16 @@ def switchover(run: TestRun, to: str) -> StepResult:
     before = cluster.primary()
     say(f"switching over from {before} to {to}")
     began_at = time.time()
-    cluster.switch_over(to)
-    wait_for_another(run, before, began_at)
-    rejoined_s = wait_for_rejoin(run, before, began_at)
-    return result("switchover", run, began_at, began_at, rejoined_s, may_lose_since=None)
+
+    def time_the_rejoin() -> float:
+        wait_for_another(run, before, began_at)
+        return wait_for_rejoin(run, before, began_at)
+
+    # The command may return after the rejoin, because it also waits for the clients and the sync set.
+    with ThreadPoolExecutor(1) as thread:
+        rejoin = thread.submit(time_the_rejoin)
+        cluster.switch_over(to)
+    return result("switchover", run, began_at, began_at, rejoin.result(), may_lose_since=None)
 
 
 def wait_for_rejoin(run: TestRun, node: str, since: float) -> float:
