@@ -244,6 +244,15 @@ class Cluster:
 
         return wait_for(f"{nodes} nodes running and streaming", healthy, timeout_s, check=self.needs(nodes))
 
+    def wait_for_sync_set(self, standbys: int, timeout_s: float = 120) -> None:
+        """Wait until every node that answers sees this many standbys in the sync set."""
+
+        def is_settled() -> bool:
+            views = filter(None, map(self.status_of, self.nodes()))
+            return {len(view["sync"]["members"]) if view["sync"] else 0 for view in views} == {standbys}
+
+        wait_for(f"{standbys} standbys in the sync set", is_settled, timeout_s, check=self.needs())
+
     def wait_until_streaming(self, node: str, since: float, timeout_s: float = 240) -> float:
         """Wait until `node` streams, and return the seconds since the Unix time `since`."""
         what, check = f"{node} streaming", self.needs_node(node)

@@ -20,8 +20,9 @@ from ec2_lab import frozen
 from ec2_lab.errors import NoSuchFrozenRegion
 from ec2_lab.image import recipe
 from ec2_lab.model import LabPaths
-from primacy.common.wait import wait_until
+from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
+from rehearsal.errors import WaitTimedOut
 
 # Everything that site.yml reads.
 INPUTS = (
@@ -153,10 +154,7 @@ def _make_room(new: str) -> None:
 def thaw(cluster: Cluster, spec: ClusterSpec, name: str) -> None:
     """Start the cluster's lab as a copy of `name`, and wait until the cluster is healthy."""
     cluster.lab.call("up", "--from", name, timeout_s=600)
-
-    def is_settled() -> bool:
-        sync = cluster.wait_until_healthy(spec.nodes)["sync"]
-        return sync is None or len(sync["members"]) == spec.nodes - 1
-
-    # Only a member of the sync set can take over. A standby that is delayed or drained never joins.
-    wait_until(is_settled, JOINING_S)
+    if cluster.wait_until_healthy(spec.nodes)["sync"]:
+        # Only a member of the sync set can take over. A standby that is delayed or drained never joins.
+        with contextlib.suppress(WaitTimedOut):
+            cluster.wait_for_sync_set(min(spec.nodes - 1, MOST_MEMBERS), JOINING_S)

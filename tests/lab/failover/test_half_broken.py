@@ -55,13 +55,7 @@ def test_standbys_replace_a_primary_that_is_cut_off_from_them(run: TestRun) -> N
 
 def test_an_operator_replaces_a_primary_whose_postmaster_is_suspended(run: TestRun) -> None:
     cluster = run.cluster
-
-    def every_node_sees_both_standbys_in_the_sync_set() -> bool:
-        views = (cluster.status_of(node) for node in cluster.nodes())
-        return all(view and view["sync"] and len(view["sync"]["members"]) == 2 for view in views)
-
-    # A revocation is refused if the set changes meanwhile.
-    wait_for("a settled sync set", every_node_sees_both_standbys_in_the_sync_set, timeout_s=120)
+    cluster.wait_for_sync_set(2)  # a revocation is refused if the set changes meanwhile
     victim = cluster.primary()
     target = cluster.successor()
 

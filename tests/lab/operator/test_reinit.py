@@ -39,11 +39,7 @@ def beside(cluster: Cluster, node: str, kind: str) -> list[str]:
 def roles(cluster: Cluster) -> tuple[str, str, str]:
     primary = str(cluster.wait_until_healthy(SPEC.nodes)["holder"])
     other, standby = sorted(set(cluster.nodes()) - {primary})
-
-    def synchronous() -> list[str]:
-        return sorted(cluster.wait_until_healthy(SPEC.nodes)["sync"]["members"])
-
-    wait_for("both standbys in the sync set", lambda: synchronous() == [other, standby], PATIENCE_S)
+    cluster.wait_for_sync_set(2)
     return primary, other, standby
 
 

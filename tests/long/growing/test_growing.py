@@ -109,7 +109,7 @@ def test_one_node_becomes_three_with_a_zone_more_and_no_client_waits(grown: Grow
 def test_a_machine_replaced_and_a_node_more_make_no_client_wait(grown: Grown) -> None:
     grown.begin_with(3, 3)
     cluster = grown.cluster
-    wait_for("commits that any standby may confirm", partial(waits_for, cluster, 2), 120)
+    cluster.wait_for_sync_set(2)
     gone = cluster.successor()
     before = cluster.lab.instance_id(gone)
 
@@ -168,12 +168,6 @@ def assert_settled(grown: Grown, nodes: int, zones: int) -> None:
     """A second run changes nothing."""
     totals = grown.play("site.yml", nodes, zones)
     assert totals["changed"] == 0, what_changed(grown.log)
-
-
-def waits_for(cluster: Cluster, standbys: int) -> bool:
-    """A new standby is let in when it has kept up for a while; the loss of the only other one is noticed."""
-    status = cluster.status()
-    return status is not None and len(status["sync"]["members"]) == standbys
 
 
 def what_changed(log: str) -> str:

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
-from primacy.common.cluster_status import ClusterStatus
 from rehearsal.benchmarks.series import Reading
 from rehearsal.cluster import Cluster
 from rehearsal.errors import RehearsalError
@@ -50,16 +49,12 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
 def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
     """Kill the primary; return its name and the time. Without a full sync set it might restart in place."""
     cluster.wait_until_healthy(nodes)
-    wait_for("two standbys in the sync set", lambda: _acknowledging(cluster.status()) == MOST_MEMBERS, 120)
+    cluster.wait_for_sync_set(MOST_MEMBERS)
     old = cluster.primary()
     cluster.settle()
     killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))
     wait_for(f"a primary other than {old}", lambda: cluster.primary() != old, 120)
     return old, killed_at
-
-
-def _acknowledging(status: ClusterStatus | None) -> int:
-    return len(status["sync"]["members"]) if status and status["sync"] else 0
 
 
 def _comes_back_s(cluster: Cluster, nodes: int) -> float:
