@@ -51,6 +51,14 @@ local all,replication all trust
 host all client all trust
 hostssl all,replication all 10.9.0.0/16 scram-sha-256
 """
+# Unlike a real node, db1 is also the router. Its gate would redirect the source's calls for db2 to itself.
+FORWARDED = f"""
+add table ip router
+add chain ip router forwarded {{ type filter hook prerouting priority raw; }}
+add rule ip router forwarded ip daddr {MEMBERS["db2"]} notrack
+"""
+# The refusals whose hint is to wait and repeat the command.
+EARLY = {("back",): "is not streaming from", ("begin",): "too few nodes of this cluster stream"}
 
 
 @dataclass(frozen=True)
@@ -94,6 +102,7 @@ def servers(world: World, request: pytest.FixtureRequest) -> Iterator[tuple[Serv
     """
     superuser = getattr(request, "param", USER)
     subprocess.run(("ip", "address", "add", f"{ADDRESSES[1]}/32", "dev", "lo"), check=True)
+    subprocess.run(("ip", "netns", "exec", world.nodes["db1"].namespace, "nft", FORWARDED), check=True)
     for name in world.nodes:  # `world` prints them, even if no agent has run
         (world.place / f"{name}.log").touch()
     authority = Authority(world.place / "source-ca")
@@ -182,15 +191,15 @@ class Operator:
     def _once_accepted(
         self, words: tuple[str, ...], stdin: object = None, die_at: str = ""
     ) -> tuple[str, int]:
-        """Return the output and exit status. Repeat `back` until the source streams, as its hint says."""
+        """Return the output and exit status. Repeat a command that has come before a standby streams."""
 
         def accepted() -> tuple[str, int] | None:
             process = self.begin(*words, die_at=die_at)
             output, _ = process.communicate(json.dumps(stdin))
-            is_early = words == ("back",) and "is not streaming from" in output
+            is_early = words in EARLY and EARLY[words] in output
             return None if is_early else (output, process.returncode)
 
-        return wait_for("the source to stream", accepted, SOON_S)
+        return wait_for(f"a standby to stream for {words[0]}", accepted, SOON_S)
 
     def build(self) -> None:
         """Start the agents without a bootstrap token."""

@@ -198,4 +198,5 @@ def test_nothing_but_the_switch_promotes_and_a_source_that_is_promoted_by_hand_i
         operator.killed("move-detached", "finish")
         operator.run("finish")
         assert {ack.node for ack in acks} == {MEMBERS[primary.name]}
-    assert (state(world), primary.sql("SELECT to_regrole('primacy_move_in')")) == ("detached", [(None,)])
+    assert primary.sql("SELECT to_regrole('primacy_move_in')") == [(None,)]
+    until(lambda: state(world) == "detached")  # as of the agent's next round
