@@ -23,7 +23,6 @@ from tests.lab.conftest import SPEC
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 SOON_S = 300.0
-MOST_RSS_KB = 80_000
 NODES = ("db1", "db2", "db3")
 
 
@@ -134,7 +133,7 @@ def test_neither_the_first_run_nor_a_switchover_raises_an_alarm(account: Account
 
 def test_no_line_of_a_flood_is_lost_in_an_outage_with_a_restart(account: Account) -> None:
     lab, node = account.cluster.lab, account.cluster.primary()
-    monitor = ("failover-monitor", "--value", "-pMainPID")
+    show_pid = ("systemctl", "show", "failover-monitor", "--value", "-pMainPID")
     began = time.time()
     lab.fault("api", "empty-bucket", "PutLogEvents", "on")
     arrived = account.log("flood", 30_000)
@@ -145,16 +144,12 @@ def test_no_line_of_a_flood_is_lost_in_an_outage_with_a_restart(account: Account
         every_s=2,
     )
     lab.execute(node, "systemctl", "restart", "failover-monitor", timeout_s=SOON_S)
+    pid = lab.execute(node, *show_pid)
     assert not arrived()
     lab.fault("api", "empty-bucket", "PutLogEvents", "off")
 
     wait_for("every line", arrived, SOON_S, every_s=10)
-    status = lab.execute(
-        node, "cat", f"/proc/{lab.execute(node, 'systemctl', 'show', *monitor).strip()}/status"
-    )
-    peak_kb = int(status.partition("VmHWM:")[2].split()[0])
-    print(f"the monitor's peak RSS: {peak_kb} kB")
-    assert peak_kb < MOST_RSS_KB
+    assert lab.execute(node, *show_pid) == pid  # its unit's MemoryMax has not killed it
 
 
 def test_the_loss_of_all_nodes_is_reported_once_and_ends_when_they_return(account: Account) -> None:
