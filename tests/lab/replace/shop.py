@@ -61,9 +61,10 @@ class Shop:
 
     def set(self, **settings: object) -> None:
         """Edit each setting where it is: the inventory refuses one that another file overrides."""
+        variables = self.lab.own_inventory / "group_vars/all"
+        of_the_lab = yaml.safe_load((variables / "lab.yml").read_text())
         for name, value in settings.items():
-            file_name = "lab.yml" if name.startswith("ansible_") else "cluster.yml"
-            file = self.lab.own_inventory / "group_vars/all" / file_name
+            file = variables / ("lab.yml" if name in of_the_lab else "cluster.yml")
             file.write_text(yaml.safe_dump(yaml.safe_load(file.read_text()) | {name: value}))
 
     def primacy(self, *words: str, check: bool = True) -> subprocess.CompletedProcess[str]:
