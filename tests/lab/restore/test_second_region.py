@@ -1,6 +1,7 @@
 """A cluster is removed while clients write. Its name is not reused, and its copy has every commit."""
 
 import json
+import re
 
 import pytest
 
@@ -23,7 +24,7 @@ def test_the_last_named_backup_is_restored_from_the_copy_in_a_second_region(clus
     with written_to(cluster, SPEC) as run:
         play(cluster, "teardown.yml", SPEC, teardown_confirm="primacy")
         acknowledged = {f"{ack.via}|{ack.id}" for ack in run.recorder.acks()}
-    name = (tmp_path / "teardown.yml.log").read_text().split("restore_snapshot=")[1][:21]
+    name = re.search(r"--to-backup\s+([\w-]+)", (tmp_path / "teardown.yml.log").read_text())[1]
 
     with pytest.raises(BuildFailed):
         play(cluster, "provision.yml", SPEC, primacy_secrets_dir=f"{tmp_path}/unused")
