@@ -40,7 +40,7 @@ def test_the_last_named_backup_is_restored_from_the_copy_in_a_second_region(clus
     cut = ("-e", json.dumps(source), "-e", "restore_to=2026-12-24T16:05 CET")
     with pytest.raises(BuildFailed):
         new.play("restore.yml", NEW, print, tmp_path / "cut.log", *cut)
-    assert "belongs to no variable" in (tmp_path / "cut.log").read_text()
+    assert "InputIgnored" in (tmp_path / "cut.log").read_text()
     play(new, "restore.yml", NEW, restore_snapshot=name, **source)
 
     restored = new.as_superuser("db1", "psql", "-XAt", "app", "-c", "select via, id from rehearsal").split()
