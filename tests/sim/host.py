@@ -335,9 +335,9 @@ class Host:
         self.retransmit()
 
     def power_off(self) -> None:
-        self.resume()
         self.reassess()
         self.up = False
+        self.resume()  # only now, because a paused host does not run again before it is off
         if self.life:
             self.life.kill()
         self.postgres.crash()

@@ -243,6 +243,18 @@ def test_a_claimant_that_is_paused_before_its_promotion_never_serves_beside_anot
     assert checkers.no_two_writers(cluster.world.history) == []
 
 
+def test_a_primary_that_is_powered_off_while_paused_does_not_serve_again(cluster_in: Build) -> None:
+    cluster = cluster_in("async")
+    cluster.pause(cluster.old)
+    assert cluster.primary() is not cluster.old
+
+    cluster.old.power_off()
+    cluster.world.run(1)
+
+    cluster.world.end_windows()
+    assert checkers.no_two_writers(cluster.world.history) == []
+
+
 def test_seeds_with_stopped_clocks_show_no_anomaly() -> None:
     seeds = range(FIRST_STOPPED_CLOCKS_SEED, FIRST_STOPPED_CLOCKS_SEED + SEEDS)
     assert [result for result in map(run_seed, seeds) if result.anomalies] == []
