@@ -40,6 +40,11 @@ def wait_for_event(run: TestRun, node: str, event: str, since: float) -> None:
     wait_for(f"{event} on {node}", lambda: f"event={event}" in run.cluster.journal(node, since), timeout_s=90)
 
 
+def wait_for_readers_on_a_standby(run: TestRun, primary: str) -> None:
+    """After an earlier test's failover, the primary has them until a standby has been healthy for a while."""
+    wait_for("readers on a standby", lambda: reads_from(run.cluster) not in ("", primary), timeout_s=60)
+
+
 def test_standbys_replace_a_primary_that_is_cut_off_from_them(run: TestRun) -> None:
     cluster = run.cluster
     victim = cluster.primary()
@@ -70,6 +75,7 @@ def test_an_operator_replaces_a_primary_whose_postmaster_is_suspended(run: TestR
 def test_a_slow_store_still_allows_a_failover_and_keeps_readers_on_standbys(run: TestRun) -> None:
     cluster = run.cluster
     victim = cluster.primary()
+    wait_for_readers_on_a_standby(run, victim)
 
     def lease_is_longer() -> bool:
         status = cluster.status()
@@ -90,8 +96,7 @@ def test_without_the_store_the_primary_returns_after_a_cut_and_a_crash(run: Test
     cluster = run.cluster
     primary = cluster.primary()
     standby = cluster.successor()
-    # No route can move during the outage.
-    wait_for("readers on a standby", lambda: reads_from(cluster) not in ("", primary), timeout_s=60)
+    wait_for_readers_on_a_standby(run, primary)  # no route can move during the outage
 
     with fault(run, ("api", "down"), ("api", "up")):
         began = time.time()
