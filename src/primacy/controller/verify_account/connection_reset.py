@@ -2,8 +2,8 @@
 
 The client connects and waits. The server forgets the connection without a packet, like a new primary that
 never knew it, and sends the agent's segment. The client's kernel answers, and the server's resets the
-connection. The client's security group has no inbound rule, so only connection tracking can admit the
-segment, whose sequence number is outside the window. The client reports on its console.
+connection. The client's security group has no rule for the client's port, so only connection tracking can
+admit the segment, whose sequence number is outside the window. The client reports on its console.
 """
 
 from __future__ import annotations

@@ -121,6 +121,9 @@ class Stage:
             "IpRanges": [{"CidrIp": NETWORK}],
         }
         once_visible(self.ec2.authorize_security_group_ingress, GroupId=of_server, IpPermissions=[rule])
+        # As the old primary, the client's host admits the virtual IP's port. No reply is sent to that port.
+        rule = {**rule, "FromPort": forwarding.PORT}
+        once_visible(self.ec2.authorize_security_group_ingress, GroupId=of_client, IpPermissions=[rule])
 
         server = launch(of_server, ENDS.vip, connection_reset.SERVER + forwarding.SERVER)
         self.server = server["InstanceId"]
