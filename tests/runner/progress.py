@@ -18,7 +18,7 @@ TYPICAL_S = {
     "lint/ansible-lint": (300, 300),
     "lint/molecule": (0, 150),
     "molecule": (0, 75),
-    "tests/contract": (25, 35),
+    "tests/contract": (4, 35),  # most have no guards
     "tests/lab": (40, 330),
     "tests/lab/upgrade": (0, 900),
     "tests/lab/migrate": (0, 1100),

@@ -1,6 +1,7 @@
 """A file's outcome follows from the records of its tests, and the time left from the files that are left."""
 
 import pytest
+from tests.runner import fixed, plans
 from tests.runner.jobs import Job, Step
 from tests.runner.progress import Estimate, FileState, by_file
 from tests.runner.times import Record
@@ -51,3 +52,11 @@ def test_only_the_jobs_of_one_stage_overlap(stage, left_s):
     contracts = Job("contracts", (Step((), ("long",)),))
 
     assert ESTIMATE.of_jobs([(hosts, 0), (contracts, 0)], {}) == left_s
+
+
+def test_a_machine_that_never_ran_the_tests_expects_about_their_budget(monkeypatch):
+    monkeypatch.setattr("os.cpu_count", lambda: 2)
+
+    expected_s = Estimate({}, whole=False).of_jobs([(job, 0) for job in plans.ci()], {})
+
+    assert expected_s == pytest.approx(fixed.BUDGET_S, rel=0.5)
