@@ -119,7 +119,9 @@ def test_every_metric_and_log_of_every_node_arrive(account: Account) -> None:
 
     assert all(account.lines(log, node) for log in set(names.LOGS) - {"pooler"} for node in NODES)
     assert len(account.cloudwatch.list_dashboards()["DashboardEntries"]) == 1
-    assert account.alarms()["no-primary"] == account.alarms()["all-nodes-silent"] == "OK"
+    # A new alarm has the state INSUFFICIENT_DATA until it is first evaluated.
+    evaluated = {"no-primary": "OK", "all-nodes-silent": "OK"}
+    wait_for("the alarms", lambda: evaluated.items() <= account.alarms().items(), SOON_S, every_s=5)
 
 
 def test_neither_the_first_run_nor_a_switchover_raises_an_alarm(account: Account) -> None:

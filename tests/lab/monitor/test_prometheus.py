@@ -201,6 +201,10 @@ def test_every_metric_of_the_rules_and_dashboards_exists(watched: Watched) -> No
     for host in hosts:
         watched.cluster.lab.execute(host, "systemctl", "start", "primacy-updates", timeout_s=SOON_S)
     soon("the checks for updates", lambda: {one["node"] for one in watched.query(metric)} >= hosts)
+    # After a boot, the primary exports nothing about backups until this timer has run, within five minutes.
+    primary = watched.cluster.primary()
+    watched.cluster.lab.execute(primary, "systemctl", "start", "failover-backup", timeout_s=SOON_S)
+    soon("the last backup", lambda: watched.query("primacy_backup_last_timestamp_seconds"))
 
     assert named
     assert named - set(json.loads(watched.get("/api/v1/label/__name__/values"))["data"]) == set()
