@@ -39,6 +39,7 @@ class Watched:
     def __init__(self, lab: Lab, **changes: Any) -> None:
         self.lab, self.now = lab, time.time() // 60 * 60
         lab.api.front.monitoring.now = lambda: self.now
+        lab.api.front.monitoring.close()  # or its thread could evaluate the alarm before the first data point
         self.cloudwatch, self.sns, self.sqs = (lab.client(name) for name in ("cloudwatch", "sns", "sqs"))
         self.topic = self.sns.create_topic(Name="db")["TopicArn"]
         self.queue = self.sqs.create_queue(QueueName="db")["QueueUrl"]
