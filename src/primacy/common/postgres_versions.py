@@ -20,7 +20,7 @@ WAL_MAGIC = {13: 0xD106, 14: 0xD10D, 15: 0xD110, 16: 0xD113, 17: 0xD116, 18: 0xD
 # PG_CONTROL_VERSION (pg_control.h), which follows the system identifier in the control file.
 CONTROL_VERSION = {13: 1300, 14: 1300, 15: 1300, 16: 1300, 17: 1700, 18: 1800, 19: 1905}
 
-_WAL_PAGE = struct.Struct("=H6xQ")
+_WAL_PAGE = struct.Struct("=H2xIQ")
 _CONTROL_FILE = struct.Struct("=QI")
 
 
@@ -54,10 +54,16 @@ def wal_page_address(page: bytes) -> int | None:
     if len(page) < _WAL_PAGE.size:
         return None
 
-    magic, address = _WAL_PAGE.unpack_from(page)
+    magic, _, address = _WAL_PAGE.unpack_from(page)
     if magic >> 12 == 0xD and magic not in WAL_MAGIC.values():
         raise FormatUnknown(f"the WAL has the magic number 0x{magic:04X}")
     return int(address)
+
+
+def wal_page_timeline(page: bytes) -> int:
+    """Return the timeline in a page's header, for which `wal_page_address` has returned a position."""
+    _, timeline, _ = _WAL_PAGE.unpack_from(page)
+    return int(timeline)
 
 
 def reports_damage(pg_controldata_output: str) -> bool:

@@ -190,9 +190,35 @@ def test_the_end_of_wal_is_found_without_reading_retained_segments(
 
     reads = []
     real_open = Path.open
-    monkeypatch.setattr(Path, "open", lambda path, *how: reads.append(path) or real_open(path, *how))
+    monkeypatch.setattr(
+        Path, "open", lambda path, *how, **kw: reads.append(path) or real_open(path, *how, **kw)
+    )
     monkeypatch.setattr(on_disk, "waldump", lambda _plan, _folder, start, *_names: [record(start + 40, 64)])
     control = ControlFile("7", "shut down", 1, 0, 0, SEGMENT, PAGE)
 
     assert on_disk.end_on(plan, control, 1, flushed) == 500 * SEGMENT + 104
-    assert len(reads) <= most_reads
+    assert sum(path.suffix != ".history" for path in reads) <= most_reads
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("flushed_lsn", [0, 0x3000300])
+@pytest.mark.parametrize(
+    ("fork", "page_timeline", "newest"),
+    [
+        (0x3000200, 1, 0x3000000),  # recycled from the abandoned part of timeline 1, under the same number
+        (0x3000200, 2, 0x4000000),
+        (0x4000000, 1, 0x3000000),
+        (0x4000028, 1, 0x4000000),  # a timeline's first segment begins as a copy of its parent's
+        (None, 1, 0x4000000),
+    ],
+)
+def test_wal_that_a_promotion_abandoned_is_not_the_new_timelines(
+    tmp_path, flushed_lsn, fork, page_timeline, newest
+):
+    for start, timeline in ((0x3000000, 1), (0x4000000, page_timeline)):
+        header = struct.pack("=HHIQII", 0xD113, 2, timeline, start, 0, 0)
+        (tmp_path / segment_name(2, start, SEGMENT)).write_bytes(header)
+    if fork:
+        (tmp_path / "00000002.history").write_text(f"1\t{show(fork)}\tno recovery target specified\n")
+
+    assert next(on_disk.newest_segments(tmp_path, SEGMENT, 2, flushed_lsn)).start == newest
