@@ -2,7 +2,7 @@
 # The repository is an Ansible collection as well: docs/getting-started/install.md.
 namespace: primacy
 name: primacy
-version: 0.4.0 # as in pyproject.toml
+version: 0.5.0 # as in pyproject.toml
 readme: README.md
 authors: [The Primacy developers]
 description: Self-managed high availability for PostgreSQL on EC2

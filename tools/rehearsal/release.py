@@ -19,8 +19,9 @@ VERSIONS = {
     "345bc99b": "0.1.2",
     "c2989b77": "0.2.0",
     "e56486f0": "0.3.0",
+    "96dd655c": "0.4.0",
 }
-LAST = "e56486f0"
+LAST = "96dd655c"
 
 
 def unpack(commit: str, place: Path) -> None:

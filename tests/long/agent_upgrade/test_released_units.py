@@ -18,7 +18,7 @@ import pytest
 
 from rehearsal import frozen
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.release import Release
+from rehearsal.release import LAST, Release
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import LAB, fresh_lab, removed_afterwards, written_to
@@ -32,7 +32,7 @@ FEATURES = {
     "primacy_secrets": "secrets-manager",
     "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
 }
-RELEASE = Release("e56486f0")
+RELEASE = Release(LAST)
 SPEC = ClusterSpec(nodes=2, backup=True, variables=FEATURES)
 PLAYBOOKS = ("upgrade_agent.yml", "site.yml")
 OF_FEATURES = {"failover-rotation.service", "failover-storage.service"}

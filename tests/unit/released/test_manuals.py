@@ -173,7 +173,9 @@ def test_every_example_of_variables_passes_the_inventorys_checks(tmp_path: Path)
     arguments = [run.variables for release in RELEASES for run in runs_of(release)]
     distinct = {json.dumps(one): with_prerequisites(one) for one in (*in_files, *arguments)}
     examples = {f"example{number}": one for number, one in enumerate(distinct.values())}
-    inventory = write_inventory(tmp_path, RECORDS[RELEASES[-1]]["inventory"][0], examples)
+    cluster = dict(RECORDS[RELEASES[-1]]["inventory"][0])
+    del cluster["ha_stack"]  # a reader replaces this line, and examples use both names of the setting
+    inventory = write_inventory(tmp_path, cluster, examples)
     (tmp_path / "check.yml").write_text(CHECK_EXAMPLES)
     (tmp_path / "keys").mkdir()  # an example reads this file
     (tmp_path / "keys/bob.pub").write_text(f"ssh-ed25519 {WHOLE_KEY} bob@laptop\n")
