@@ -46,7 +46,7 @@ class Machines(Protocol):
     def free_disk(self, instance_id: str) -> None: ...
 
     def fill_disk(self, instance_id: str) -> None:
-        """Fill the data volumes completely, until `empty_disk`."""
+        """Fill the data volumes, except for the reserve for root, until `empty_disk`."""
 
     def empty_disk(self, instance_id: str) -> None: ...
 

@@ -329,7 +329,7 @@ _MEANINGS = {  # the keys are control.HOST_VERBS
     "disk-hang": "Block writes to HOST's data volume, as stuck EBS does.",
     "disk-limit": "Limit HOST's data volume to gp3's 125 MiB/s and 3,000 IOPS. Needs cgroup v1.",
     "disk-free": "Restore a hung, stalling or limited data volume.",
-    "disk-fill": "Fill HOST's data volume completely.",
+    "disk-fill": "Fill HOST's data volume, except for the file system's reserve for root.",
     "disk-empty": "Free the space that disk-fill took.",
     "degrade": "Have EC2 schedule the stop of HOST in 14 days, as for degraded hardware.",
 }

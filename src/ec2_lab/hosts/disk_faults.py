@@ -1,14 +1,15 @@
 """Hung, stalling and full data volumes, injected from outside the host. All operations are idempotent.
 
 A hung volume is a frozen file system: writers block uninterruptibly in the kernel, as on an unresponsive EBS
-volume. A crash (`disks.cut_power`) thaws it. A full volume has a filler file that takes every free block.
+volume. A crash (`disks.cut_power`) thaws it. A full volume has a filler file that takes every block that a
+user other than root could take.
 
 Simulated:
 - [documented] on an unresponsive EBS volume, writers block forever and cannot be killed, because AMIs set
   nvme_core.io_timeout to its maximum <EBS user guide: I/O operation timeout>
 - [assumed (AWS blocks reads too)] reads from a hung volume succeed
 - [assumed] a power loss releases a hung volume
-- [assumed] a full volume has no space left for root either
+- [assumed] a full volume keeps ext4's reserve for root, because PostgreSQL has filled it
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ class Stalls:
 
 
 def fill(disks: Iterable[MountedDisk]) -> None:
-    """Allocate every free block of the volume. Existing data is not affected."""
+    """Allocate every available block of the volume. Existing data is not affected."""
     for disk in disks:
         with _opened(disk.path) as directory:
             _refuse_hung(disk, directory)
@@ -87,11 +88,14 @@ def empty(disks: Iterable[MountedDisk]) -> None:
 
 
 def _take_all(file: int) -> None:
-    """Allocate ever smaller extents until not a single block is left."""
+    """Allocate ever smaller extents until no block is available.
+
+    Root could take its reserve too. But a deleted file would then refill the reserve, and give users nothing.
+    """
     space = os.fstatvfs(file)
     block = space.f_frsize
     size = os.fstat(file).st_size
-    wanted = space.f_bfree
+    wanted = space.f_bavail
     while wanted:
         try:
             os.posix_fallocate(file, size, wanted * block)
@@ -100,10 +104,10 @@ def _take_all(file: int) -> None:
                 raise
             # ext4 keeps a partial allocation, so continue from the new size.
             size = max(size, os.fstat(file).st_size)
-            wanted = min(wanted // 2, os.fstatvfs(file).f_bfree)
+            wanted = min(wanted // 2, os.fstatvfs(file).f_bavail)
         else:
             size += wanted * block
-            wanted = os.fstatvfs(file).f_bfree
+            wanted = os.fstatvfs(file).f_bavail
 
 
 def _freeze(directory: int) -> bool:

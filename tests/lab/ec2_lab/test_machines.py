@@ -237,22 +237,40 @@ def test_a_limit_ends_with_disk_free_or_the_power(host: Hosts, end: str) -> None
     assert limit not in limits.read_text().splitlines()
 
 
+def has_room(size: int) -> bool:
+    """True if a user other than root can write a file of this size."""
+    write = f"setpriv --reuid=nobody head -c {size} /dev/zero 2>/dev/null >/data/more"
+    return said(f"{write} && echo written; rm -f /data/more") == "written"
+
+
 def test_a_full_disk_has_no_room_until_it_is_emptied(host: Hosts) -> None:
     shell("echo before > /data/before; sync -f /data/before")
     host.fill_disk(ID)
     host.fill_disk(ID)
-    assert said("head -c 8192 /dev/zero 2>/dev/null > /data/more || echo full") == "full"
+    assert not has_room(8192)
     assert said("cat /data/before") == "before"
 
     host.crash(ID)
     host.boot(SPEC, NETNS)
     wait_until_booted()
     shell(f"mkdir -p /data; {MOUNTED}")
-    assert said("head -c 8192 /dev/zero 2>/dev/null > /data/more || echo full") == "full"
+    assert not has_room(8192)
 
     host.empty_disk(ID)
     host.empty_disk(ID)
-    assert shell("head -c 1000000 /dev/zero > /data/more; rm /data/more") == 0
+    assert has_room(1_000_000)
+
+
+def test_a_full_disk_gives_users_the_space_of_a_deleted_file(host: Hosts) -> None:
+    """The file is smaller than ext4's reserve for root, as the agent's ballast is."""
+    shell("fallocate -l 4M /data/ballast")
+    host.fill_disk(ID)
+    assert not has_room(3_000_000)
+
+    shell("rm /data/ballast; sync -f /data")
+
+    assert has_room(3_000_000)
+    host.empty_disk(ID)
 
 
 def test_a_disk_fault_needs_a_mounted_volume(host: Hosts) -> None:
