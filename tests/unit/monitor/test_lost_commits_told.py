@@ -32,7 +32,7 @@ class Cluster:
     def __init__(self, directory: Path) -> None:
         directory.mkdir(exist_ok=True)
         self.store = MemoryLeaseStore()
-        self.recorders = {n: Recorder(n, directory / n, lambda: self.store) for n in ("db1", "db2")}
+        self.recorders = {n: Recorder(n, directory / n, lambda: self.store) for n in ("db1", "db2", "db3")}
         self.outbox = Outbox(directory / "events", "shop", ["t"], 0.0)
         self.now = 1000.0
         self.epoch = 0
@@ -91,9 +91,10 @@ def cluster(tmp_path: Path) -> Cluster:
 
 
 @pytest.mark.parametrize(
-    ("mode", "transactions", "is_told"), [("async", 3, 1), ("async", 0, 0), ("quorum", 3, 0)]
+    ("mode", "transactions", "is_told"),
+    [("async", 3, 1), ("async", 0, 0), ("quorum", 3, 1), ("quorum", 0, 0), ("strict", 3, 1)],
 )
-def test_lost_commits_are_one_event_unless_none_was_acknowledged(
+def test_the_commits_in_diverged_wal_are_one_event_in_every_mode(
     cluster, mode, transactions, is_told
 ) -> None:
     cluster.claim("db2", serves=True, mode=mode)
@@ -109,6 +110,44 @@ def test_lost_commits_are_one_event_unless_none_was_acknowledged(
         assert all(
             part in text for part in (COMMAND, "5000 in app.public.orders", "truncated table public.carts")
         )
+
+
+@pytest.mark.parametrize(
+    ("claim", "only_unprotected"),
+    [
+        ({"mode": "async"}, False),
+        ({"mode": "quorum"}, True),
+        ({"mode": "quorum", "released": True, "offered_to": "db2"}, True),
+        ({"mode": "quorum", "rule": "claim-with-loss"}, False),
+    ],
+)
+def test_no_guarantee_hides_the_commits_that_a_rewind_found(cluster, claim, only_unprotected) -> None:
+    cluster.claim("db2", serves=True, **claim)
+    cluster.rewind("db1", 47)
+
+    lost = cluster.history()[0]["lost"]
+
+    assert (lost["state"], lost["transactions"], lost["commands"]) == ("bytes", 47, [COMMAND])
+    assert lost.get("only_unprotected", False) is only_unprotected
+
+
+def test_a_quorum_failover_is_said_to_have_lost_nothing_only_once_the_old_primary_has_looked(cluster) -> None:
+    cluster.claim("db2", serves=True, mode="quorum")
+    before = as_text(cluster.history()[:1])
+    cluster.rewind("db1", 0)
+
+    assert "nothing" not in before
+    assert cluster.history()[0]["lost"]["text"].startswith("nothing")
+
+
+@pytest.mark.parametrize(("transactions", "state"), [(5, "bytes"), (0, "unknown")])
+def test_a_standby_that_was_ahead_is_evidence_while_the_old_primary_is_gone(
+    cluster, transactions, state
+) -> None:
+    cluster.claim("db2", serves=True)
+    cluster.rewind("db3", transactions)
+
+    assert cluster.history()[0]["lost"]["state"] == state
 
 
 def returns_and_claims_again(cluster: Cluster) -> None:

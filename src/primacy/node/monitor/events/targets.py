@@ -76,10 +76,9 @@ def text(event: Json) -> str:
     if state == "writer-changed":
         return f"[{cluster}] the writer has changed: {event['writer']} writes in term {event['term']}"
     if state == "commits-lost":
-        lines = [
-            f"[{cluster}] commits were lost in the {event['kind'].replace('-', ' ')}",
-            event["lost"]["text"],
-        ]
+        which = "commits that no standby had" if event["lost"].get("only_unprotected") else "commits"
+        title = f"[{cluster}] {which} were lost in the {event['kind'].replace('-', ' ')}"
+        lines = [title, event["lost"]["text"]]
         lines += [f"{label.capitalize()}: {detail}" for label, detail in lost_commits.details(event["lost"])]
         return "\n".join([*lines, f"Use the inventory of {cluster}. See {lost_commits.RUNBOOK}"])[:MOST_TEXT]
     if role := {"primary-changed": "primary", "leader-changed": "standby leader"}.get(state):

@@ -137,7 +137,7 @@ def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) ->
         **_without_primary(timed, old, new),
         **_outage(timed, left, records),
         **_versions(claim),
-        "lost": _lost(kind, old, new, claim, left),
+        "lost": lost_commits.of_change(kind, old, new, claim, {**records, old: left}),
         "phases": phases,
         "snapshots": [
             {"node": node, "rule": name.removeprefix("snapshot_"), "file": file}
@@ -354,38 +354,3 @@ def _has_timed(note: Note, opened_at: float) -> bool:
     return connected_at is not None and (
         note["was_refused"] == "True" or connected_at <= opened_at + PROMPT_S
     )
-
-
-def _lost(kind: str, old: str, new: str, claim: Note, left: Note) -> dict[str, object]:
-    diverged = _number(left, "diverged_bytes")
-    kept = f"kept in {left.get('diverged_path')} on {old}"
-    if kind == "restore":
-        return loss(None, "the recovery discarded everything after its target, as requested")
-    if proof := _proof_of_no_loss(kind, old, new, claim):
-        more = f"; a rewind removed {diverged:.0f} bytes of unacknowledged WAL, {kept}" if diverged else ""
-        return loss(0, proof + more)
-    if diverged is not None:
-        return lost_commits.counted(old, left)
-    if left.get("rejoin") == "follow":
-        return loss(0, f"{old} followed the new primary without a rewind")
-    behind = _number(claim, "behind_bytes")
-    lag = f"{new} was {behind:.0f} bytes behind the last position in the lease; " if behind else ""
-    if "rejoin" in left:
-        return loss(None, f"{lag}{old} rejoined without measuring the WAL that only it had")
-    if "claim_rule" not in claim:
-        return loss(None, "not recorded")
-    return loss(None, f"{lag}only {old} can tell, when it rejoins")
-
-
-def _proof_of_no_loss(kind: str, old: str, new: str, claim: Note) -> str:
-    if kind == "created":
-        return "there was no earlier primary"
-    if claim.get("claim_rule") != "claim":
-        return ""
-    if kind == "upgrade":
-        return f"{new} upgraded its data after the old version's clean shutdown"
-    if claim.get("released") == "true" and claim.get("offered_to") == new:
-        return f"{old} verified that {new} had every acknowledged commit"
-    if claim.get("mode") in ("quorum", "strict"):
-        return f"{new} had every acknowledged commit ({claim['mode']} mode)"
-    return f"{new} continued with its own WAL" if old == new and claim.get("behind_bytes") == "0" else ""

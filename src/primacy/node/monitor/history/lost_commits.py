@@ -1,4 +1,4 @@
-"""The field `lost` of a change of primary, from what a former primary counted at its rewind. Pure."""
+"""The field `lost` of a change of primary, from the claim and from what the rewinds counted. Pure."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ DIVERGED = "commits that only this cluster had are kept in diverged/ on its node
 NOT_ARRIVED = "whatever had not arrived from the partner, whose history has the count once it has rejoined"
 NOT_SERVED = "the node has not served, and the partner may have taken over"
 RUNBOOK = "docs/how-to/runbook.md#commits-are-missing-after-a-failover"
+UNPROTECTED = "Only a session with synchronous_commit off or local can have seen one of them succeed"
 MORE = "and more in diverged.json"
 MOST_LISTED = 10
 
@@ -77,6 +78,73 @@ def counted(node: str, note: Note) -> Json:
         "ddl": note.get("diverged_ddl", ""),
         "commands": (commands or generic) if transactions else [],
     }
+
+
+def of_change(kind: str, old: str, new: str, claim: Note, records: Mapping[str, Note]) -> Json:
+    """Return what a change of primary lost. What a rewind has found counts for more than any guarantee."""
+    if kind == "restore":
+        return loss(None, "the recovery discarded everything after its target, as requested")
+
+    guarantee = _guarantee(old, new, claim)
+    if found := _largest_rewind(old, records):
+        return _beside_guarantee(found, guarantee) if guarantee else found
+    if proof := _proof_of_no_loss(kind, old, new, claim):
+        return loss(0, proof)
+
+    rejoin = records[old].get("rejoin")
+    if rejoin == "follow":
+        return loss(0, f"{old} followed the new primary without a rewind")
+    if guarantee:
+        others = "rejoined without counting any others" if rejoin else "counts any others when it rejoins"
+        return loss(0, "") | {"text": f"no protected commit: {guarantee}; {old} {others}"}
+
+    behind = int(claim.get("behind_bytes") or 0)
+    lag = f"{new} was {behind} bytes behind the last position in the lease; " if behind else ""
+    if rejoin:
+        return loss(None, f"{lag}{old} rejoined without measuring the WAL that only it had")
+    if "claim_rule" not in claim:
+        return loss(None, "not recorded")
+    return loss(None, f"{lag}only {old} can tell, when it rejoins")
+
+
+def _largest_rewind(old: str, records: Mapping[str, Note]) -> Json | None:
+    """A standby may have had only a part of the old primary's WAL, so it counts only if it had commits."""
+    losses = [counted(node, note) for node, note in sorted(records.items()) if "diverged_bytes" in note]
+    if "diverged_bytes" not in records[old]:
+        losses = [one for one in losses if one.get("transactions")]
+    return max(losses, key=lambda one: one["bytes"], default=None)
+
+
+def _guarantee(old: str, new: str, claim: Note) -> str:
+    """Return why the commits that waited for a standby have survived; empty if they may not have."""
+    if claim.get("claim_rule") != "claim" or claim.get("mode") not in ("quorum", "strict") or old == new:
+        return ""
+    return f"{new} had every commit that waited for a standby ({claim['mode']} mode)"
+
+
+def _beside_guarantee(found: Json, guarantee: str) -> Json:
+    if not found["bytes"]:
+        return found
+    if found.get("transactions") == 0:
+        return loss(0, f"a rewind found {found['text']}")
+    return found | {"only_unprotected": True, "text": f"{found['text']}. {UNPROTECTED}: {guarantee}"}
+
+
+def _proof_of_no_loss(kind: str, old: str, new: str, claim: Note) -> str:
+    if kind == "created":
+        return "there was no earlier primary"
+    if claim.get("claim_rule") != "claim":
+        return ""
+    if kind == "upgrade":
+        return f"{new} upgraded its data after the old version's clean shutdown"
+
+    is_synchronous = claim.get("mode") in ("quorum", "strict")
+    was_offered = claim.get("released") == "true" and claim.get("offered_to") == new
+    if was_offered and (kind == "switchover" or not is_synchronous):
+        return f"{old} verified that {new} had all the WAL that it had flushed"
+    if old == new and (is_synchronous or claim.get("behind_bytes") == "0"):
+        return f"{new} continued with its own WAL"
+    return ""
 
 
 def details(lost: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

@@ -142,13 +142,14 @@ function changeOfPrimary(change, position) {
   const tone = change.kind.includes("failover") ? "warning" : change.kind === "switchover" ? "accent" : "plain";
   const ordered = `${change.by ? `, by ${change.by}` : ""}${change.reason ? `: ${change.reason}` : ""}`;
   const { state, text } = change.lost;
-  const lost = el(`p.toned.${{ nothing: "good", bytes: "critical" }[state] ?? "warning"}`, `${state === "unknown" ? "Loss" : "Lost"} ${text}`);
+  const [lossTone, lossLabel] = change.lost.only_unprotected ? ["warning", "unprotected commits lost"] : ["critical", "data lost"];
+  const lost = el(`p.toned.${{ nothing: "good", bytes: lossTone }[state] ?? "warning"}`, `${state === "unknown" ? "Loss" : "Lost"} ${text}`);
   const summary = el(
     "summary.line",
     el("strong", change.old && change.old !== change.new ? `${change.old} → ${change.new}` : change.new),
     badge(tone, change.kind === "unknown" ? "cause unknown" : change.kind.replace("-", " ")),
     change.standby_leader && badge("plain", "standby leader"),
-    state === "bytes" && badge("critical", "data lost"),
+    state === "bytes" && badge(lossTone, lossLabel),
     change.without_primary_s != null && el("span", `${duration(change.without_primary_s)} without a primary`),
     change.outage_s != null && el("span", `${duration(change.outage_s)} of outage for clients`),
     el("span.end.muted", `epoch ${change.epoch}${change.at ? `, ${moment(change.at)}` : ""}`),
