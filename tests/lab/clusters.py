@@ -9,7 +9,6 @@ from rehearsal.benchmarks.aws_s3 import BUCKET
 from rehearsal.cluster import ClusterSpec
 from rehearsal.pair import EGRESS
 
-# Without a mode, three nodes are in quorum mode and fewer in async mode.
 SETTINGS = {"max_prepared_transactions": "10"}
 # As users build theirs. The role app is split, so that pgpool's sessions also use a standby.
 SHARED = ClusterSpec(

@@ -42,7 +42,7 @@ in_mode = click.option(
     "--mode",
     type=click.Choice(["async", "quorum", "strict"]),
     default=None,
-    help="Replication mode. Default: quorum with three or more nodes, otherwise async.",
+    help="Replication mode. Default: quorum.",
 )
 
 

@@ -8,9 +8,7 @@ failover_agent_packages: [python3-venv, nftables, iproute2, conntrack, procps]
 
 failover_agent_cluster: "{{ primacy_cluster }}"
 failover_agent_node: "{{ inventory_hostname }}"
-# With three nodes, commits stay synchronous when one standby fails; with two, they would stall with the only standby.
-failover_agent_mode: >-
-  {{ primacy_mode | default('quorum' if failover_agent_members | rejectattr('replica', 'defined') | length >= 3 else 'async', true) }}
+failover_agent_mode: "{{ primacy_mode | default('', true) }}" # empty: quorum, but a running cluster stays strict
 # Older agents accept only this value. The lease records the stack that is actually in control (roles/pacemaker).
 failover_agent_stack: "{{ ha_stack | regex_replace('^(agents|pacemaker)$', 'pgpool') }}"
 failover_agent_profile: "{{ primacy_profile }}"

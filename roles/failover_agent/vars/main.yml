@@ -21,7 +21,7 @@ failover_agent__first: >-
 failover_agent__agent_config:
   cluster: "{{ failover_agent_cluster }}"
   node: "{{ failover_agent_node }}"
-  mode: "{{ failover_agent_mode }}"
+  mode: "{{ failover_agent_mode or 'quorum' }}"
   stack: "{{ failover_agent_stack }}"
   profile: "{{ failover_agent_profile }}"
   timings: "{{ failover_agent_timings }}"
@@ -124,6 +124,10 @@ failover_agent__healthy: >-
 failover_agent__mode_now: >-
   {{ (failover_agent__mode_before.stdout | from_json).partner.mode if primacy_is_standby
   else (failover_agent__mode_before.stdout | from_json).mode }}
+failover_agent__mode_of_clients: >-
+  {{ (failover_agent__mode_previous.stdout | from_json).mode if primacy_builds_next_generation else failover_agent__mode_now }}
+failover_agent__mode_wanted: >-
+  {{ failover_agent_mode or ('strict' if failover_agent__mode_of_clients == 'strict' else 'quorum') }}
 
 failover_agent__server:
   bin_dir: "{{ failover_agent_postgres_version | primacy.primacy.bin_dir }}"

@@ -14,7 +14,7 @@ preflight_drill_window: "{{ primacy_drill_window }}"
 preflight_maintenance_window: "{{ primacy_maintenance_window }}"
 preflight_backup_window: "{{ primacy_backup_window }}"
 preflight_archive_commands: "{{ [postgresql_archive_command | default('', true), postgresql_restore_command | default('', true)] }}"
-preflight_mode: "{{ primacy_mode | default('quorum', true) }}" # the real default depends on the node count; both are valid
+preflight_mode: "{{ primacy_mode | default('quorum', true) }}"
 preflight_profile: "{{ primacy_profile }}"
 preflight_timings: "{{ failover_agent_timings | default({}) }}"
 preflight_postgres_version: "{{ postgresql_version | int }}"

@@ -177,7 +177,7 @@ argument_specs:
       primacy_mode:
         type: str
         choices: [async, quorum, strict]
-        default: "`quorum` with three or more nodes, else `async`"
+        default: "`quorum`; a running cluster that is `strict` stays so"
         description: >-
           The replication mode. `async`: commits do not wait, and a failover can lose the last ones. `quorum`: commits wait for standbys,
           as far as any are available, so that a failover loses no acknowledged commit. `strict`: like `quorum`, but commits block rather

@@ -1,9 +1,16 @@
 ---
+- name: Read the replication mode, which the inventory need not name
+  ansible.builtin.command: failoverctl config --json
+  register: update__config
+  changed_when: false
+  check_mode: false
+  when: primacy_node_hosts | length == 2 and not primacy_is_standby and (update__found.due or update__found.lower)
+
 - name: Check that another node can serve during the update
   ansible.builtin.assert:
     that: >-
       update_without_standby | bool or not (update__found.due or update__found.lower)
-      or primacy_node_hosts | length > (2 if primacy_mode | default('') == 'strict' else 1)
+      or primacy_node_hosts | length > (2 if (update__config.stdout | default('{}') | from_json).mode | default('') == 'strict' else 1)
     quiet: true
     fail_msg: >-
       NoStandby: {{ inventory_hostname ~ ' is the only node, so the database is unavailable' if primacy_node_hosts | length == 1 else

@@ -55,9 +55,8 @@ def _uri(endpoint: Mapping[str, Any], login: Mapping[str, Any], facts: Facts) ->
 def _gaps(facts: Facts) -> Iterator[tuple[str, str, str]]:
     if facts["nodes"] == 1:
         yield "failover", "There is no standby to fail over to.", "set primacy_node_count: 3."
-    elif facts["mode"] == "async" or (not facts["mode"] and facts["nodes"] == 2):
-        remedy = "use three nodes and primacy_mode: quorum."
-        yield "commits", "A failover can lose the last commits.", remedy
+    elif facts["mode"] == "async":
+        yield "commits", "A failover can lose the last commits.", "remove primacy_mode, or set it to quorum."
     if not facts["backup"]:
         yield (
             "backups",

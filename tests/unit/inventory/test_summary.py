@@ -52,7 +52,7 @@ def test_libpq_reads_each_connection_string():
     [
         ({}, []),
         ({"nodes": 1}, ["failover"]),
-        ({"nodes": 2}, ["commits"]),
+        ({"nodes": 2}, []),
         ({"nodes": 2, "mode": "strict"}, []),
         ({"mode": "async"}, ["commits"]),
         ({"backup": False, "copy_region": ""}, ["backups"]),

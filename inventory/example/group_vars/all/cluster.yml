@@ -14,7 +14,7 @@ primacy_check_port: 0 # 8010 enables HTTP health checks for proxies and monitori
 
 ha_stack: pgpool
 postgresql_wal_level: replica # logical for subscriptions and change data capture; a change needs a restart
-# primacy_mode: async, quorum or strict; the default is quorum with three or more nodes, otherwise async
+# primacy_mode: async, quorum or strict; the default is quorum
 primacy_profile: balanced
 
 primacy_backup: false # true: backups and WAL archive in S3 (docs/how-to/backup-and-pitr.md)

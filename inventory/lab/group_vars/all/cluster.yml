@@ -13,7 +13,7 @@ primacy_check_port: 8010 # for HAProxy (docs/how-to/connect.md)
 
 ha_stack: pgpool
 postgresql_wal_level: logical # the fault tests cover change data capture
-# primacy_mode: async, quorum or strict; the default is quorum with three or more nodes, otherwise async
+# primacy_mode: async, quorum or strict; the default is quorum
 primacy_profile: balanced
 
 primacy_backup: false # true: backups and WAL archive in S3 (docs/how-to/backup-and-pitr.md)
