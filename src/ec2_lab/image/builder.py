@@ -165,7 +165,10 @@ def _bootstrap(work: Path, release: Release, older: list[int], progress: Progres
         f" -o APT::Sandbox::User=root -o Dir::Cache::Archives={debs}/"
         f" install {' '.join(recipe.mirrored(release))}"
     )
+    headers = 'APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get -o APT::Sandbox::User=root download'
+    fetch_headers = f"cd {debs} && {headers} {' '.join(map(recipe.headers, release.postgres))}"
     if older:
+        fetch_headers += f" && cd ../pgdg && {headers} {' '.join(map(recipe.headers, older))}"
         added = [*recipe.servers(older), recipe.postgis(max(release.postgres))]
         download += (
             f" && cd {debs} && ls >../mirrored && {download} {' '.join(added)}"
@@ -175,6 +178,7 @@ def _bootstrap(work: Path, release: Release, older: list[int], progress: Progres
     argv = ["unshare", "--mount", "--propagation=private", "--"]
     argv += ["mmdebstrap", "--mode=root", "--variant=minbase"]
     argv += [f"--include={','.join(recipe.packages('base'))}", f"--customize-hook={download}"]
+    argv += [f"--customize-hook={fetch_headers}"]
     argv += ['--aptopt=Acquire::Languages "none"', '--aptopt=Acquire::Retries "3"']
     argv += [f"--dpkgopt={option}" for option in DPKG_OPTIONS]
     argv += [release.codename, str(work / "rootfs"), *sources]

@@ -28,7 +28,7 @@ GENERATOR = "usr/lib/systemd/system-generators/conda-forge-postgresql-{}"
 READY = """\
 #!/bin/sh
 unit=primacy-postgresql.service
-grep -qs '^ExecStart=/{place}/' /etc/systemd/system/$unit || exit 0
+grep -qs '^ExecStart=.*/{place}/bin/postgres ' /etc/systemd/system/$unit || exit 0
 mkdir -p "$1/$unit.d"
 cat >"$1/$unit.d/conda-forge.conf" <<'END'
 [Service]
@@ -40,7 +40,7 @@ END
 
 
 def pack(wanted: str, work: Path, debs: Path, client_needs: str = "") -> None:
-    """Put `postgresql-MAJOR` and its client's package, which is empty, into `debs`.
+    """Put `postgresql-MAJOR`, its headers, and its client's package, which is empty, into `debs`.
 
     `wanted` is a minor version, or a major one for its newest.
     Raises MachineMissing where there is no micromamba, CommandFailed where it refuses.
@@ -55,6 +55,8 @@ def pack(wanted: str, work: Path, debs: Path, client_needs: str = "") -> None:
     server, client = work / f"postgresql-{major}", work / f"postgresql-client-{major}"
     _install(server / place, place, f"postgresql={wanted}")
     version = run([str(server / place / "bin/postgres"), "--version"], hint="build again").split()[-1]
+    headers = work / recipe.headers(major)
+    copy_headers(server / place, headers / f"usr/include/postgresql/{major}/server")
     for name in UNUSED:
         shutil.rmtree(server / place / name, ignore_errors=True)
     generator = server / GENERATOR.format(major)
@@ -63,6 +65,7 @@ def pack(wanted: str, work: Path, debs: Path, client_needs: str = "") -> None:
     generator.chmod(0o755)
     debs.mkdir(exist_ok=True)
     _build(server, debs, major, version, needs=f"postgresql-common, {client.name}")
+    _build(headers, debs, major, version, needs=client.name)
     _build(
         client,
         debs,
@@ -70,6 +73,13 @@ def pack(wanted: str, work: Path, debs: Path, client_needs: str = "") -> None:
         version,
         needs=", ".join(filter(None, ("postgresql-client-common", client_needs))),
     )
+
+
+def copy_headers(prefix: Path, target: Path) -> Path:
+    """Copy the server's headers, and add the one that only conda-forge's old C library has."""
+    shutil.copytree(prefix / "include/server", target)
+    (target / "xlocale.h").write_text("#include <locale.h>\n")
+    return target
 
 
 def pack_postgis(minor: str, work: Path, debs: Path) -> None:

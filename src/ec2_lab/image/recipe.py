@@ -75,6 +75,11 @@ def servers(versions: Iterable[int]) -> list[str]:
     return [f"postgresql-{part}{version}" for version in versions for part in ("", "client-")]
 
 
+def headers(version: int) -> str:
+    """The package that hosts only unpack, so the mirror lacks the compilers that it depends on."""
+    return f"postgresql-server-dev-{version}"
+
+
 def extensions(version: int) -> list[str]:
     return [f"postgresql-{version}-{name}" for name in EXTENSIONS]
 

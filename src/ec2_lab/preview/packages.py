@@ -21,6 +21,7 @@ from ec2_lab.preview import POSTGRES
 TESTING, EXPERIMENTAL = "forky", "experimental"
 SERVER, CLIENT = recipe.servers([POSTGRES])
 FROM_EXPERIMENTAL = (SERVER, CLIENT, "libpq5", f"postgresql-{POSTGRES}-pgaudit")
+HEADERS = recipe.headers(POSTGRES)
 PGBACKREST = "pgbackrest"  # Debian 13's cannot read this version
 LIBRARIES = "usr/lib/x86_64-linux-gnu"
 LOADER = "ld-linux-x86-64.so.2"
@@ -32,7 +33,7 @@ def pack(folder: Path) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         work = Path(scratch)
         libraries = _download(work)
-        for name in (*FROM_EXPERIMENTAL, PGBACKREST):
+        for name in (*FROM_EXPERIMENTAL, HEADERS, PGBACKREST):
             if name not in (SERVER, PGBACKREST):
                 shutil.copy(_deb(work, name), folder)
                 continue
@@ -49,7 +50,7 @@ def unpack(root: Path) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         work = Path(scratch)
         libraries = _download(work)
-        for name in (*FROM_EXPERIMENTAL, PGBACKREST):
+        for name in (*FROM_EXPERIMENTAL, HEADERS, PGBACKREST):
             run(["dpkg-deb", "--extract", str(_deb(work, name)), str(root)], hint=HINT)
         _bundle(root, libraries, "usr/lib/libraries", root)
 
@@ -83,6 +84,7 @@ def _download(work: Path) -> Path:
     wanted = (*FROM_EXPERIMENTAL, PGBACKREST)
     run([*apt, "update"], hint=HINT)
     run([*apt, "install", "--yes", "--download-only", "--no-install-recommends", *wanted], hint=HINT)
+    run(["env", f"--chdir={work}/archives", *apt, "download", f"{HEADERS}/{EXPERIMENTAL}"], hint=HINT)
 
     for deb in (work / "archives").glob("*.deb"):
         if _is_library(deb.name):
