@@ -28,7 +28,7 @@ from primacy.common import programs, progress
 from primacy.common.wait import poll
 from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.runner import machine
-from tests.support import postgres_versions
+from tests.support import commit_library, postgres_versions
 from tests.support.certificates import Authority
 from tests.support.postgres_versions import major_version
 
@@ -88,6 +88,7 @@ class CgroupUnit:
         self._namespace = namespace
         self._plan = plan
         self._cgroup.mkdir(exist_ok=True)
+        self.library: Path | None = None  # in place of the one that the role builds
         self._log_offset = 0  # where the output of the last start begins
 
     def start(self, stall: programs.Stall) -> None:
@@ -96,7 +97,8 @@ class CgroupUnit:
         pid_file = self._plan.data_dir / "postmaster.pid"
         until(lambda: not _names_a_zombie(pid_file))
         become = f"exec setpriv --reuid={USER} --regid={USER} --init-groups"
-        server = f"{self._plan.program('postgres')} -D {self._plan.data_dir}"
+        preload = f"env LD_PRELOAD={self.library or commit_library.built_for(self._plan.bin_dir)}"
+        server = f"{preload} {self._plan.program('postgres')} -D {self._plan.data_dir}"
         enter = f"echo $$ > {self._cgroup}/cgroup.procs"
         command = f"{enter}; {become} {server} -c config_file={self._plan.config_file}"
         log = (self._plan.data_dir.parent / "log").open("a")

@@ -21,4 +21,6 @@ select case when name in ('max_connections', 'max_worker_processes', 'max_wal_se
   then case when coalesce((select f.setting from pg_file_settings f where f.name = s.name order by f.seqno desc limit 1), boot_val)::numeric
     < setting::numeric then 'lower: ' else 'restart: ' end
   else 'restart: ' end || name from pg_settings s where pending_restart and name !~ '^recovery_target';
+select 'restart: primacy_commit' where current_setting('primacy_commit.enabled', true) = 'on'
+  and not exists (select from pg_settings where name = 'primacy_commit.enabled');
 SQL

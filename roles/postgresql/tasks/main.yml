@@ -1,6 +1,7 @@
 ---
 # Installs:
 #   packages, held; postgresql.service and postgresql@.service masked; no default Debian cluster
+#   $libdir/plugins/primacy_commit.so    built here, without installing a compiler; the unit preloads it
 #   /srv/postgresql                      the data volume, mounted; the agent creates the data directory in it
 #   /etc/primacy/tls                     the CA certificate, PostgreSQL's certificate and key (server.*)
 #   ~postgres/ldaprc                     libldap's options for LDAP logins
@@ -12,6 +13,9 @@
 # Never starts, stops or restarts PostgreSQL, and never formats a volume that contains data.
 - name: Install PostgreSQL without starting it
   ansible.builtin.import_tasks: packages.yml
+
+- name: Install the library primacy_commit
+  ansible.builtin.import_tasks: library.yml
 
 - name: Install the locales of the declared databases
   ansible.builtin.include_tasks: locales.yml
@@ -38,3 +42,9 @@
 - name: Verify the PostgreSQL installation
   ansible.builtin.import_tasks: verify.yml
   when: not ansible_check_mode
+
+- name: Load primacy_commit in the new sessions of a server that was started without it
+  primacy.primacy.host_program:
+    name: load_library
+    arguments: {version: "{{ postgresql_version }}"}
+  when: "'restart: primacy_commit' in postgresql__live.stdout | default('')"

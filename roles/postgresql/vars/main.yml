@@ -1,5 +1,6 @@
 ---
 postgresql__bin_dir: "{{ postgresql_version | primacy.primacy.bin_dir }}"
+postgresql__library_file: "{{ postgresql__bin_dir | dirname }}/lib/plugins/primacy_commit.so"
 postgresql__config_dir: /etc/primacy/postgresql
 # The agent's wrapper: program, socket, WAL file, wrapped command.
 postgresql__wal_program: "/usr/local/bin/failover-{} /run/postgresql/.failover-agent %f {}"

@@ -280,6 +280,16 @@ groups:
       summary: Multixact IDs are approaching wraparound
       description: End old transactions, and vacuum the oldest database.
       runbook: docs/how-to/runbook.md#transaction-ids-are-old
+  - alert: PrimacyCommitLibraryMissing
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="commit-library-missing"}[5m])) == 1
+    labels:
+      name: commit-library-missing
+      severity: warning
+      source: monitor
+    annotations:
+      summary: A canceled commit can succeed without its standby
+      description: Run `primacy apply`, which builds the library primacy_commit and loads it in new sessions.
+      runbook: docs/how-to/runbook.md#commits-can-be-canceled
   - alert: PrimacyNodeDown
     expr: max by (cluster) (primacy_alert{name="node-down"}) == 1
     labels:

@@ -31,6 +31,12 @@
     name: "{{ 'postgresql' if inventory_hostname in groups['db'] else 'app_host' }}"
     tasks_from: packages
 
+- name: Build the library primacy_commit for the new version
+  ansible.builtin.include_role:
+    name: postgresql
+    tasks_from: library
+  when: inventory_hostname in groups['db']
+
 # Debian's cannot read the data of these versions. The newer one reads the old version's too.
 - name: Update pgBackRest from PostgreSQL's apt repository # noqa: package-latest
   ansible.builtin.apt:

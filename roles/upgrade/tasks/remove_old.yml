@@ -6,6 +6,12 @@
   register: upgrade__removed
   changed_when: upgrade__removed.result.removed | default([]) | length > 0
 
+- name: Remove the old versions' library primacy_commit
+  ansible.builtin.file:
+    path: "{{ item | primacy.primacy.bin_dir | dirname }}/lib/plugins/primacy_commit.so"
+    state: absent
+  loop: "{{ upgrade__removed.result.versions }}"
+
 # apt also removes their extensions. A backup of an old version is restored into a new cluster, which installs its own packages.
 - name: Remove the old packages
   ansible.builtin.apt:

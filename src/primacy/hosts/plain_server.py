@@ -14,7 +14,7 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from ..common import postgres_conf
+from ..common import commit_library, postgres_conf
 from ..common.files import remove_durably, sync_directory, write_durably
 from .system import checked, is_active, must, nft, run
 
@@ -143,6 +143,7 @@ class Steps:
         self._signal()
         systemctl("daemon-reload")
         self._addresses()
+        commit_library.IN_SESSIONS.unlink(missing_ok=True)  # reloaded before the library is deleted
         self._server()
         self._backups()
         self._keep_aws_s3()
@@ -216,7 +217,7 @@ class Steps:
         for unit in (*OUR_TIMERS, *SERVICES):
             if (SYSTEMD / unit).exists():
                 systemctl("disable", "--now", unit)
-        for path in OURS:
+        for path in (*OURS, *commit_library.installed()):
             if path.is_symlink() or path.is_file():
                 path.unlink()
             elif path.is_dir():
@@ -287,9 +288,12 @@ def plain_unit(text: str) -> str:
         r"Requires=failover-gate\.service",
         r"# The agent leaves[^\n]*",
         r"# `\+`: [^\n]*",
+        r"# A commit's wait [^\n]*",
+        rf"ExecStartPre=.* {commit_library.IN_SESSIONS}",
     ):
         text = re.sub(rf"^{line}\n", "", text, flags=re.MULTILINE)
     text = re.sub(r"^ExecCondition=.*\n", "", text, flags=re.MULTILINE)
+    text = re.sub(r"^ExecStart=/usr/bin/env LD_PRELOAD=.*?\.so ", "ExecStart=", text, flags=re.MULTILINE)
     text = text.replace("After=failover-gate.service network.target", "After=network.target")
     text = text.replace("started and stopped by the failover agent alone", "once of a Primacy cluster")
     text = re.sub(r"^Restart=no$", "Restart=on-failure", text, flags=re.MULTILINE)

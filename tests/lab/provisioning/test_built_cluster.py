@@ -20,3 +20,11 @@ def test_the_cluster_is_healthy_and_serves_writers_readers_and_pooled_clients(cl
         words = ("psql", f"service={service}", "-XAtc", "select 1")
         query = partial(cluster.lab.execute, cluster.app, *words, check=False)
         assert wait_for(f"an answer from service={service}", query, 60, every_s=1) == "1\n"
+
+
+def test_every_server_was_started_with_the_library_and_no_node_has_a_compiler(cluster):
+    leftovers = "ls -d /usr/bin/*gcc* /usr/include/postgresql /var/cache/primacy-build 2>/dev/null; true"
+    for node in cluster.nodes():
+        assert cluster.query(node, "select setting from pg_settings where name ~ '^primacy_commit'") == "on"
+        assert cluster.query(node, "show local_preload_libraries") == ""
+        assert cluster.lab.execute(node, "sh", "-c", leftovers) == ""

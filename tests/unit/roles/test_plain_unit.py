@@ -13,7 +13,8 @@ from tests.unit.roles.programs import ROLES
 
 from primacy.hosts import plain_server as plain
 
-OURS = (ROLES / "postgresql/templates/primacy-postgresql.service.j2").read_text()
+UNIT = ROLES / "postgresql/templates/primacy-postgresql.service.j2"
+OURS = UNIT.read_text().replace("{{ postgresql__library_file }}", "/lib/plugins/primacy_commit.so")
 OUR_BACKUP = (ROLES / "backup/templates/failover-backup.service.j2").read_text()
 DAY_S = 86400
 
@@ -23,6 +24,8 @@ def test_the_unit_needs_neither_gate_nor_agent_and_starts_at_boot() -> None:
 
     assert "failover" not in text
     assert "ExecCondition" not in text
+    assert "commit" not in text
+    assert "LD_PRELOAD" not in text
     assert "WantedBy=multi-user.target" in text
     assert "Restart=on-failure" in text
 
@@ -30,7 +33,8 @@ def test_the_unit_needs_neither_gate_nor_agent_and_starts_at_boot() -> None:
 def test_the_unit_keeps_its_command_mounts_user_and_restrictions() -> None:
     text = plain.plain_unit(OURS)
 
-    kept = ("ExecStart=", "RequiresMountsFor=", "User=", "NoNewPrivileges=", "OOMScoreAdjust=", "KillSignal=")
+    assert "\nExecStart={{ postgresql__bin_dir }}/postgres -D {{ postgresql_data_dir }} -c " in text
+    kept = ("RequiresMountsFor=", "User=", "NoNewPrivileges=", "OOMScoreAdjust=", "KillSignal=")
     for line in OURS.splitlines():
         if line.startswith(kept):
             assert line in text.splitlines()

@@ -39,7 +39,7 @@ POLICY_TEXT = """#!/bin/sh
 [ ! -x "$0.primacy-kept" ] || exec "$0.primacy-kept" "$@"
 """
 _LOCKED = re.compile("Could not get lock|Unable to acquire the dpkg|lock (was|is) locked by another process")
-_INSTALLS = re.compile(r"^Inst (\S+) (?:\[(\S+)\] )?\((\S+) ", re.MULTILINE)
+INSTALLS = re.compile(r"^Inst (\S+) (?:\[(\S+)\] )?\((\S+) ", re.MULTILINE)
 _REMOVES = re.compile(r"^Remv (\S+)", re.MULTILINE)
 
 Plan = Mapping[str, Mapping[str, str]]  # by package: `installed` (empty for a new one) and `version`
@@ -108,7 +108,7 @@ def _install(plan: Plan) -> tuple[str, ...]:
 
 def parse(simulated: str) -> Plan:
     """Read the plan from the output of `apt-get --simulate`. Raises Failure if it is more than an update."""
-    plan = {name: {"installed": old, "version": new} for name, old, new in _INSTALLS.findall(simulated)}
+    plan = {name: {"installed": old, "version": new} for name, old, new in INSTALLS.findall(simulated)}
     if removed := _REMOVES.findall(simulated):
         raise Failure("UpdateRemoves", f"apt would remove {', '.join(removed)}.", "see `apt-get check`.")
     python = plan.get("python3", {"installed": "", "version": ""})

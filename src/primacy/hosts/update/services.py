@@ -10,9 +10,10 @@ import select
 import signal
 from collections.abc import Callable, Collection
 from functools import partial
+from pathlib import Path
 from typing import Any
 
-from ...common import progress, session_options
+from ...common import commit_library, progress, session_options
 from ...common.errors import Failure
 from ...common.programs import Finished, Stall
 from ...common.psql import psql
@@ -152,7 +153,13 @@ class Server:
     def pending(self) -> tuple[list[str], list[str]]:
         """Return the settings that any restart applies, and those that the primary must lower first."""
         rows = self.rows(_PENDING) if self.answers() else []
+        if self._awaits_library():
+            rows.append({"name": commit_library.NAME, "lower": False})
         return [r["name"] for r in rows if not r["lower"]], [r["name"] for r in rows if r["lower"]]
+
+    def _awaits_library(self) -> bool:
+        is_installed = commit_library.path_of(Path(self._bin_dir).parent.name).exists()
+        return is_installed and self.value(f"SELECT {commit_library.IS_NOT_LOADED}") == "t"
 
     def collations(self) -> dict[str, str]:
         """Return the library's version of every collation in use."""

@@ -1,7 +1,7 @@
 """Finds data that the guarantee for acknowledged commits does not cover (S8).
 
 It reads persistent state: settings of files, roles and databases, and relations that are not WAL-logged.
-PostgreSQL does not expose another session's own settings, and only logs a WARNING for a cancelled wait.
+PostgreSQL does not expose another session's own settings.
 """
 
 from __future__ import annotations

@@ -380,6 +380,11 @@ def multixact_age(seen: Seen, postgres: Json, limit: float) -> Findings:
 
 
 @needs("postgres")
+def commit_library_missing(seen: Seen, postgres: Json, _: float) -> Findings:
+    return on_this_node(seen, postgres["lacks_library"], "PostgreSQL runs without primacy_commit")
+
+
+@needs("postgres")
 def connections_high(seen: Seen, postgres: Json, percent: float) -> Findings:
     used, usable = postgres["connections"], postgres["max_connections"] - postgres["reserved_connections"]
     return on_this_node(seen, 100 * used > percent * usable, f"{used} of {usable} connections are in use")

@@ -14,6 +14,7 @@ from typing import Any
 
 import psycopg
 
+from primacy.common import commit_library
 from primacy.node.monitor.alerts.checksums import LAST_FAILURES
 from primacy.node.monitor.pair import Json
 from primacy.node.monitor.session import Connect, Session
@@ -55,6 +56,8 @@ SELECT json_build_object(
   'oldest_database', (SELECT datname FROM databases ORDER BY age(datfrozenxid) DESC, datname LIMIT 1),
   'pending_restart', array(  -- the recovery target of a finished restore has no effect
     SELECT name FROM pg_settings WHERE pending_restart AND name !~ '^recovery_target' ORDER BY name),
+  'version', current_setting('server_version_num')::int / 10000,
+  'lacks_library', {commit_library.IS_NOT_LOADED},
   'slots', array(
     SELECT json_build_object(
       'name', slot_name,
@@ -154,6 +157,10 @@ class Database:
         facts = facts or self._query()
         self._archived.note(facts.pop("last_archived"), facts.pop("segment_bytes"))
         facts["archived_segments"] = self._archived.count
+        is_installed = commit_library.path_of(facts.pop("version")).exists()
+        if facts["lacks_library"] and is_installed:
+            facts["pending_restart"].append(commit_library.NAME)
+            facts["lacks_library"] = not commit_library.IN_SESSIONS.exists()
         received, replayed, commit_age_s = (facts.pop(k) for k in ("received", "replayed", "commit_age_s"))
         upstream, facts["upstream_lag_s"] = facts.pop("upstream"), None
         if not facts["standby"]:

@@ -141,6 +141,15 @@ _TABLE = (
         threshold=1_000_000_000,
     ),
     Alert(
+        "commit-library-missing",
+        "warning",
+        "A canceled commit can succeed without its standby",
+        "Run `primacy apply`, which builds the library primacy_commit and loads it in new sessions.",
+        "commits-can-be-canceled",
+        conditions.commit_library_missing,
+        for_s=60,
+    ),
+    Alert(
         "node-down",
         "warning",
         "A node is unreachable",
