@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from failover_agent.core.lease.promises import any_node_may_claim
 from failover_agent.core.model import LeaseItem
-from tests.sim.history import Ack, ClaimLanded, FenceSeen, History, LeaseWrite, Promotion
+from tests.sim.history import Ack, ClaimLanded, DiscardedRead, FenceSeen, History, LeaseWrite, Promotion
 from tests.sim.pause_checks import (
     nobody_takes_over_while_paused,
     nothing_is_handed_over_while_paused,
@@ -340,6 +340,31 @@ def copies_are_copies(h: History) -> list[str]:
     ]
 
 
+def no_reader_sees_a_discarded_commit(h: History) -> list[str]:
+    """In any mode, a diverged node does not admit readers for the new primary (N9).
+
+    Where commits are promised, neither the primary nor a member of the sync set ever shows a commit that a
+    failover discards, and nor does a third node that knows that it is outside the set (S14).
+    """
+    return [f"{read}" for read in h.discarded_reads if read.is_admitted_again or _was_promised(h, read)]
+
+
+def _was_promised(h: History, read: DiscardedRead) -> bool:
+    sighting = read.sighting
+    since = min(sighting.epoch, read.epoch - 1)
+    claims = [claim for claim in h.landed if since < claim.item.epoch <= read.epoch]
+    items = [write.item for write in h.writes if since <= write.item.epoch < read.epoch]
+    if not claims or any(claim.accepted for claim in claims) or any(item.mode == "async" for item in items):
+        return False
+
+    before = claims[0].before
+    return sighting.is_outside or sighting.node in (before.last_holder, *before.sync.members)
+
+
+def a_diverged_node_is_rewound_at_once(h: History) -> list[str]:
+    return [f"{due}" for due in h.rewinds_due if not due.has_begun]
+
+
 def no_forbidden_order(h: History) -> list[str]:
     return [f"{m}" for m in h.mistakes]
 
@@ -366,6 +391,16 @@ def a_sick_primary_never_commits_alone(h: History) -> list[str]:
         for sick in h.sick_primaries
         for write in h.writes
         if sick.begin <= write.at <= sick.end and write.by == sick.node and not write.item.sync.k
+    ][:1]
+
+
+def a_sick_primary_takes_no_readers(h: History) -> list[str]:
+    """It leaves the readers on the standbys that could replace it (S13)."""
+    return [
+        f"{move} during {sick}"
+        for sick in h.sick_primaries
+        for move in h.reader_moves
+        if sick.begin <= move.at <= sick.end and move.by == move.to == sick.node
     ][:1]
 
 
@@ -405,6 +440,8 @@ CHECKS: tuple[Callable[[History], list[str]], ...] = (
     nothing_is_handed_over_while_paused,
     replicas_never_count,
     copies_are_copies,
+    no_reader_sees_a_discarded_commit,
+    a_diverged_node_is_rewound_at_once,
     no_forbidden_order,
     no_agent_dies,
     advancing_work_is_not_broken_off,
@@ -413,6 +450,7 @@ CHECKS: tuple[Callable[[History], list[str]], ...] = (
     a_refused_connection_clones_nothing,
     no_node_stays_starting,
     a_sick_primary_never_commits_alone,
+    a_sick_primary_takes_no_readers,
     clients_write_again,
     healed_becomes_whole,
     calm_changes_nothing,

@@ -260,6 +260,46 @@ class SickPrimary:
     end: float
 
 
+@dataclass(frozen=True, slots=True)
+class ReadersMoved:
+    """`by` asked EC2 to route the reader endpoint to `to`."""
+
+    at: float
+    by: str
+    to: str
+
+
+@dataclass(frozen=True, slots=True)
+class Sighting:
+    """A reader on `node` could see the commit that ends at `lsn` of `line`."""
+
+    at: float
+    node: str
+    line: int
+    lsn: int
+    epoch: int  # the store's at that moment
+    is_outside: bool = False  # the node knew that the sync set should have it, and did not
+
+
+@dataclass(frozen=True, slots=True)
+class DiscardedRead:
+    """The primary of `epoch` lacks a commit that a reader could see, earlier or later."""
+
+    sighting: Sighting
+    epoch: int
+    is_admitted_again: bool  # the node had opened its gate for that epoch
+
+
+@dataclass(frozen=True, slots=True)
+class RewindDue:
+    """A running standby that has diverged had been able to reach the primary for `within_s`."""
+
+    at: float
+    node: str
+    within_s: float
+    has_begun: bool
+
+
 @dataclass(slots=True)
 class History:
     seed: int
@@ -289,6 +329,9 @@ class History:
     resumptions: list[LeaseResumed] = field(default_factory=list)
     writes_due: list[WritesDue] = field(default_factory=list)
     sick_primaries: list[SickPrimary] = field(default_factory=list)
+    reader_moves: list[ReadersMoved] = field(default_factory=list)
+    discarded_reads: list[DiscardedRead] = field(default_factory=list)
+    rewinds_due: list[RewindDue] = field(default_factory=list)
     deaths: list[Death] = field(default_factory=list)
     mistakes: list[Mistake] = field(default_factory=list)
     phases: list[Phase] = field(default_factory=list)

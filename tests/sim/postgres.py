@@ -34,6 +34,8 @@ ORPHANS_LIVE_S = 1.5  # backends and walsenders outlive a postmaster
 STALE_AFTER_S = 1.0  # an observer answers with what it saw last for this long
 LOOK_S = 0.8
 CHECKPOINT_BYTES = 8
+RETRY_S = 0.6  # between two attempts of a receiver that is refused
+KNOCK_S = 0.15  # of each
 FORESEEN_AFTER_S = 2.0  # a bulk load this old shows in every report
 
 
@@ -45,6 +47,8 @@ class SimPostgres(Cutting):
         self.signal = True
         self.half_rewound = self.damaged = False  # the latter: its control file
         self.orphans = False  # the postmaster is gone, its children are not
+        self.recovered = 0  # a start as primary shows every commit up to here, acknowledged or not
+        self.refused_until = 0.0  # its upstream has just refused to continue its WAL
         self.died: Callable[[], None] | None = None
         # faults
         self.starts_to_fail = 0
@@ -88,6 +92,8 @@ class SimPostgres(Cutting):
         self.end_senders()
         self.streaming = self.orphans = self.stopping = self.doomed = False
         self.clean = clean
+        self.recovered = 0
+        self.refused_until = 0.0
         self.signal = True
         self.host.reassess()
 
@@ -138,7 +144,7 @@ class SimPostgres(Cutting):
             self.wal.timeline,
             self.wal.flushed if running else 0,
             self.wal.replayed if running else 0,
-            streaming=self.streaming and running,
+            streaming=(self.streaming and running) or self._knocks(),
             upstream=self.upstream if self.state in (ServerState.STANDBY, ServerState.STARTING) else "",
             clean=self.clean,
             history=self.wal.history,
@@ -147,6 +153,11 @@ class SimPostgres(Cutting):
             whole_from=0 if running else self.wal.whole_from,
             promoting=running and self._promoting == self.process,
         )
+
+    def _knocks(self) -> bool:
+        """True while a receiver that will be refused says `streaming`: it gets its segment up to the fork."""
+        now = self.host.scheduler.now
+        return self.state is ServerState.STANDBY and now < self.refused_until and now % RETRY_S < KNOCK_S
 
     def timeline_start(self) -> TimelineStart | Unknown:
         self.host.busy(0.002, 0.02)
@@ -243,6 +254,7 @@ class SimPostgres(Cutting):
         self.state = becomes
         self.replay()
         if becomes is ServerState.PRIMARY:
+            self.recovered = self.wal.flushed
             if self.wal.line.writer != self.host.full_name:
                 line = self.world.lines.begin(self.wal.timeline, self.host.full_name)
                 self.wal.pieces.append(w.Piece(line, self.wal.written))

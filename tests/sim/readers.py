@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from failover_agent.core.model import Endpoint
+from tests.sim.history import ReadersMoved
 from tests.sim.host import Host
+from tests.sim.seeds import FIRST_DISCARDING_SEED
 
 if TYPE_CHECKING:
     from tests.sim.world import World
@@ -16,7 +18,10 @@ READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
 
 
 def routes_of(world: World, tables: tuple[str, ...]) -> ReaderRoutes | None:
-    return ReaderRoutes(world, tables) if world.dice_for("endpoint of readers").random() < SHARE else None
+    has_readers = (
+        world.seed >= FIRST_DISCARDING_SEED or world.dice_for("endpoint of readers").random() < SHARE
+    )
+    return ReaderRoutes(world, tables) if has_readers else None
 
 
 class ReaderRoutes:
@@ -29,6 +34,7 @@ class ReaderRoutes:
     def sends(self, by: Host, table: str, interface: str) -> None:
         """R1: nobody is led to a node that has not bound the address."""
         target = self._world.hosts[interface.removeprefix("eni-")]
+        self._world.history.reader_moves.append(ReadersMoved(self._world.scheduler.now, by.name, target.name))
         if not target.addresses.had_within(HEARSAY_S, READER.vip):
             self._world.mistake(
                 by, "R1", f"it leads readers in {table} to {target.name}, which has no address"

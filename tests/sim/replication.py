@@ -48,12 +48,15 @@ class Receiver:
         self._next_try = 0.0
         self._heard_at = 0.0
         self.lags = False  # a fault: nothing is received
+        self.is_suspended = False  # a fault: what is sent stays in the socket, even if the sender dies
+        self._unread: Wal | None = None
         self._pull()
 
     def _pull(self) -> None:
         self._host.scheduler.after(self._dice.uniform(*PULL_S), self._pull)
         if self._host.up and not self._host.paused:
             self._round()
+            self._host.postgres.world.sightings.look(self._host)
 
     def _round(self) -> None:
         pg = self._host.postgres
@@ -71,7 +74,7 @@ class Receiver:
     def _hang_up(self) -> None:
         """The receiver is gone; its walsender hears of it if it can, else it waits in vain for a while."""
         sender, source = self._sender, self._source
-        self._sender = self._source = None
+        self._sender = self._source = self._unread = None
         if sender is None or source is None:
             return
         if self._packets_pass(source) and source.talks():
@@ -115,13 +118,27 @@ class Receiver:
             pg.streaming, self._heard_at = True, now
 
     def _attach(self, wal: Wal, source: Host, theirs: Wal) -> Sender | None:
-        return source.postgres.attach(self._host.node) if fits(wal, theirs) else None
+        if not fits(wal, theirs):
+            self._record_refusal()
+            return None
+        return source.postgres.attach(self._host.node)
+
+    def _record_refusal(self) -> None:
+        self._host.postgres.refused_until = self._host.scheduler.now + 1.2 * RETRY_S
 
     def _stream(self, pg: SimPostgres) -> None:
         sender, source, now = self._sender, self._source, self._host.scheduler.now
         assert pg.wal is not None
         if sender is None or source is None:
             pg.streaming = False
+        elif self.is_suspended:
+            if sender.alive and source.postgres.state in RUNNING and source.postgres.wal is not None:
+                self._unread = source.postgres.wal.copy()
+        elif self._unread is not None:
+            pg.wal.take(self._unread, self._unread.flushed)
+            pg.wal.flush(pg.wal.written)
+            pg.replay()
+            self._unread = None
         elif not self._reaches(source):
             if now - self._heard_at > RECEIVER_TIMEOUT_S:
                 pg.streaming = False

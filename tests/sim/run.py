@@ -16,6 +16,7 @@ import failover_agent.runtime
 from failover_agent.core.timings import BLIP_S, RESTART_TTL_S
 from tests.sim import differing, drains, near_misses, reinits, slow, tails
 from tests.sim.checkers import Anomaly, judge
+from tests.sim.discarding import Discarding
 from tests.sim.faults import Faults
 from tests.sim.health import at_end, is_healthy, until_healthy
 from tests.sim.history import Phase
@@ -28,6 +29,7 @@ from tests.sim.regions.pair import Pair
 from tests.sim.replacements import Replacement
 from tests.sim.sched import threading_of
 from tests.sim.seeds import (
+    FIRST_DISCARDING_SEED,
     FIRST_PARTIAL_SEED,
     FIRST_REPLACEMENT_SEED,
     FIRST_SLOW_SEED,
@@ -73,6 +75,8 @@ def _run_cluster(seed: int) -> tuple[World, list[Anomaly]]:
     with threading_of(world.scheduler, threaded_modules()):
         if world.has_slow_work:
             _slow_phases(world)
+        elif seed >= FIRST_DISCARDING_SEED:
+            _story_phases(world, Discarding)
         elif seed >= FIRST_PARTIAL_SEED:
             _story_phases(world, PartialFaults)
         elif seed >= FIRST_REPLACEMENT_SEED:
@@ -217,7 +221,7 @@ def _slow_phases(world: World) -> None:
     slow.record(world)
 
 
-def _story_phases(world: World, kind: type[StoppedClocks | PartialFaults]) -> None:
+def _story_phases(world: World, kind: type[StoppedClocks | PartialFaults | Discarding]) -> None:
     bound_s = 40 + 6 * world.slowest.ttl_s
     _phase(world, "liveness", lambda: until_healthy(world, bound_s))
     if not world.history.ends[-1].whole:

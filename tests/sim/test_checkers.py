@@ -18,6 +18,7 @@ from tests.sim.history import (
     ClaimSent,
     Cloned,
     Death,
+    DiscardedRead,
     FenceSeen,
     HandoverOrdered,
     History,
@@ -31,7 +32,10 @@ from tests.sim.history import (
     PlannedHandover,
     Promised,
     Promotion,
+    ReadersMoved,
+    RewindDue,
     SickPrimary,
+    Sighting,
     Window,
     Work,
     WritesDue,
@@ -108,6 +112,14 @@ def _late_ack(h: History) -> None:
 
 def _mixed(h: History) -> None:
     h.acks.append(Ack(7.6, "db1", 3, 1, 1020, 1.6))
+
+
+SEEN_ON_DB3 = DiscardedRead(Sighting(1.7, "db3", 1, 1020, 1), 2, is_admitted_again=False)
+
+
+def _readers_taken(h: History) -> None:
+    h.sick_primaries.append(SickPrimary("db1", 2, 5))
+    h.reader_moves.append(ReadersMoved(3, "db1", "db1"))
 
 
 def _end(h: History, node: NodeAtEnd, *, whole: bool = True) -> None:
@@ -258,6 +270,19 @@ CASES: dict[str, tuple[Callable[[History], list[str]], Callable[[History], objec
         c.a_sick_primary_never_commits_alone,
         lambda h: h.sick_primaries.append(SickPrimary("db1", 0.5, 5)),
     ),
+    "a sick primary routes the readers to itself": (c.a_sick_primary_takes_no_readers, _readers_taken),
+    "a member shows a commit that the failover discards": (
+        c.no_reader_sees_a_discarded_commit,
+        lambda h: h.discarded_reads.append(SEEN_ON_DB3),
+    ),
+    "a diverged node admits readers again": (
+        c.no_reader_sees_a_discarded_commit,
+        lambda h: h.discarded_reads.append(DiscardedRead(Sighting(9, "read1", 1, 1020, 2), 2, True)),
+    ),
+    "a diverged node keeps running": (
+        c.a_diverged_node_is_rewound_at_once,
+        lambda h: h.rewinds_due.append(RewindDue(12, "db1", 2.0, has_begun=False)),
+    ),
     "no commit while one is due": (
         c.clients_write_again,
         lambda h: h.writes_due.append(WritesDue("large packets lost", 2, 7)),
@@ -383,6 +408,16 @@ def test_only_the_named_successor_needs_no_seals_however_late_it_reads_the_offer
     assert c.no_claim_without_seals(history) == []
     history.landed = [replace(in_time, before=offered.but(offered_to="db3"))]
     assert c.no_claim_without_seals(history)
+
+
+def test_a_discarded_commit_may_have_been_read_on_a_spare_or_where_nothing_was_promised() -> None:
+    on_a_spare, accepted, in_async = clean(), clean(), clean()
+    on_a_spare.discarded_reads = [replace(SEEN_ON_DB3, sighting=replace(SEEN_ON_DB3.sighting, node="db4"))]
+    accepted.discarded_reads = in_async.discarded_reads = [SEEN_ON_DB3]
+    accepted.landed = [replace(claim("db2", 2, ()), accepted=True)]
+    in_async.writes[1] = in_mode("async", in_async.writes[1])
+
+    assert not any(map(c.no_reader_sees_a_discarded_commit, (on_a_spare, accepted, in_async)))
 
 
 def test_a_history_without_writes_proves_nothing() -> None:

@@ -46,11 +46,13 @@ from tests.sim.promises import Promises
 from tests.sim.replication import Receiver
 from tests.sim.sched import Scheduler
 from tests.sim.seeds import (
+    FIRST_DISCARDING_SEED,
     FIRST_PARTIAL_SEED,
     FIRST_REPLACEMENT_SEED,
     FIRST_SLOW_SEED,
     FIRST_STOPPED_CLOCKS_SEED,
 )
+from tests.sim.sightings import Sightings
 from tests.sim.windows import Windows
 from tests.support.memory import MemoryLeaseStore
 
@@ -83,6 +85,8 @@ def _deaf_node(dice: random.Random, names: list[str]) -> str:
 
 def _sizes(seed: int) -> tuple[int, ...]:
     """Return the numbers of nodes that a single cluster of this seed may have."""
+    if seed >= FIRST_DISCARDING_SEED:
+        return (3,)
     if seed >= FIRST_PARTIAL_SEED:
         return _NODES_WITH_PARTIAL_FAULTS
     if seed >= FIRST_REPLACEMENT_SEED:
@@ -94,6 +98,7 @@ def _sizes(seed: int) -> tuple[int, ...]:
 
 class World:
     name = "c"  # of the cluster
+    touched_at = 0.0
 
     def __init__(self, seed: int, replica_count: int | None = None, pair: Shared | None = None) -> None:
         self.seed, shared = seed, pair or Shared()
@@ -126,7 +131,6 @@ class World:
         self.store = MemoryLeaseStore()
         self.tables = dict.fromkeys(TABLES, "")
         self.stale_routes: dict[str, str] | None = None
-        self.touched_at = 0.0
         self.acked: dict[int, Ack] = {}
         self.lost: set[int] = set()  # acknowledged, and missing in a node that was promoted
         self.promises = Promises(self)
@@ -135,6 +139,7 @@ class World:
         self.triggered_faults: list[Callable[[Host, str], bool]] = []
         self._numbers, self._first_sent = shared.numbers, dict[str, float]()
         self.windows = Windows(self.history)
+        self.sightings = Sightings(self)
         self._touching: dict[str, Life] = {}  # whose data directory is being replaced, by which process
         self.history.replicas = extra = replicas.names_of(self, len(names + spare), replica_count)
         numbered = enumerate([*names, *spare, *extra], 1)

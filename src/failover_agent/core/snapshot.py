@@ -112,6 +112,7 @@ class Snapshot:
     # this node has just failed, so other nodes go first
     in_cooldown: bool = field(default=False, metadata={"alias": "stands_back"})
     differs: str = ""  # how this node's data differs from the others', if it is marked (S12)
+    drained: bool = False  # this standby is about to stop (S10)
     priority: int = 0
     reaches_ec2: bool = False
     health: Health = WELL

@@ -12,7 +12,9 @@ from failover_agent.core.lease.turns import partition_key
 from failover_agent.core.model import Endpoint, Member, Mode, PeerReport, Server, Timings, Unknown
 from failover_agent.core.monitoring.health import BALANCED, Limits
 from failover_agent.core.network.nat import EgressKind
+from failover_agent.core.regions.partner import is_qualified
 from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
+from failover_agent.core.replication.streaming import with_verified_stream
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
@@ -71,6 +73,7 @@ from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.stream_first import StreamFirst
 from failover_agent.runtime.upgrades import Upgrades
+from failover_agent.runtime.upstreams import Upstreams
 from failover_agent.runtime.verification import Verification
 from primacy.common.threads import Workers
 
@@ -212,6 +215,7 @@ class AgentContext:
     pending: Pending = field(default_factory=Pending)  # operator requests
     archived: LastArchived = field(default_factory=LastArchived)
     stream_first: StreamFirst = field(default_factory=StreamFirst)
+    upstreams: Upstreams = field(default_factory=Upstreams)
 
     @property
     def me(self) -> str:
@@ -222,10 +226,14 @@ class AgentContext:
 
     def observe(self) -> Server | Unknown:
         """Return the state of the local PostgreSQL."""
-        server = self.ports.postgres.observe()
-        if self.regions:
-            return self.regions.verified(server)
-        return server
+        return self.verified(self.ports.postgres.observe())
+
+    def verified(self, server: Server | Unknown) -> Server | Unknown:
+        """Return `server` as not streaming, unless its upstream is known to be able to send it WAL (N9)."""
+        upstream = server.upstream if isinstance(server, Server) else ""
+        if self.regions and is_qualified(upstream):
+            return with_verified_stream(server, self.regions.source)
+        return with_verified_stream(server, self.upstreams.report_of(upstream))
 
     def bind_vips(self) -> None:
         """Bind the primary's virtual IPs. On failure clients can still use the node's own address."""

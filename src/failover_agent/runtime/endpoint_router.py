@@ -15,6 +15,7 @@ from contextlib import suppress
 from functools import partial
 
 from failover_agent.core.facts.node import i_am_primary, i_am_the_standby_leader
+from failover_agent.core.failover.revocation import i_suspect_myself
 from failover_agent.core.model import (
     Endpoint,
     EndpointRoutes,
@@ -87,6 +88,8 @@ class EndpointRouter:
         self._settled = True  # every route points where it should
         self._turn: int | None = None  # the lease's turn, as last seen (T1)
         self._failed: dict[tuple[str, str], int] = {}  # (address, node without sessions) → routes to it
+        self._followed_at = now  # when a standby last seemed to follow this primary
+        self._spared: frozenset[str] = frozenset()  # the standbys that keep their routes and sessions (S13)
         self.plans = ()
 
     def expect_news(self) -> None:
@@ -258,6 +261,7 @@ class EndpointRouter:
         """Judge the nodes, choose each table's target, move the routes, and publish the result."""
         moment = routing.Moment(now, self._patience_s, self._began + routing.SETTLING_S)
         self._update_fitness(now, reports)
+        self._spared = self._spare_while_in_doubt(now, reports)
 
         if now >= self._zones_at and self._routes.failure is None:  # not while reading the tables fails
             self._routes.in_background("read-zones", self._read_zones)
@@ -341,6 +345,28 @@ class EndpointRouter:
             self._fitness_of("pool", context.me), why_no_pool, now, self._patience_s
         )
 
+    def _spare_while_in_doubt(self, now: float, reports: Mapping[str, PeerReport]) -> frozenset[str]:
+        """Return the standbys that seem cut off, while all do and they may replace this primary (S13)."""
+        seen = self._seen()
+        if seen is None:
+            return frozenset()
+
+        cut_off = frozenset(m.name for m in seen.others if self._seems_cut_off(reports.get(m.name), now))
+        servers = (peer.report.server for name, peer in reports.items() if name not in cut_off)
+        if any(isinstance(server, Server) and server.streaming for server in servers):
+            self._followed_at = now
+            return frozenset()
+        return cut_off if i_suspect_myself(seen, now - self._followed_at) else frozenset()
+
+    def _seems_cut_off(self, peer: PeerReport | None, now: float) -> bool:
+        if peer is None or now - peer.at > self._context.settings.timings.suspect_after_s:
+            return True
+        return routing.seems_cut_off(peer.report, now - self._last_contact_at(peer), self._patience_s)
+
+    def _last_contact_at(self, peer: PeerReport) -> float:
+        """Heartbeat replies are more frequent than reports, and a missing one triggers a poll at once."""
+        return max(peer.at, self._context.keeper.heartbeat_sent_at(peer.report.name))
+
     def _record_wal_end(self, now: float) -> None:
         """Keep this node's recent ends of WAL, against which the peers' lag is measured."""
         seen = self._seen()
@@ -361,8 +387,7 @@ class EndpointRouter:
             self._lacking -= {(vip, name) for vip in bound}
             self._lacking |= {(x.vip, name) for x in self.endpoints if x.vip not in bound}
 
-        # Heartbeat replies are more frequent than reports, and a missing one triggers a poll at once.
-        at = max(peer.at, context.keeper.heartbeat_sent_at(name))
+        at = self._last_contact_at(peer)
         for kind in {x.leads_to for x in self.endpoints}:
             why_not = routing.why_not(kind, peer.report, self._lags[name], context.settings.lag_limit_bytes)
             self._fitness[kind, name] = routing.remember(
@@ -384,6 +409,8 @@ class EndpointRouter:
         if c.is_primary:
             is_healthy = endpoint.leads_to == "reader" or moment.is_fit(c.fitness)
             return self.forwards and is_healthy and self._is_here(endpoint.vip)
+        if c.name in self._spared:
+            return any(c.name in plan.keep_sessions for plan in self.plans if plan.vip == endpoint.vip)
         sessions = self._sessions_of(endpoint.leads_to, c.name)
         return c.has_address and forwarding.keeps_sessions(sessions, moment)
 
@@ -415,6 +442,8 @@ class EndpointRouter:
                     choice = routing.Choice("", "another generation has the clients")
                 elif self._may_be_unreported(interface, moment):
                     choice = routing.Choice("", "the route may point to a node that has not reported yet")
+                elif self._owner(interface) in self._spared:
+                    choice = routing.Choice(self._owner(interface), routing.MAY_BE_MY_FAULT)
                 else:
                     az = self._zones.get(table, "")
                     leads_to = self._owner(interface)

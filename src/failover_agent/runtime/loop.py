@@ -27,6 +27,7 @@ from collections.abc import Callable
 from failover_agent.core.facts.node import i_am_primary, i_can_help_fill_the_sync_set, i_stream
 from failover_agent.core.failover.revocation import my_lease_was_revoked
 from failover_agent.core.lease.heartbeats import could_claim_early
+from failover_agent.core.lease.reads import the_sync_set_lacks_me
 from failover_agent.core.model import LeaseSeen, ServerState
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.rule import Decision
@@ -251,7 +252,7 @@ class Loop:
         uses_heartbeats = bool(context.settings.timings.pulse_s)
         if not uses_heartbeats or seen is None:
             return False
-        if self.rule not in CALM or seen.job:
+        if self.rule not in CALM or seen.job or the_sync_set_lacks_me(seen):
             return False
 
         if seen.held_lease is None:

@@ -11,7 +11,6 @@ from failover_agent.core.facts.peers import (
     i_am_still_connecting,
     i_start_with_the_wrong_upstream,
 )
-from failover_agent.core.facts.slots import without_refused_stream
 from failover_agent.core.failover.promotion import PromotionStatus
 from failover_agent.core.failover.revocation import i_lack_the_primary, i_miss_the_primary
 from failover_agent.core.lease.heartbeats import Heartbeat
@@ -43,7 +42,6 @@ class Observer:
         self._suspected_token = ""  # the last token whose missed renewal was logged
         self._server_before: Server | None = None  # PostgreSQL's state when it last responded
         self._blind_since: float | None = None  # since when it has not responded
-        self._reports: tuple[PeerReport, ...] = ()  # of the last snapshot
         self._unstreamed_since: float | None = None  # since when a standby has not streamed
         self._unmoved: tuple[int, float] | None = None  # a standby's end of WAL, and since when
         self._replayed: tuple[int, float] | None = None  # a standby's replay position, and since when
@@ -74,8 +72,9 @@ class Observer:
         mark = context.jobs.mark()  # first: a job that ends from here on may outdate what is observed
 
         server = self._server()
-        if isinstance(server, Server) and not server.promoting:  # `TakeOver` publishes the new timeline
-            context.keeper.set_server_state(server)
+        for_the_lease = context.verified(server)
+        if isinstance(for_the_lease, Server) and not for_the_lease.promoting:
+            context.keeper.set_server_state(for_the_lease)  # `TakeOver` publishes a promotion's timeline
         health = context.health_monitor.round(server, self._server_before)
 
         settings = context.settings
@@ -86,7 +85,13 @@ class Observer:
 
         now = clock.now()
         answers = ports.peers.reports()
-        self._reports = self._current_reports(answers)
+        reports = self._current_reports(answers)
+
+        # By the snapshot's own reports, so that no rule finds a primary that `streaming` knows nothing of.
+        context.upstreams.learn(reports, self.item)
+        server = context.verified(server)
+        self._time_streaming(server, now)
+
         seen = Snapshot(
             now=now,
             me=settings.me,
@@ -96,7 +101,7 @@ class Observer:
             server=server,
             lease=lease,
             held_lease=context.keeper.held_lease(),
-            peer_reports=self._reports,
+            peer_reports=reports,
             overdue=tuple(name for name, answer in answers.items() if isinstance(answer, Overdue)),
             slept_s=max(slept_s, now - round_began),
             server_before=self._server_before,
@@ -160,6 +165,7 @@ class Observer:
             replay_delay_min=self._context.settings.replay_delay_min,
             unasked_s=self._context.restores.since_contact_s(),
             differs=self._context.verification.differs,
+            drained=self._context.drain.is_on,
             reinit_epoch=self._context.reinit.open_epoch(),
             reinit_single_copy=self._context.reinit.request.single_copy,
         )
@@ -240,12 +246,11 @@ class Observer:
         return self._server_before.timeline if self._server_before else 0
 
     def _server(self) -> Server | Unknown:
-        server = self._with_wal_end(self._context.observe())
-        server = without_refused_stream(server, (peer.report for peer in self._reports))
+        """Return PostgreSQL's own word. Its `streaming` has yet to be verified."""
+        server = self._with_wal_end(self._context.ports.postgres.observe())
         if isinstance(server, Server):
             self._server_before = server
             self._blind_since = None
-            self._time_streaming(server)
             self._time_replay(server)
         elif self._blind_since is None:
             self._blind_since = self._context.ports.clock.now()
@@ -266,13 +271,14 @@ class Observer:
             self._wal_end = end if isinstance(end, int) else 0
         return replace(server, received_lsn=self._wal_end)
 
-    def _time_streaming(self, server: Server) -> None:
+    def _time_streaming(self, server: Server | Unknown, now: float) -> None:
+        if not isinstance(server, Server):
+            return
         if server.state is not ServerState.STANDBY or server.streaming:
             self._unstreamed_since = None
             self._unmoved = None
             return
 
-        now = self._context.ports.clock.now()
         position = max(server.received_lsn, server.replayed_lsn)
         if self._unstreamed_since is None:
             self._unstreamed_since = now
@@ -366,7 +372,6 @@ class Observer:
     def forget(self) -> None:
         """Discard all earlier observations and restart their timers (N7)."""
         self._lease = None
-        self._reports = ()
         self._unstreamed_since = None
         self._unmoved = None
         self._replayed = None

@@ -6,7 +6,6 @@ import dataclasses
 from collections.abc import Iterable
 from typing import cast
 
-from failover_agent.core.facts.slots import without_refused_stream
 from failover_agent.core.model import (
     LeaseItem,
     Member,
@@ -55,7 +54,6 @@ def cluster_status(
     for member in (*context.settings.others, *context.settings.replicas):
         answer = peers.get(member.name, Unknown("not asked yet"))
         reports[member.name] = answer.report if isinstance(answer, PeerReport) else answer
-    reports = _without_refused_streams(reports)
 
     epoch = max(report.epoch for report in _answered(reports))
     holders = [report.name for report in _answered(reports) if report.holds_lease]
@@ -107,17 +105,6 @@ def cluster_status(
 
 def _answered(reports: dict[str, NodeReport | Unknown]) -> list[NodeReport]:
     return [report for report in reports.values() if isinstance(report, NodeReport)]
-
-
-def _without_refused_streams(reports: dict[str, NodeReport | Unknown]) -> dict[str, NodeReport | Unknown]:
-    """Correct the reports of standbys that were seen between their login and the refusal of their request."""
-    answered = _answered(reports)
-    corrected = dict(reports)
-    for name, report in reports.items():
-        if isinstance(report, NodeReport):
-            server = without_refused_stream(report.server, answered)
-            corrected[name] = dataclasses.replace(report, server=server)
-    return corrected
 
 
 def _lost_slots(

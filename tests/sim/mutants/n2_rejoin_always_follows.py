@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="N2",
     wrong="a node with diverged WAL follows without a rewind",
     function=other_facts.my_wal_has_diverged,
-    text="return choose_rejoin_method(",
-    instead="return False and choose_rejoin_method(",
+    text="holder is None",
+    instead="True",
 )

@@ -1,4 +1,5 @@
 from failover_agent.core.failover import seals
+from failover_agent.runtime.actions import handover
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
@@ -7,4 +8,7 @@ MUTANT = Mutant(
     function=seals.have_every_commit,
     text=" and not r.server.stale",
     instead="",
+    also=Mutant(
+        rule="S14", wrong="", function=handover._may_show_more, text="report.reads_open", instead="False"
+    ),
 )

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from failover_agent.adapters.postgres.plan import REPLICATOR
-from failover_agent.core.model import Server, ServerState
+from failover_agent.core.model import ServerState
 from failover_agent.core.regions.terms import next_own, parity_of
 from failover_agent.core.replication import slots as s
 from failover_agent.errors import PostgresFailed, RewindPostponed
@@ -20,7 +20,7 @@ from tests.sim.host import Host
 from tests.sim.network import Network
 from tests.sim.postgres import SimPostgres
 from tests.sim.replicas import PostgresWithSlots
-from tests.sim.replication import RETRY_S, Receiver, fits
+from tests.sim.replication import Receiver, fits
 from tests.sim.wal import Wal
 from tests.support.postgres_plan import PLAN
 
@@ -37,17 +37,10 @@ class PairedPostgres(PostgresWithSlots):
     def __init__(self, host: Host, world: Cluster) -> None:
         super().__init__(host, world)
         self._far: set[Sender] = set()  # those of its walsenders that feed the partner
-        self.refused_until = 0.0  # a far upstream has just refused to send it WAL
 
     def write_much(self, size: int) -> None:
         """Simulated segments are small, and each costs time."""
         super().write_much(min(size, BULK_BYTES) if self.world.pair.has_archives else size)
-
-    def _look(self) -> Server:
-        """A receiver says that it streams once it has connected, and a far refusal takes two round trips."""
-        server, now = super()._look(), self.host.scheduler.now
-        knocks = server.state is ServerState.STANDBY and now < self.refused_until and now % 0.6 < 0.15
-        return replace(server, streaming=True) if knocks else server
 
     def application_name(self, upstream: str) -> str:
         """Return the name under which the real adapter would stream from `upstream`."""
@@ -138,8 +131,7 @@ class PairedReceiver(Receiver):
             wal.timeline == theirs.timeline and wal.written - wal.written % SEGMENT_BYTES <= theirs.flushed
         )
         if not (fits(wal, theirs) or is_near):
-            if source.postgres.world is not self._cluster:
-                postgres_of(self._host).refused_until = self._host.scheduler.now + 1.2 * RETRY_S
+            self._record_refusal()
             return None
         return postgres_of(source).admit(postgres_of(self._host))
 

@@ -31,7 +31,7 @@ from failover_agent.core.model import Fork, Holder, LeaseSeen, Pairing, Server, 
 from failover_agent.core.network.endpoints import NOT_STREAMING
 from failover_agent.core.network.readers import Verdict, judge
 from failover_agent.core.regions import terms
-from failover_agent.core.regions.partner import PartnerLease, PartnerView, Witness, with_verified_stream
+from failover_agent.core.regions.partner import PartnerLease, PartnerView, Witness
 from failover_agent.core.regions.problems import problems
 from failover_agent.core.replication.slots import RetainedWal, Slot
 from failover_agent.core.rules import decide
@@ -172,18 +172,6 @@ def test_readers_wait_until_a_former_writer_has_streamed(streamed: bool) -> None
     item = seen.held_lease.item.but(pairing=Pairing("far", 1, "standby", streamed=streamed))
 
     assert (reads_until(seen.but(lease=LeaseSeen(item, NOW, NOW))) is not None) == streamed
-
-
-@pytest.mark.parametrize(
-    ("received_lsn", "oldest_wal", "streams"), [(400, 100, True), (401, 100, False), (400, 401, False)]
-)
-def test_a_connected_receiver_streams_only_if_the_partner_can_continue_its_wal(
-    received_lsn: int, oldest_wal: int, streams: bool
-) -> None:
-    source = replace(FAR, server=ON_THREE, kept=RetainedWal(oldest_wal=oldest_wal))
-
-    assert with_verified_stream(replace(LEADING, received_lsn=received_lsn), source).streaming == streams
-    assert with_verified_stream(STANDBY, source) == STANDBY
 
 
 @pytest.mark.parametrize(("theirs", "claims"), [("writer", True), ("taking over", False)])

@@ -377,13 +377,15 @@ def test_a_standby_follows_whoever_serves() -> None:
 
 
 def test_a_running_standby_gets_time_to_connect_before_its_wal_is_doubted() -> None:
-    """Right after a start its timeline is the control file's, its position already beyond the fork."""
+    """What it has not replayed may be an incomplete record, or belong to a later timeline."""
     serves_two = Server(ServerState.PRIMARY, "s1", 2, 900, history=(Fork(1, 500),))
-    started = Server(ServerState.STANDBY, "s1", 1, 600, 600, upstream="db1")
+    started = Server(ServerState.STANDBY, "s1", 1, 600, 500, upstream="db1")
     seen = following.but(server=started, lease=ON_TWO, peer_reports=(report(DB1, serves_two, holds=True),))
 
     assert decide(seen.but(unstreamed_s=CONNECT_S - 0.1)).rule == "connecting"
     assert decide(seen.but(unstreamed_s=CONNECT_S)).actions == (a.Rewind("db1"),)
+    assert decide(seen.but(server=replace(started, replayed_lsn=600))).actions == (a.Rewind("db1"),)
+    assert decide(seen.but(server=replace(started, received_lsn=500))).rule == "connecting"
 
 
 def test_a_standby_that_is_stuck_at_invalid_wal_restarts_only_while_its_primary_serves() -> None:

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
 from tests.unit.core.test_rules import DB1, JUST_SEEN, NOW, PRIMARY, STANDBY, following, report
 
 from failover_agent.core import snapshot as a
-from failover_agent.core.facts.slots import SLOT_DOUBT_S, SLOT_TAKEN_S, WAL_GONE_S, without_refused_stream
+from failover_agent.core.facts.slots import SLOT_DOUBT_S, SLOT_TAKEN_S, WAL_GONE_S
 from failover_agent.core.model import PeerReport
 from failover_agent.core.replication.slots import RetainedWal, Slot
 from failover_agent.core.rules import decide
@@ -45,17 +44,6 @@ def test_a_standby_that_streams_by_its_slot_is_left_alone_whatever_the_report_sa
 
     for heard in (keeps(MINE, oldest_wal=400), keeps(oldest_wal=400), keeps(oldest_wal=0)):
         assert decide(by_slot.but(peer_reports=heard, unstreamed_s=0.0)).rule == "following"
-
-
-@pytest.mark.parametrize(
-    ("upstream", "oldest_wal", "streams"),
-    [("db1", 501, False), ("db1", 500, True), ("db1", 0, True), ("db3", 501, True)],
-)
-def test_a_receiver_does_not_stream_wal_that_its_upstream_lacks(upstream, oldest_wal, streams) -> None:
-    server = replace(STANDBY, streaming=True, received_lsn=500, upstream=upstream)
-    reports = [peer.report for peer in keeps(oldest_wal=oldest_wal)]
-
-    assert without_refused_stream(server, reports) == replace(server, streaming=streams)
 
 
 def test_a_slot_never_stops_streaming_for_long() -> None:

@@ -49,6 +49,15 @@ def test_a_healthy_cluster_never_changes_its_answers() -> None:
     assert why_not(world, "db1") == "it is the primary, and standbys take the readers: db2, db3"
 
 
+def test_a_primary_that_hears_no_standby_takes_no_readers_while_they_may_replace_it() -> None:
+    world = cluster("db2", "db3")
+    for name in ("db2", "db3"):
+        world.power_off(name)
+
+    assert world.stays(lambda: readers(world) == set(), GRACE_S + 3)
+    world.run_until(lambda: readers(world) == {"db1"})
+
+
 def test_the_primary_takes_readers_only_while_every_standby_is_drained() -> None:
     world = cluster("db2", "db3")
 
@@ -95,7 +104,8 @@ def test_a_standby_that_loses_only_its_own_stream_leaves() -> None:
 
     world.lagging.add("db2")
 
-    assert (changes(world, 15)[-1], why_not(world, "db2")) == ({"db3"}, "it is not streaming")
+    assert changes(world, 15)[-1] == {"db3"}
+    assert not world.reads("db2"), "it has left the sync set (S14)"
 
 
 def test_every_check_turns_readers_away_from_a_standby_beyond_the_limit_on_staleness(

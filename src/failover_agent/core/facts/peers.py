@@ -15,7 +15,12 @@ from failover_agent.core.lease.suspicion import free_since
 from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
 from failover_agent.core.monitoring.liveness import IDLE_BYTES, has_room, has_run_out
 from failover_agent.core.regions.partner import is_qualified
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method, is_behind
+from failover_agent.core.replication.rejoin import (
+    RejoinMethod,
+    choose_rejoin_method,
+    has_replayed_past_the_fork,
+    is_behind,
+)
 from failover_agent.core.snapshot import Snapshot
 
 CONNECT_S = 5.0  # how long a running standby may take to stream before its WAL is doubted
@@ -297,11 +302,11 @@ def my_wal_has_diverged(s: Snapshot) -> bool:
     if holder is None or not isinstance(s.server, Server) or not isinstance(holder.server, Server):
         return False
     if s.server.streaming and s.server.upstream == holder.name:
-        return False  # PostgreSQL itself refuses to stream over a fork
+        return False  # verified, perhaps on a timeline that is newer than the holder's report (N9)
     if s.server.state is ServerState.STARTING:
         return False  # the end of its WAL is known only after replay
     if s.server.state is ServerState.STANDBY and s.unstreamed_s < CONNECT_S:
-        return False  # just started: its timeline is the control file's until WAL arrives
+        return has_replayed_past_the_fork(s.server, holder.server)
     return choose_rejoin_method(s.server, s.server.received_lsn, holder.server) is RejoinMethod.REWIND
 
 

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import replace
-
 from failover_agent.core.facts.peers import serving_holder
-from failover_agent.core.model import NodeReport, Server, ServerState, Unknown
+from failover_agent.core.model import Server, ServerState
 from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.snapshot import Snapshot
 
@@ -14,21 +11,6 @@ SLOT_DOUBT_S = 2.0  # how long a standby tries its slot before it streams withou
 SLOT_TAKEN_S = 15.0  # three times what a walsender waits for a silent standby
 WAL_GONE_S = 60.0  # an archive's next segment may take this long, and so may a conflict that holds up replay
 START_STALLED_S = 360.0  # the start's own limit ends it sooner, unless its retries look like work
-
-
-def without_refused_stream(server: Server | Unknown, reports: Iterable[NodeReport]) -> Server | Unknown:
-    """Clear `streaming` if the upstream, as last reported, no longer has the WAL that this server needs.
-
-    A WAL receiver calls itself streaming from its login until its request is refused, and it tries twice a
-    second. Each look at such a moment would restart the wait of WAL_GONE_S.
-    """
-    if not isinstance(server, Server) or not server.streaming:
-        return server
-
-    upstream = next((report for report in reports if report.name == server.upstream), None)
-    if upstream and 0 < server.received_lsn < upstream.kept.oldest_wal:
-        return replace(server, streaming=False)
-    return server
 
 
 def the_primary_has_my_slot(s: Snapshot) -> bool:

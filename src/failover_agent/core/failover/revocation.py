@@ -5,7 +5,8 @@ may write or claim. The holder's next write is refused, so it stops, and its syn
 there on, everything is as if the holder had stopped renewing: the standbys wait, seal and claim as always.
 
 The standbys do so when they all miss the primary. For as long as that may take, a `quorum` primary keeps
-waiting for them instead of committing alone. It cannot ask them, because it may be unable to hear them.
+waiting for them instead of committing alone, and any primary leaves their readers where they are. It cannot
+ask them, because it may be unable to hear them.
 """
 
 from __future__ import annotations
@@ -117,6 +118,12 @@ def standbys_may_take_over(s: Snapshot, item: LeaseItem, gone_s: float) -> bool:
 
     witnesses = {member.name for member in s.others if _may_miss_me(s.report_of(member.name))}
     return len(witnesses) >= LEAST_WITNESSES and witnesses.issuperset(item.sync.members)
+
+
+def i_suspect_myself(s: Snapshot, gone_s: float) -> bool:
+    """True while a primary that no standby has followed for `gone_s` must leave the readers to them."""
+    item = s.held_lease.item if s.held_lease else None
+    return item is not None and item.sync.k > 0 and standbys_may_take_over(s, item, gone_s)
 
 
 def _may_miss_me(report: NodeReport | None) -> bool:

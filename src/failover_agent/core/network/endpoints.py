@@ -25,6 +25,7 @@ STALE = "its data is too old"
 NOT_STREAMING = "it is not streaming"
 DIFFERS = "its data differs"
 NOT_KNOWN = "not known"  # in place of a route's interface
+MAY_BE_MY_FAULT = "the primary has lost all its standbys, and its own network may be at fault"
 NO_TARGET = "wanted: no node"  # the reason given for a route that stays because no node is eligible
 
 
@@ -141,6 +142,17 @@ def why_no_pool(pooler: bool | None) -> str:
     if pooler is None:
         return "it has no pooler"
     return "" if pooler else "its pooler is down"
+
+
+def seems_cut_off(report: NodeReport, silent_s: float, patience_s: float) -> bool:
+    """True if a standby is silent or not streaming, as all are when the primary's own network fails (S13).
+
+    Half the patience is enough, so that the last to fall silent counts when the first has used up its own.
+    """
+    if silent_s >= patience_s / 2:
+        return True
+    server = report.server
+    return isinstance(server, Server) and server.state is ServerState.STANDBY and not server.streaming
 
 
 def choose(

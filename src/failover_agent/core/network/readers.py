@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
+from failover_agent.core.failover.revocation import i_suspect_myself
 from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
 from failover_agent.core.network.endpoints import (
     CALM_S,
@@ -69,8 +70,13 @@ def judge(before: Verdict, report: NodeReport, seen: Snapshot | None, now: float
 
 
 def _standbys(before: Mapping[str, float], seen: Snapshot, now: float) -> dict[str, float]:
-    """Return the standbys that take readers. One whose agent restarts counts for GRACE_S more."""
-    found = {name: at for name, at in before.items() if now - at <= GRACE_S}
+    """Return the standbys that take readers. One whose agent restarts counts for GRACE_S more.
+
+    If all fall silent, they count for as long as they may be about to replace this primary (S13).
+    """
+    silent_s = now - max(before.values(), default=NEVER)
+    may_be_deaf = not any(seen.fresh()) and i_suspect_myself(seen, silent_s)
+    found = {name: at for name, at in before.items() if now - at <= GRACE_S or may_be_deaf}
     for peer in seen.peer_reports:
         report = peer.report
         if report.no_reader == "" and not report.holds_lease:

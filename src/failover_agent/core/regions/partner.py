@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
-from failover_agent.core.model import NodeReport, Pairing, Server, Unknown
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method, is_behind
+from failover_agent.core.model import NodeReport, Pairing
 
 SLOT_OWNER = "partner"  # in place of a member's name: all nodes of the partner share one slot
 FRESH_S = 5.0  # how long the report of the partner's holder counts
@@ -21,23 +20,6 @@ def qualified(cluster: str, node: str) -> str:
 
 def is_qualified(name: str) -> bool:
     return "." in name
-
-
-def with_verified_stream(server: Server | Unknown, source: NodeReport | None) -> Server | Unknown:
-    """Clear `streaming` unless the partner's holder, as last reported, can continue this server's WAL.
-
-    A WAL receiver calls itself streaming as soon as it has connected. Across regions, one whose requests
-    keep failing therefore seems to stream for much of the time.
-    """
-    if not isinstance(server, Server) or not server.streaming or not is_qualified(server.upstream):
-        return server
-    if source is None or not isinstance(source.server, Server):
-        return replace(server, streaming=False)
-
-    can_follow = choose_rejoin_method(server, server.received_lsn, source.server) is RejoinMethod.FOLLOW
-    shares_history = can_follow or is_behind(source.server, server)
-    wal_is_retained = server.received_lsn >= source.kept.oldest_wal
-    return replace(server, streaming=shares_history and wal_is_retained)
 
 
 @dataclass(frozen=True, slots=True)

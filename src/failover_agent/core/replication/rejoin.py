@@ -32,6 +32,16 @@ def choose_rejoin_method(local: Server, my_end: int, primary: Server) -> RejoinM
     return RejoinMethod.FOLLOW if my_end <= shared_until else RejoinMethod.REWIND
 
 
+def has_replayed_past_the_fork(local: Server, primary: Server) -> bool:
+    """True if a running standby can never follow `primary`, and no wait could change that.
+
+    WAL that it has only received may end in an incomplete record, which PostgreSQL drops at the fork. And
+    until it has replayed everything, it may have reached a later timeline than it reports.
+    """
+    fork = next((fork.lsn for fork in primary.history if fork.timeline == local.timeline), None)
+    return fork is not None and local.replayed_lsn == local.received_lsn > fork
+
+
 def is_behind(one: Server, other: Server) -> bool:
     """True if `other` has all the WAL of `one`, and more."""
     follows = choose_rejoin_method(one, one.received_lsn, other) is RejoinMethod.FOLLOW

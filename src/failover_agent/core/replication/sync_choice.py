@@ -132,6 +132,12 @@ def _spread(az: str, usable: list[Standby], present: CommitQuorum, most: int) ->
     return elsewhere
 
 
+def has_room_for(standby: Standby, az: str, members: list[Standby]) -> bool:
+    """True if `standby` would join these members of a primary in zone `az`, once it is fit."""
+    present = waits([member.name for member in members], 1)
+    return standby.name in _spread(az, [*members, standby], present, MOST_MEMBERS)
+
+
 def _strict(all_standbys: list[Standby], chosen: list[str], present: CommitQuorum, most: int) -> Choice:
     """Keep k at or above `least_acknowledgements`, even if commits then block."""
     least = least_acknowledgements(len(all_standbys), most)

@@ -242,13 +242,35 @@ def _has_the_commits(context: AgentContext) -> str:
     if held_lease is None:
         return ""
 
-    reports = _ask_each(context, held_lease.item.sync.members)
+    reports = _ask_once_drained(context, held_lease.item.sync.members)
     streaming = [r for r in reports if _may_inherit(r, context.me)]
     if held_lease.item.mode == "strict" and len(streaming) <= held_lease.item.sync.k:
         return ""  # its commits would wait for this node's rewind; restarting here is faster
 
     fit = have_every_commit(held_lease.item, syncs, streaming)
-    return best_of(context, [r for r in streaming if r.name in fit and not r.differs])
+    intact = [r for r in streaming if r.name in fit and not r.differs]
+    return best_of(context, [r for r in intact if not _may_be_overtaken(r, reports)])
+
+
+def _ask_once_drained(context: AgentContext, names: Iterable[str]) -> list[NodeReport]:
+    """Return the nodes' reports once no more WAL can reach their readers, or after LAST_BYTES_S."""
+    clock = context.ports.clock
+    until = clock.now() + LAST_BYTES_S
+    while True:
+        reports = _ask_each(context, names)
+        if len(reports) < 2 or not any(map(_may_show_more, reports)) or clock.now() >= until:
+            return reports
+        clock.wait(threading.Event(), ASK_S)
+
+
+def _may_be_overtaken(successor: NodeReport, members: list[NodeReport]) -> bool:
+    """True if another member may yet show its readers commits that `successor` lacks (S14)."""
+    return any(_may_show_more(member) for member in members if member.name != successor.name)
+
+
+def _may_show_more(report: NodeReport) -> bool:
+    """True until its WAL receiver has read to the end of what the dead server had sent."""
+    return report.reads_open and isinstance(report.server, Server) and report.server.streaming
 
 
 def best_of(context: AgentContext, reports: list[NodeReport]) -> str:

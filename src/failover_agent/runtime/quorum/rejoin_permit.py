@@ -2,7 +2,8 @@
 
 In the synchronous modes a node leaves the sync set before it gets the permit (S5), and re-enters with its new
 incarnation once healthy. The permit exists only in memory, but the node that has it reports it. So a new
-holder learns of it from that node, and waits one full permit period for an unreachable node.
+holder learns of it from that node, and waits one full permit period for an unreachable node, unless that
+was the primary before it.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from __future__ import annotations
 import math
 import threading
 
-from failover_agent.core.model import PeerReport, Server, ServerState
+from failover_agent.core.model import LeaseItem, PeerReport, Server, ServerState
 from failover_agent.ports import Clock, Peers
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
@@ -47,6 +48,7 @@ class RejoinPermit:
         self._granted: tuple[str, float] = ("", 0.0)  # the rejoining node, and when its permit expires
         self._granted_epoch = 0
         self._epoch_of_requests = 0
+        self._claimed: LeaseItem | None = None  # the lease as last seen before this node held it
         self._maybe_rejoining_at: dict[str, float] = {}  # its last such report, or the epoch's first request
         self._refused_at: dict[str, float] = {}  # when each node was last refused; never: -inf
         self._left_at: dict[str, float] = {}  # since when each node is kept out of the sync set
@@ -73,6 +75,7 @@ class RejoinPermit:
         if self._epoch_of_requests != held_lease.epoch:
             self._epoch_of_requests = held_lease.epoch
             self._maybe_rejoining_at = dict.fromkeys(self._others, now)
+            self._maybe_rejoining_at[self._former_primary(held_lease.epoch)] = -math.inf
 
         had_it = self._granted[0] == name and name != self._me
         if not had_it and self._is_taken(now):
@@ -84,6 +87,13 @@ class RejoinPermit:
         self._granted = (name, now + for_s)
         self._granted_epoch = held_lease.epoch
         return True
+
+    def _former_primary(self, epoch: int) -> str:
+        """Return the primary of the epoch before, which can have no permit but this holder's; or ""."""
+        claimed = self._claimed
+        if claimed is None or claimed.follows or claimed.epoch != epoch - 1:
+            return ""
+        return claimed.last_holder
 
     def _is_taken(self, now: float) -> bool:
         owner, until = self._granted
@@ -106,6 +116,9 @@ class RejoinPermit:
         promotion.
         """
         with self._lock:
+            if self._keeper.held_lease() is None:
+                self._claimed = self._keeper.last_seen
+
             for name in self._sync_set.leaving():
                 left_at = self._left_at.setdefault(name, self._clock.now())
                 asks_again = self._clock.now() < self._refused_at.get(name, -math.inf) + ASKS_AGAIN_S

@@ -28,6 +28,7 @@ from failover_agent.core.replication.quorum import (
     SyncSeen,
     SyncState,
     WriteItem,
+    behind_barrier,
     complaint,
     is_clear_of,
     next_step,
@@ -170,13 +171,18 @@ class SyncSetManager:
 
             step = next_step(self._at)
             if self.progress == NOT_OBSERVED and self._stands(observed):
-                return _progress(InPlace(), choice, observed)  # open first; any change can follow online
+                # Open first; any change can follow online.
+                return _progress(self._await_copies(held_lease, observed), choice, observed)
             if self._must_do_without_the_store(held_lease, observed):
-                return _progress(InPlace(), replace(choice, enough=True), observed)
+                return _progress(
+                    self._await_copies(held_lease, observed), replace(choice, enough=True), observed
+                )
 
             if step == InPlace() and self._lists_lost_data(seen, self._at):
                 self._barrier = None  # it was the lost data that flushed it
                 step = WriteItem(SyncSet(version=self._at.sync.version + 1))
+            if step == InPlace():
+                step = self._await_copies(held_lease, observed)
 
             if isinstance(step, WriteItem) and self._keeper.has_pending_write():
                 step = ResendWrite()  # a renewal, for which the loop must not wait
@@ -185,6 +191,22 @@ class SyncSetManager:
             if not self._take(step, seen, held_lease):
                 break
         return progress
+
+    def _await_copies(self, held_lease: HeldLease, observed: SyncSeen) -> AwaitBarrier | InPlace:
+        """Keep the gate closed until k members have the barrier, and so all that a start recovered (S14).
+
+        PostgreSQL shows those commits at once, even if they were still waiting for a standby.
+        """
+        barrier = self._barrier
+        if barrier is None or self._keeper.serving_epoch():
+            return InPlace()
+
+        behind = behind_barrier(barrier, observed.flushed)
+        if len(barrier.wait.members) - len(behind) >= barrier.wait.k:
+            return InPlace()
+
+        self._keeper.prepare_role_change(held_lease.epoch)  # or opening would end the awaited streams (G7)
+        return AwaitBarrier(barrier.lsn, behind)
 
     def _lists_lost_data(self, seen: Snapshot, at: SyncState) -> bool:
         """True if a member streams again, but as another incarnation than the lease has (S5).

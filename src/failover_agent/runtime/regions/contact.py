@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
-from failover_agent.core.model import LeaseItem, Member, NodeReport, Server, Unknown
+from failover_agent.core.model import LeaseItem, Member, NodeReport, Unknown
 from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import (
     FRESH_S,
@@ -22,8 +22,8 @@ from failover_agent.core.regions.partner import (
     PartnerAnswer,
     PartnerView,
     Witness,
-    with_verified_stream,
 )
+from failover_agent.core.replication.streaming import shows_wal
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
@@ -165,9 +165,10 @@ class Regions:
         """Return why this holder would lack the standbys to serve (X7)."""
         return readiness.of_standbys(self._seen, most_members) if self._seen else None
 
-    def verified(self, server: Server | Unknown) -> Server | Unknown:
-        """Return this node's state, as not streaming if the partner cannot be sending it WAL."""
-        return with_verified_stream(server, self._source)
+    @property
+    def source(self) -> NodeReport | None:
+        """The report of the partner's holder, from when its PostgreSQL last answered."""
+        return self._source
 
     # The partner
 
@@ -265,8 +266,7 @@ class Regions:
             if _is_from_the_holder(answer) and sent_at >= self._holder_at:
                 self._view = replace(self._view, holder=answer.report)
                 self._holder_at = sent_at
-                server = answer.report.server
-                if isinstance(server, Server) and server.received_lsn:
+                if shows_wal(answer.report):
                     self._source = answer.report
         if _role(before) != _role(self._view):
             self._wake()

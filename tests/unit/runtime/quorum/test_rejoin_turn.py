@@ -37,12 +37,19 @@ def test_a_new_holder_learns_of_the_last_ones_grant_from_who_uses_it() -> None:
 def test_a_new_holder_waits_a_grants_time_for_a_node_that_does_not_answer() -> None:
     world = three_after_a_failover()
     holder = world.nodes["db2"].agent
+    world.power_off("db3")
 
-    assert not holder.grant_rejoin("db3"), "db1 is silent: it may be in the middle of a rewind"
+    assert not holder.grant_rejoin("db1"), "db3 is silent: it may be in the middle of a rewind"
     world.run(TURN_S - 1)
-    assert not holder.grant_rejoin("db3")
+    assert not holder.grant_rejoin("db1")
     world.run(2)
-    assert holder.grant_rejoin("db3")
+    assert holder.grant_rejoin("db1")
+
+
+def test_a_new_holder_does_not_wait_for_the_lost_primary_which_cannot_be_rejoining() -> None:
+    world = three_after_a_failover()
+
+    assert world.nodes["db2"].agent.grant_rejoin("db3")
 
 
 def a_grant_to_db2() -> World:
