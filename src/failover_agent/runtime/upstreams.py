@@ -9,7 +9,7 @@ from failover_agent.core.replication import streaming
 
 
 class Upstreams:
-    """Keeps each member's last report that shows its WAL: replication continues while an agent is unreachable.
+    """Keeps each member's last report that shows its WAL, because a stream outlasts an unreachable agent.
 
     Threads: the loop calls `learn`, and any thread `report_of`. There is no lock: `_reports` is replaced as a
     whole.
