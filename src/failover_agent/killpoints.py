@@ -45,6 +45,12 @@ POINTS = {
     # start, in a data directory
     "allowed-before-start": "PostgreSQL may start, as a primary without standby.signal, and was not told to",
     "started-before-signal": "PostgreSQL runs, the start permission remains, a primary lacks standby.signal",
+    # unlogged relations
+    "unlogged-linked-before-note": "their files have links, which are not recorded",
+    "signalled-before-offline": "the stopped standby has recovery.signal in place of standby.signal",
+    "offline-before-unlogged": "the server has shut down on its new timeline, they are empty",
+    "unlogged-half-returned": "some of their files are back, the others are empty",
+    "unlogged-returned-before-counter": "their files are back, the counter of fake LSNs is not",
     # bootstrap
     "claimed-before-init": "the first lease is ours, there is no data",
     "initialised-before-note": "initdb is complete, the permission to start as primary is not recorded",

@@ -90,5 +90,11 @@ class Replaying(Synchronous):
 
     checkpoint_before_stop = checkpoint_for_rewind = checkpoint
 
+    def set_unlogged_aside(self) -> None:
+        """Only the server of `unlogged` has such relations."""
+
+    def has_unlogged_aside(self) -> bool:
+        return False
+
     def switchover_load(self) -> SwitchoverLoad:
         return SwitchoverLoad()

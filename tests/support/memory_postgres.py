@@ -42,6 +42,9 @@ class Disk:
     began: str = ""  # the first record of its timeline
     whole_from: int = 0  # a copy is not consistent before it has WAL up to here
     half_restored: bool = False
+    is_shut_down: bool = False  # cleanly, as a primary
+    unlogged: tuple[str, ...] = ()  # the unlogged tables that have rows
+    aside: tuple[int, tuple[str, ...]] | None = None  # the end of the WAL when these were set aside
 
 
 @dataclass(slots=True)
@@ -70,6 +73,7 @@ class MemoryPostgres(MemorySlots):
     starts: list[str] = field(default_factory=list)  # every call that changed something, in order
     refuse_start: bool = False
     refuse_promotion: bool = False
+    refuse_links: bool = False
     promoting: bool = False
     _above: int = 0  # as the last promotion was told
     refuse_rewind: bool = False
@@ -137,6 +141,7 @@ class MemoryPostgres(MemorySlots):
     def start_standby(self, upstream: str) -> None:
         self._start(f"standby of {upstream or 'nobody'}")
         self._refuse_to_leave_its_line(upstream)
+        self.disk.unlogged = ()
         self.waits = NO_QUORUM
         self.state, self.upstream, self.slot = ServerState.STARTING, upstream, ""
         self._replayed_at = self.world.clock.now() + self.replays_for_s
@@ -164,6 +169,8 @@ class MemoryPostgres(MemorySlots):
         wait = at_start(self.waits, sync_sets_in_force)
         if wait is None:
             raise PostgresFailed("the lease contradicts itself", hint="It is a test.")
+        if not self.disk.is_shut_down:
+            self.disk.unlogged = ()
         self._start("primary")
         self.state, self.upstream, self.waits = ServerState.PRIMARY, "", wait
 
@@ -174,6 +181,7 @@ class MemoryPostgres(MemorySlots):
         assert not self.disk.half_restored, "files of two moments"
         if self.refuse_start:
             raise PostgresFailed("it does not start", hint="It is a test.")
+        self.disk.is_shut_down = False
 
     def await_start(self) -> None: ...
 
@@ -214,6 +222,27 @@ class MemoryPostgres(MemorySlots):
         self.promoting = False
         return self.disk.timeline
 
+    def set_unlogged_aside(self) -> None:
+        if self.refuse_links:
+            raise PostgresFailed("no space left on device", hint="It is a test.")
+        if self.disk.is_shut_down and self.disk.unlogged:
+            self.disk.aside = (self.disk.end, self.disk.unlogged)
+
+    def has_unlogged_aside(self) -> bool:
+        return self.disk.aside is not None and self.disk.aside[0] == self.disk.end
+
+    def promote_offline(self, deadline: float, *, above: int, unarchived: Unarchived | None = None) -> None:
+        if self.world.clock.now() >= deadline:
+            raise LeaseMovedOn("too late", hint="It is a test.")
+        assert self.state is ServerState.STOPPED, "a single-user server runs alone"
+        assert self.disk.aside is not None, "only asked for the sake of those"
+        self.starts.append("promote offline")
+        self.unarchived = unarchived
+        self._above = above
+        self._leave_recovery()
+        self.state = ServerState.STOPPED
+        self.disk.unlogged, self.disk.aside, self.disk.is_shut_down = self.disk.aside[1], None, True
+
     def _leave_recovery(self) -> None:
         d = self.disk
         d.history = (*d.history, Fork(d.timeline, d.end))
@@ -238,6 +267,7 @@ class MemoryPostgres(MemorySlots):
                 self.world.stopped_with_address.append(self.name)
             self.starts.append("stop")
             self.world.replicate()  # walsenders flush before a fast shutdown ends
+            self.disk.is_shut_down = self.state is ServerState.PRIMARY
             self.state, self.streaming = ServerState.STOPPED, False
 
     def _note_open_gate(self) -> None:
@@ -321,7 +351,7 @@ class MemoryPostgres(MemorySlots):
         self.starts.append(f"clone {upstream}")
         if self.refuse_clone or source.state is not ServerState.PRIMARY:
             raise PostgresFailed(f"{upstream} is no primary", hint="It is a test.")
-        self.disk, self.half_rewound = replace(source.disk), False
+        self.disk, self.half_rewound = replace(source.disk, unlogged=(), aside=None), False
         self.has_slots.clear()
         self.state = ServerState.STOPPED
 
@@ -335,7 +365,7 @@ class MemoryPostgres(MemorySlots):
             self.half_rewound = True
             raise PostgresFailed(f"cannot rewind against {upstream}", hint="It is a test.")
         has = source.disk.end - self.rewinds_lack
-        self.disk = replace(source.disk, end=has, whole_from=source.disk.end)
+        self.disk = replace(source.disk, end=has, whole_from=source.disk.end, unlogged=(), aside=None)
         return {}
 
     def end_other_streams(self, addresses: Mapping[str, str]) -> int:

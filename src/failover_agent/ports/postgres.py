@@ -159,6 +159,21 @@ class Postgres(Protocol):
     def finish_promotion(self) -> int:
         """Do the rest of `promote` on a `promoting` primary; return its timeline. Raises PostgresFailed."""
 
+    def set_unlogged_aside(self) -> None:
+        """Save the unlogged relations from the next `start_standby`, after a primary's clean shutdown (N10).
+
+        They are discarded when it follows another node. Raises AgentError, and it may start regardless.
+        """
+
+    def has_unlogged_aside(self) -> bool:
+        """True if the running standby has them, and no WAL since. Else they are gone. Raises AgentError."""
+
+    def promote_offline(self, deadline: float, *, above: int, unarchived: Unarchived | None = None) -> None:
+        """Do `promote` on that standby after its stop, and put the relations back, for `start_primary`.
+
+        After PostgresFailed, the next promotion may find them empty.
+        """
+
     def timeline_start(self) -> TimelineStart | Unknown:
         """Return the start of this primary's current timeline (N2)."""
 

@@ -247,7 +247,7 @@ def test_a_copy_and_a_stop(owned: Owned) -> None:
     cluster: Any = SimpleNamespace(run=run, host=lambda _: SimpleNamespace(postgres_port=5432))
 
     assert list(NewCluster(request).run()["masked"]["shop"]["changed"]) == ["public.visits"]
-    assert "shop.public.visits" in last_commits.unlogged_tables(cluster, "db1")
+    assert last_commits._value(cluster, "db1", last_commits.ARCHIVES)
 
 
 def restore_test(owned: Owned, name: str) -> Json:

@@ -109,8 +109,6 @@ class Shop:
             last_commits.IS_READ_ONLY.format(last_commits.READ_ONLY_FILE): True,
             last_commits.SWITCH: "0/25000100 25",
             last_commits.WAITING.format("25"): self.unarchived,
-            last_commits.DATABASES: ["app"],
-            last_commits.UNLOGGED: ["public.cart"],
         }
         return next(answer for query, answer in answers.items() if query in statement)
 
@@ -391,8 +389,7 @@ def test_a_replica_that_starts_after_the_checks_is_stopped_too(shop: Shop, monke
     shop.account.lab.until_state(replica, "stopped")
 
 
-def test_unlogged_tables_are_named_before_the_yes_and_unarchived_commits_at_the_end(shop: Shop) -> None:
-    assert (shop.primacy("stop"), "app.public.cart" in shop.output) == ("NotConfirmed", True)
+def test_unarchived_commits_are_named_at_the_end(shop: Shop) -> None:
     shop.unarchived = 1
 
     assert (shop.primacy("stop", "--yes"), shop.running()) == ("", set())

@@ -17,7 +17,6 @@ from primacy.common.wait import wait_until
 from tests.contract.archived_server import CLUSTER, ENOUGH_S, archived_server, as_postgres
 from tests.contract.namespaces import entered, node_with_neighbours
 from tests.contract.restore.test_new_cluster import query, restore
-from tests.support.postgres_versions import major_version
 
 pytestmark = [pytest.mark.slow, pytest.mark.lab]
 
@@ -193,16 +192,9 @@ def test_clients_return_even_if_the_command_is_killed(server, cluster, monkeypat
     assert wait_until(admits, 30)
 
 
-def test_without_an_archive_clients_stay_and_unlogged_tables_are_still_found(server, cluster):
+def test_without_an_archive_clients_stay(server, cluster):
     listen(server, "")
-    server.ask('create database "a=b c"')
-    as_postgres("psql", "-h", server.place, "dbname='a=b c'", "-c", 'create unlogged table "Cart" (n serial)')
-    expected = ['a=b c.public."Cart"']
-    if major_version(server.bin_dir) >= 15:
-        server.ask("create unlogged sequence tickets")
-        expected.append("postgres.public.tickets (a sequence)")
 
     last_commits.archive(cluster, "db1")
 
     assert admits()
-    assert last_commits.unlogged_tables(cluster, "db1") == expected

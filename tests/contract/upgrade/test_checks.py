@@ -40,7 +40,6 @@ CREATE DATABASE U&"two\\000Alines";
 CREATE DATABASE "a=b 'c'";
 ALTER DATABASE "a=b 'c'" SET default_transaction_read_only = on;
 SELECT pg_create_logical_replication_slot('reader', 'pgoutput');
-CREATE UNLOGGED TABLE sessions (id int);
 CREATE TABLE twice AS VALUES (1), (1);
 CREATE INDEX broken ON twice (column1);
 UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'broken'::regclass;
@@ -136,8 +135,7 @@ def test_objects_that_fail_only_in_the_schema_restore_are_refused(obstructed: Re
     assert len(found) == 2, "errors that follow from these, or from the missing library, are left out"
 
 
-def test_unlogged_tables_and_invalid_indexes_are_named(obstructed: Report) -> None:
-    assert "public.sessions" in value(obstructed, "unlogged")
+def test_invalid_indexes_are_named(obstructed: Report) -> None:
     assert "public.broken" in value(obstructed, "invalid_indexes")
 
 

@@ -56,7 +56,6 @@ def test_the_full_cluster_passes_the_checks_and_is_finished(old: int, new: int) 
 
         report = check(primary, allow_reindex=True)
         assert refusals(report) == []
-        assert "public.sessions" in value(report, "unlogged")
         assert report["expected_downtime_s"] > report["measured"]["dump_s"] + report["measured"]["restore_s"]
         assert [path.name[:5] for path in fast.iterdir()] == [f"PG_{old}"]
         upgraded = upgrade(primary)

@@ -93,7 +93,6 @@ def test_all_that_an_upgrade_would_lose_or_overwrite_is_named(primary: Node) -> 
     }
     occupied = f"{primary.prepared.data_dir} on {primary.plan.node}"
     assert {f"tablespace {inside}", occupied} <= set(objects(report, "directories"))
-    assert objects(report, "unlogged", "warning")
     assert objects(report, "physical_slots", "warning")
 
     become_standby(primary)

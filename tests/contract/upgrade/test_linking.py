@@ -13,11 +13,15 @@ from pathlib import Path
 
 import pytest
 
+from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.adapters.postgres.data_dir import on_disk, unlogged
+from failover_agent.adapters.postgres.server.promote import promote_offline
 from failover_agent.adapters.postgres.upgrade import bundle, discard, prepare
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace, _command
 from failover_agent.errors import PostgresFailed, UpgradeFailed
 from primacy.common.wait import poll
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
+from tests.support import unlogged as relations
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -378,3 +382,34 @@ def test_wal_elsewhere_is_left_alone_and_an_in_place_tablespace_fails_without_ha
         assert segments <= set(wal.iterdir())
         primary.upgraded.start_primary()
         assert primary.upgraded.sql(ROWS) == "1000|500500"
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(("old", "new"), [(15, 17), pytest.param(17, 19, marks=pytest.mark.slow)])
+def test_unlogged_relations_survive_an_undone_upgrade_and_then_a_complete_one(old: int, new: int) -> None:
+    with node(old, new) as primary:
+        create(primary, "--data-checksums")
+        primary.sql(relations.CREATE)
+        digest = primary.sql(relations.DIGEST)
+        prepare(primary.plan, primary.prepared)
+        primary.ctl("stop")
+        primary.port.upgrade(quiet)
+        primary.port.undo()
+        primary.start_primary()
+        assert primary.sql(relations.DIGEST) == digest
+
+        primary.ctl("stop")
+        primary.port.upgrade(quiet)
+        primary.port.switch()
+        upgraded = primary.upgraded
+        unlogged.set_aside(upgraded.plan)
+        upgraded.ctl("start")
+        upgraded.ctl("stop")
+        promote_offline(upgraded.plan, SystemClock().now() + 300)
+        unlogged.put_back(upgraded.plan)
+        upgraded.start_primary()
+
+        assert upgraded.sql(relations.DIGEST) == digest
+        assert on_disk.read_control(upgraded.plan).fake_lsn > relations.ROWS
+        assert int(upgraded.sql("SELECT nextval('public.carts_id_seq')")) > relations.ROWS
+        relations.assert_usable(upgraded.sql)

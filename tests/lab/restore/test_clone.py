@@ -109,12 +109,12 @@ def test_a_stopped_cluster_raises_no_alarm_and_starts_with_its_primary(
 ) -> None:
     source.switch_over(primary := source.successor())  # not the node that would win an election by its name
     source.wait_until_healthy(SPEC.nodes)
-    source.change("create table before_the_stop (); create unlogged table cart ()")
+    source.change("create table before_the_stop (); create unlogged table cart as select 1")
     wait_for("its event", lambda: any(one.get("new") == primary for one in account.published()), SOON_S)
     sent = account.published()
 
     told = primacy(source, "stop", "--yes", timeout_s=PLAYBOOKS_S).stderr
-    assert [word in told for word in ("public.cart", "archiving", "WARNING")] == [True, True, False]
+    assert [word in told for word in ("archiving", "WARNING")] == [True, False]
     assert source.lab.running("") == []
     wait_for("the alarm", lambda: account.alarms()["all-nodes-silent"] == "ALARM", SOON_S, every_s=5)
     primacy(source, "start", timeout_s=PLAYBOOKS_S)
@@ -122,6 +122,8 @@ def test_a_stopped_cluster_raises_no_alarm_and_starts_with_its_primary(
     status = source.wait_until_healthy(SPEC.nodes)
     assert (status["holder"], status["paused"]) == (primary, False)
     assert source.query(primary, "select count(*) from before_the_stop") == "0"
+    assert source.query(primary, "select count(*) from cart") == "1", "N10"
+    source.change("drop table cart")  # later switchovers would need consent
     assert source.query(primary, "select count(*) from pg_file_settings where sourcefile ~ 'stop'") == "0"
     assert all(alarm["ActionsEnabled"] for alarm in account.cloudwatch.describe_alarms()["MetricAlarms"])
     assert account.published() == sent

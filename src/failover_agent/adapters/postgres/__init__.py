@@ -10,7 +10,13 @@ from failover_agent.adapters.postgres.access import passwords, poolers
 from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.access.own_roles import OwnRoles
 from failover_agent.adapters.postgres.access.sql import LocalSql
-from failover_agent.adapters.postgres.data_dir import abandoned_data, interrupted, on_disk, tablespaces
+from failover_agent.adapters.postgres.data_dir import (
+    abandoned_data,
+    interrupted,
+    on_disk,
+    tablespaces,
+    unlogged,
+)
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import (
     after_restore,
@@ -140,6 +146,16 @@ class LocalPostgres:
         timeline = self._control.finish_promotion()
         self._forget_the_standby()
         return timeline
+
+    def set_unlogged_aside(self) -> None:
+        unlogged.set_aside(self._plan)
+
+    def has_unlogged_aside(self) -> bool:
+        return self._control.has_unlogged_aside()
+
+    def promote_offline(self, deadline: float, *, above: int, unarchived: Unarchived | None = None) -> None:
+        self._control.promote_offline(deadline, above, unarchived)
+        self._forget_the_standby()
 
     def _forget_the_standby(self) -> None:
         self._observer.forget()

@@ -17,7 +17,7 @@ from failover_agent.core.regions.terms import joined
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
-from failover_agent.runtime.actions.handover import recover_primary, switch_over
+from failover_agent.runtime.actions.handover import STOP_S, recover_primary, switch_over
 from failover_agent.runtime.actions.logical_slots import advance_to_confirmed
 from failover_agent.runtime.actions.regions import change_pair
 from failover_agent.runtime.actions.rejoin import FENCE_STOP_S, RejoinJobs
@@ -174,6 +174,9 @@ class Executor:
             crash_point("shut-before-intent")
             context.promotions.record_intent(action.epoch, timeline)
             crash_point("intended-before-promote")
+            if context.ports.postgres.has_unlogged_aside():
+                self._promote_offline(action.epoch, above)
+                return
             new_timeline = context.ports.postgres.promote(
                 PROMOTE_S, self._deadline(held_lease), above=above, unarchived=self._unarchived()
             )
@@ -182,6 +185,30 @@ class Executor:
             self._await_promotion()
         else:
             self._begin_to_serve(action.epoch)
+
+    def _promote_offline(self, epoch: int, above: int) -> None:
+        """Promote in a job that keeps the unlogged relations (N10). The rule `publish` follows."""
+        context = self._context
+        postgres = context.ports.postgres
+        unarchived = self._unarchived()
+
+        def promote(_: Progress) -> None:
+            with self._ending_a_failed_promotion():
+                postgres.stop(STOP_S)
+                held_lease = context.keeper.held_lease()
+                if held_lease is None or held_lease.epoch != epoch:
+                    return
+                postgres.promote_offline(self._deadline(held_lease), above=above, unarchived=unarchived)
+                if not context.keeper.holds(epoch):
+                    return
+                self._observer.expect_primary()
+                postgres.start_primary(context.keeper.sync_sets_in_force())
+
+            context.jobs.failed_starts = 0
+            context.journal.phase("promoted", epoch)
+            context.journal.event("unlogged-kept", epoch=epoch)
+
+        context.jobs.start("promote", promote)
 
     def _fence_first(self, action: snapshot.FenceFirst) -> None:
         self._context.fencer.begin(action.epoch)
@@ -375,6 +402,8 @@ class Executor:
                 upstream = "" if is_sealed_against else action.upstream  # F3
                 if upstream:
                     context.ports.postgres.pause_restores()
+                if not action.upstream:
+                    self._set_unlogged_aside()
                 context.ports.postgres.start_standby(upstream)
                 if action.upstream:  # without one a promotion follows, and only that resets the count
                     context.jobs.failed_starts = 0
@@ -383,6 +412,13 @@ class Executor:
                 raise
 
         context.jobs.start("start", start)
+
+    def _set_unlogged_aside(self) -> None:
+        """Keep the unlogged relations, in case this node is promoted again (N10). No start depends on it."""
+        try:
+            self._context.ports.postgres.set_unlogged_aside()
+        except AgentError as error:
+            self._context.journal.event("unlogged-not-kept", why=str(error.args[0]))
 
     def resume_start(self) -> None:
         """Wait for the start that the agent's previous run began, so that it is ended if it hangs."""

@@ -1,4 +1,4 @@
-"""Archives a primary's last commits before `primacy stop` powers it off, and finds its unlogged tables.
+"""Archives a primary's last commits before `primacy stop` powers it off.
 
 The shutdown cannot archive them, because that needs the agent (N6), which stops together with PostgreSQL. So
 an nftables table drops new connections first. It ends with the boot or after CLOSED_S, even if this command
@@ -19,7 +19,7 @@ from failover_agent.paths import STOP_FILE
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
-from primacy.common import database_names, session_options, switchover_loss
+from primacy.common import session_options
 from primacy.common.progress import poll
 from primacy.common.units import quantity
 from primacy.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
@@ -58,8 +58,6 @@ SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
         OR state <> 'idle' AND least(xact_start, query_start) < pg_conf_load_time()
            AND application_name !~ '^(primacy|failover)-')
 """
-DATABASES = f"SELECT ARRAY({database_names.CONNECTABLE})"
-UNLOGGED = f"SELECT ARRAY({switchover_loss.UNLOGGED})"
 
 
 def archive(cluster: Cluster, primary: str) -> None:
@@ -117,7 +115,7 @@ def _close(cluster: Cluster, primary: str) -> None:
 
 
 def _reload(cluster: Cluster, host: str) -> str:
-    return shlex.join((*_psql(cluster, host, "postgres"), "--command=SELECT pg_reload_conf()"))
+    return shlex.join((*_psql(cluster, host), "--command=SELECT pg_reload_conf()"))
 
 
 def reopen(cluster: Cluster, primary: str) -> None:
@@ -129,21 +127,15 @@ def reopen(cluster: Cluster, primary: str) -> None:
         _run(cluster, primary, NFT, REOPEN)
 
 
-def unlogged_tables(cluster: Cluster, primary: str) -> list[str]:
-    """Return the tables and sequences that the next start resets, because every node starts in recovery."""
-    databases = _value(cluster, primary, DATABASES)
-    return [f"{one}.{table}" for one in databases for table in _value(cluster, primary, UNLOGGED, one)]
+def _value(cluster: Cluster, host: str, query: str) -> Any:
+    return json.loads(_run(cluster, host, _psql(cluster, host), f"SELECT to_json(({query}))"))
 
 
-def _value(cluster: Cluster, host: str, query: str, database: str = "postgres") -> Any:
-    return json.loads(_run(cluster, host, _psql(cluster, host, database), f"SELECT to_json(({query}))"))
-
-
-def _psql(cluster: Cluster, host: str, database: str) -> tuple[str, ...]:
+def _psql(cluster: Cluster, host: str) -> tuple[str, ...]:
     environment = (
         "PGHOST=/run/postgresql",
         f"PGPORT={cluster.host(host).postgres_port}",
-        f"PGDATABASE={database}",
+        "PGDATABASE=postgres",
         f"PGOPTIONS={session_options.options(session_options.NO_TRIGGERS)}",
     )
     return ("runuser", "-u", "postgres", "--", "env", *environment, "psql", "-XAtqw", "--set=ON_ERROR_STOP=1")

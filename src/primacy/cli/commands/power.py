@@ -51,7 +51,6 @@ if TYPE_CHECKING:
 
 HEALTHY_S = 900.0
 RESTORE_S = 30.0  # in place of ORDER_S, once the command has failed
-TABLES_SHOWN = 50
 TIMER = "/etc/systemd/system/failover-monitor.timer"
 # The timer starts the monitor if a node runs on without `primacy start`, which would otherwise go unnoticed.
 MUTE = f"""set -e; test -e /etc/systemd/system/failover-monitor.service || exit 0
@@ -73,8 +72,8 @@ MIGRATES = ("systemctl", "is-enabled", "-q", "failover-migration.service")
 def stop(cluster: Cluster, yes: bool, partner: Sequence[str]) -> None:
     """Pause failover, silence the alerts, and stop all instances. Their volumes are still billed.
 
-    All sessions end, the last commits are archived, and unlogged tables are emptied. A failure before the
-    primary is off undoes the stop. After any failure or interruption, run it again, or run `primacy start`.
+    All sessions end, and the last commits are archived. A failure before the primary is off undoes the stop.
+    After any failure or interruption, run it again, or run `primacy start`.
     """
     other = pair.partner_of(cluster, partner)
     operations.require(cluster, "stop")
@@ -88,7 +87,6 @@ def stop(cluster: Cluster, yes: bool, partner: Sequence[str]) -> None:
         serving = _checked_others(powers, quiet)
         sides = serving + quiet
 
-        _name_unlogged_tables(serving)
         if not yes:
             names = "; ".join(map(_running_names, sides))
             if consent.is_dry_run():
@@ -253,19 +251,6 @@ def _quiesce(sides: Sequence[Side]) -> None:
         primary = await_healthy(side.cluster, ORDER_S, AGAIN)["holder"]
         instances = side.record.instances | side.power.running()
         side.save(primary=primary, instances=instances, is_quiet=True)
-
-
-def _name_unlogged_tables(sides: Sequence[Side]) -> None:
-    for side in sides:
-        heading = f"the stop empties the unlogged tables of {side.cluster.name}"
-        try:
-            tables = last_commits.unlogged_tables(side.cluster, side.record.primary)
-        except Failure as failure:
-            note(f"{heading}, which could not be listed: {failure.message}")
-            continue
-        if tables:
-            more = f" and {len(tables) - TABLES_SHOWN} more" if len(tables) > TABLES_SHOWN else ""
-            note(f"{heading}: {', '.join(tables[:TABLES_SHOWN])}{more}. ALTER TABLE … SET LOGGED keeps one.")
 
 
 def _archive_last_commits(sides: Sequence[Side]) -> None:

@@ -30,9 +30,6 @@ SELECT subname, ARRAY(SELECT srrelid::regclass::text FROM pg_subscription_rel
                        WHERE srsubid = s.oid AND srsubstate NOT IN ('i', 'r') ORDER BY 1)
   FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database() ORDER BY 1
 """
-_UNLOGGED = """
-SELECT oid::regclass::text FROM pg_class WHERE relpersistence = 'u' AND relkind IN ('r', 'S') ORDER BY 1
-"""
 _LOCKED_BY_DUMP = "SELECT count(*) FROM pg_class WHERE relkind IN ('r', 'p') AND oid >= 16384"
 _INVALID_INDEXES = """
 SELECT indexrelid::regclass::text FROM pg_index JOIN pg_class c ON c.oid = indexrelid
@@ -149,16 +146,8 @@ def subscriptions(plan: PostgresPlan) -> Iterator[Finding]:
 def lost_relations(plan: PostgresPlan) -> Iterator[Finding]:
     for database in databases.names(plan):
         with databases.connect(plan, database) as connection:
-            unlogged = [name for (name,) in connection.execute(_UNLOGGED)]
             invalid = [name for (name,) in connection.execute(_INVALID_INDEXES)]
 
-        if unlogged:
-            yield warning(
-                "unlogged",
-                f"unlogged tables and sequences in database {quoted(database)}",
-                f"emptied by the upgrade, as by a failover: {listed(unlogged)}",
-                "To keep a table's rows, run ALTER TABLE … SET LOGGED first.",
-            )
         if invalid:
             yield warning(
                 "invalid_indexes",

@@ -31,8 +31,10 @@ CONTROL = """\
 pg_control version number:            1700
 Database system identifier:           7437012345678901234
 Database cluster state:               in archive recovery
+Latest checkpoint location:           0/5000028
 Latest checkpoint's TimeLineID:       3
 Latest checkpoint's PrevTimeLineID:   3
+Fake LSN counter for unlogged rels:   0/3E8
 Minimum recovery ending location:     0/5000150
 Min recovery ending loc's timeline:   4
 max_connections setting:              120

@@ -40,6 +40,10 @@ def offer(
     return names
 
 
+def is_ready(plan: PostgresPlan, name: str) -> bool:
+    return (plan.wal_dir / "archive_status" / f"{name}{READY}").exists()
+
+
 def leave_to_source(plan: PostgresPlan) -> None:
     """Mark as done the .ready files that pg_rewind copied from its source. Raises PostgresFailed.
 

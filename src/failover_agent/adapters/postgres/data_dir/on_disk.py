@@ -37,7 +37,8 @@ REQUIRED = {
     "max_prepared_xacts setting": "max_prepared_transactions",
     "max_locks_per_xact setting": "max_locks_per_transaction",
 }
-_CLEAN_STATES = frozenset({"shut down", "shut down in recovery"})
+SHUT_DOWN = "shut down"  # the state after a primary's clean shutdown
+_CLEAN_STATES = frozenset({SHUT_DOWN, "shut down in recovery"})
 _SEGMENT = re.compile(r"^[0-9A-F]{24}$")
 _RECORD = re.compile(
     r"len \(rec/tot\):\s*\d+/\s*(?P<total>\d+),.*? lsn: (?P<lsn>[0-9A-F]+/[0-9A-F]+),.*? desc: (?P<desc>\S+)"
@@ -62,6 +63,8 @@ class ControlFile:
     segment_bytes: int
     page_bytes: int
     required: Mapping[str, int] = field(default_factory=dict)  # minimum settings for a standby of this WAL
+    checkpoint: int = 0
+    fake_lsn: int = 0  # the counter that stands in for LSNs in unlogged indexes
 
     @property
     def clean(self) -> bool:
@@ -90,6 +93,8 @@ def parse_control(text: str) -> ControlFile:
             segment_bytes=int(lines["Bytes per WAL segment"]),
             page_bytes=int(lines["WAL block size"]),
             required={name: int(lines[label]) for label, name in REQUIRED.items()},
+            checkpoint=lsn.parse(lines["Latest checkpoint location"].strip()),
+            fake_lsn=lsn.parse(lines["Fake LSN counter for unlogged rels"].strip()),
         )
     except (KeyError, ValueError) as error:
         raise DataDirectoryRefused(

@@ -11,7 +11,13 @@ from typing import NamedTuple
 
 from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres.access.sql import IS_NOT_THE_AGENT, REPLAY_IS_BLOCKED, Ask, LocalSql
-from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces, timelines
+from failover_agent.adapters.postgres.data_dir import (
+    archive_status,
+    on_disk,
+    tablespaces,
+    timelines,
+    unlogged,
+)
 from failover_agent.adapters.postgres.data_dir.interrupted import refuse_half_rewound
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import (
@@ -50,6 +56,7 @@ _CONTROL = """
 SELECT greatest(timeline_id, min_recovery_end_timeline), bytes_per_wal_segment
   FROM pg_control_checkpoint(), pg_control_recovery(), pg_control_init()
 """
+_REPLAYED = "SELECT pg_last_wal_replay_lsn() - '0/0'"
 
 
 Guard = Callable[[str], AbstractContextManager[None]]
@@ -112,6 +119,8 @@ class ServerControl:
             self._write_upstream(upstream, raised)
         settings.put_standby_signal(self._plan)
         self._start()
+        if upstream:
+            unlogged.discard(self._plan)
         if raised:
             # Only for this start: the next one as primary uses the configured values. Until then, PostgreSQL
             # shows a pending restart.
@@ -169,6 +178,7 @@ class ServerControl:
                 hint="Nothing to do: PostgreSQL starts once it is known which lease write was accepted.",
             )
         settings.write_agent_config(self._plan, "", wait)
+        unlogged.settle(self._plan)
         settings.take_standby_signal(self._plan)
         try:
             self._start()
@@ -178,6 +188,7 @@ class ServerControl:
 
     def _start(self) -> None:
         refuse_half_rewound(self._plan)
+        promote.remove_recovery_signal(self._plan)
         timelines.tidy(self._plan)
         tablespaces.settle(self._plan)
         tablespaces.hide_old_versions(self._plan)
@@ -243,6 +254,8 @@ class ServerControl:
         self._write_upstream(upstream)
         # Reload even if the file was unchanged: the agent's previous run may have died before its reload.
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
+        if upstream and unlogged.is_aside(self._plan):
+            unlogged.discard(self._plan)
 
     def _is_logical(self) -> bool:
         query = (
@@ -278,6 +291,42 @@ class ServerControl:
 
         with self._restoring_nothing():
             return self._sql.together("promotion", steps, timeout_s + PROMOTE_STALL_S)
+
+    def has_unlogged_aside(self) -> bool:
+        if not unlogged.is_aside(self._plan):
+            return False
+
+        end = unlogged.shutdown_end(self._plan)
+        if end is not None and self._sql.do(_REPLAYED, COMMAND_TIMEOUT_S) == (end,):
+            return True
+
+        unlogged.discard(self._plan)
+        return False
+
+    def promote_offline(self, deadline: float, above: int, unarchived: Unarchived | None) -> None:
+        try:
+            with self.work.showing("recovery"):
+                self._end_recovery_offline(deadline, above, unarchived)
+                crash_point("offline-before-unlogged")
+                unlogged.put_back(self._plan)
+        except PostgresFailed:
+            unlogged.settle(self._plan)  # so that the next attempt is an ordinary promotion
+            raise
+
+    def _end_recovery_offline(self, deadline: float, above: int, unarchived: Unarchived | None) -> None:
+        plan = self._plan
+        control = on_disk.read_control(plan)
+        size = control.segment_bytes
+        timelines.pass_over(plan, control.timeline, above)
+        offered = archive_status.offer(plan, unarchived, size) if unarchived else []
+
+        promote.promote_offline(plan, deadline)
+
+        timeline = on_disk.read_control(plan).timeline
+        if archive_status.is_ready(plan, f"{timeline:08X}.history"):  # so archive_mode is on
+            timelines.tell_archiver(plan)
+            if unarchived:
+                archive_status.offer_rest(plan, unarchived, size, offered, timeline)
 
     def await_promotion(self, deadline: float) -> None:
         with self._restoring_nothing():

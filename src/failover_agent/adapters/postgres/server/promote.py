@@ -8,20 +8,29 @@ leftover file at startup.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from pathlib import Path
 
+from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import LeaseMovedOn, PostgresFailed
-from primacy.common import programs
+from failover_agent.killpoints import crash_point
+from primacy.common import files, isolation, programs
 
 HELPER_TIMEOUT_S = 5.0
+OFFLINE_STALL_S = 30.0
 _TOO_LATE = 75
 # /proc/uptime is CLOCK_BOOTTIME in seconds with two decimals; without its point, an integer.
-_HELPER = f"""
+_IN_TIME = f"""
 read -r up idle < /proc/uptime
 [ "${{up%.*}}${{up#*.}}" -lt "$1" ] || exit {_TOO_LATE}
-: > "$2" && kill -USR1 "$3"
 """
+_SIGNAL = ': > "$2" && kill -USR1 "$3"'
+_EXECUTE = 'shift; exec "$@"'
+# Replay the local WAL of the current timeline, and nothing else.
+_TO_THE_END = {"restore_command": "false", "recovery_target_timeline": "current", "hot_standby": "off"}
 
 
 class PromotionRequest:
@@ -71,17 +80,43 @@ class PromotionRequest:
 
 def request_promotion(plan: PostgresPlan, postmaster: int, deadline: float) -> None:
     """Request a promotion before `deadline` (CLOCK_BOOTTIME). Raises LeaseMovedOn or PostgresFailed."""
-    argv = (
-        "/bin/sh",
-        "-c",
-        _HELPER,
-        "promote",
-        str(int(deadline * 100)),
-        str(plan.data_dir / "promote"),
-        str(postmaster),
-    )
+    _run_in_time(plan, deadline, _SIGNAL, (str(plan.data_dir / "promote"), str(postmaster)), HELPER_TIMEOUT_S)
+
+
+def promote_offline(plan: PostgresPlan, deadline: float) -> None:
+    """Have a single-user server end a stopped standby's recovery, and shut down on the new timeline.
+
+    No session, subscription or background worker runs meanwhile. Raises as `request_promotion` does.
+    """
+    values = isolation.little_memory(plan.version) | _TO_THE_END
+    server = session.single_user(plan, plan.data_dir, "postgres", plan.config_file, values)
     try:
-        done = programs.run(argv, timeout_s=HELPER_TIMEOUT_S, user=plan.user)
+        with changing(_recovery_signal(plan)):
+            files.write_durably(_recovery_signal(plan), "", owner=plan.user)
+        settings.take_standby_signal(plan)
+        crash_point("signalled-before-offline")
+        _run_in_time(plan, deadline, _EXECUTE, server, programs.Stall(OFFLINE_STALL_S))
+    finally:
+        settings.put_standby_signal(plan)
+        remove_recovery_signal(plan)
+
+
+def remove_recovery_signal(plan: PostgresPlan) -> None:
+    """Remove the file with which a start as primary would be a promotion (N2). Raises PostgresFailed."""
+    with changing(_recovery_signal(plan), "removed"):
+        files.remove_durably(_recovery_signal(plan))
+
+
+def _recovery_signal(plan: PostgresPlan) -> Path:
+    return plan.data_dir / "recovery.signal"
+
+
+def _run_in_time(
+    plan: PostgresPlan, deadline: float, script: str, words: Sequence[str], timeout_s: float | programs.Stall
+) -> None:
+    argv = ("/bin/sh", "-c", _IN_TIME + script, "promote", str(int(deadline * 100)), *words)
+    try:
+        done = programs.run(argv, timeout_s=timeout_s, user=plan.user)
     except (programs.TookTooLong, OSError) as error:
         raise PostgresFailed(f"promotion: {error}", hint="Check this host's load.") from error
     if done.status == _TOO_LATE:
@@ -90,4 +125,6 @@ def request_promotion(plan: PostgresPlan, postmaster: int, deadline: float) -> N
             hint="Nothing was changed; the next holder promotes. Find out why this host stalled.",
         )
     if not done.ok:
-        raise PostgresFailed(f"promotion: {done.error_line()}", hint="Is PostgreSQL running?")
+        raise PostgresFailed(
+            f"promotion: {done.error_line()}", hint="Check `journalctl -u primacy-postgresql`."
+        )

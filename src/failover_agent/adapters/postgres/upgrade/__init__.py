@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from failover_agent.adapters.archive import UPGRADED_FROM
+from failover_agent.adapters.postgres.data_dir import fake_lsn, on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.upgrade import bundle as bundles
@@ -98,6 +99,7 @@ class LocalUpgrade:
             prepared = self._require_prepared()
             self._undo()
             stopped_at = self._stopped_at()
+            counter = on_disk.read_control(plan).fake_lsn
             work.remove_stale_locks()
             state = self._initialized(prepared, progress)
             state = work.save(replace(state, step=Step.BEGUN, checkpoint=lsn.parse(stopped_at[_CHECKPOINT])))
@@ -107,6 +109,7 @@ class LocalUpgrade:
             self._step("pg_upgrade", progress, partial(tools.pg_upgrade, work, prepared, state.superuser))
             crash_point("upgraded-before-bundle")
             self._refuse_later_writes(stopped_at)
+            fake_lsn.advance(replace(plan, bin_dir=prepared.bin_dir, data_dir=prepared.data_dir), counter)
             identifier = tools.control(plan, prepared.bin_dir, prepared.data_dir)[_IDENTIFIER]
             pack = partial(bundles.pack, plan, prepared, identifier, stopped_at, work.bundle)
             self._step("packing the bundle", progress, pack)
