@@ -241,6 +241,7 @@ class Config(Part):
     failsafe: bool = True
     relay: bool = True
     archive_accepts_repeats: bool = False
+    lose_unlogged_rows: bool = False  # the standing consent to a switchover that empties unlogged tables
     copies_from: Literal["primary", "quickest", "backup"] = "primary"  # the source of a clone
     instance: Instance
     store: Store

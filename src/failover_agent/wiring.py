@@ -353,6 +353,7 @@ def settings(config: Config, version: str) -> Settings:
         failsafe=config.failsafe,
         relay=config.relay,
         archive_accepts_repeats=config.archive_accepts_repeats,
+        lose_unlogged_rows=config.lose_unlogged_rows,
         egress_kind=config.ec2.way_out,
         postgres_version=config.postgres.version,
         certificates=expiries(

@@ -6,6 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from failover_agent.core.failover.foresight import SwitchoverLoad
+from failover_agent.core.failover.unlogged_loss import UnloggedRows
 from failover_agent.core.model import ServerState
 from tests.sim.host import Host
 from tests.sim.synchronous import Synchronous
@@ -95,6 +96,9 @@ class Replaying(Synchronous):
 
     def has_unlogged_aside(self) -> bool:
         return False
+
+    def unlogged_rows(self) -> UnloggedRows:
+        return UnloggedRows()
 
     def switchover_load(self) -> SwitchoverLoad:
         return SwitchoverLoad()

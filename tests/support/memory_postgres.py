@@ -12,6 +12,7 @@ from failover_agent.core.backup.archive import Unarchived
 from failover_agent.core.failover.foresight import SwitchoverLoad
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.failover.seals import Position
+from failover_agent.core.failover.unlogged_loss import UnloggedRows
 from failover_agent.core.model import (
     Fork,
     Server,
@@ -74,6 +75,8 @@ class MemoryPostgres(MemorySlots):
     refuse_start: bool = False
     refuse_promotion: bool = False
     refuse_links: bool = False
+    has_empty_unlogged: bool = False
+    unsearched: str = ""  # what the search for unlogged rows misses
     promoting: bool = False
     _above: int = 0  # as the last promotion was told
     refuse_rewind: bool = False
@@ -267,7 +270,7 @@ class MemoryPostgres(MemorySlots):
                 self.world.stopped_with_address.append(self.name)
             self.starts.append("stop")
             self.world.replicate()  # walsenders flush before a fast shutdown ends
-            self.disk.is_shut_down = self.state is ServerState.PRIMARY
+            self.disk.is_shut_down = self.state is ServerState.PRIMARY and not successor  # else immediate
             self.state, self.streaming = ServerState.STOPPED, False
 
     def _note_open_gate(self) -> None:
@@ -316,6 +319,10 @@ class MemoryPostgres(MemorySlots):
 
     def switchover_load(self) -> SwitchoverLoad:
         return self.load
+
+    def unlogged_rows(self) -> UnloggedRows:
+        has_relations = self.has_empty_unlogged or bool(self.disk.unlogged)
+        return UnloggedRows(self.disk.unlogged, self.unsearched, has_relations)
 
     def checkpoint_for_rewind(self) -> None:
         self.checkpoint()

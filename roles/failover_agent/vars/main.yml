@@ -84,6 +84,8 @@ failover_agent__way_out: >-
 failover_agent__archive: >-
   {{ ({'archive_accepts_repeats': true} if failover_agent_archive_accepts_repeats | bool else {})
   | combine({} if failover_agent_copies_from == 'primary' else {'copies_from': failover_agent_copies_from}) }}
+failover_agent__unlogged: >-
+  {{ {'lose_unlogged_rows': true} if primacy_lose_unlogged_rows | bool else {} }}
 failover_agent__late: >-
   {{ {'replay_delay_min': failover_agent_replay_delay_min | int} if failover_agent_replay_delay_min | int else {} }}
 failover_agent__readers: >-

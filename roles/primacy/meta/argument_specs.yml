@@ -306,6 +306,12 @@ argument_specs:
         description:
           - "Time range (UTC) in which `primacy maintain` works, such as `Sun 03:00-05:00`; daily without a day. Empty: none."
           - Restarts the monitors.
+      primacy_lose_unlogged_rows:
+        type: bool
+        default: "`false`"
+        description:
+          - "Whether every switchover may empty unlogged tables that have rows, also one of `primacy maintain` or a scheduled drill."
+          - Restarts the agents.
       primacy_auto_replace:
         type: bool
         default: "`false`"

@@ -1,5 +1,5 @@
 ---
-# Names the logical slots and unlogged tables that a switchover from this node would lose. Changes nothing.
+# Names the logical slots and unlogged rows that a switchover from this node would lose, or refuses it. Changes nothing.
 - name: Look up the primary and the slots that its standbys lack
   ansible.builtin.command: failoverctl status --json
   register: rolling__status
@@ -28,6 +28,14 @@
           would have to resynchronize. Nothing was installed or restarted. HINT: from PostgreSQL 17 on, create them with failover = true,
           and let their consumers advance. Or accept the loss with -e update_lose_logical_slots=true.
       when: rolling_keeps_slots | bool and rolling__loss.slots | length > 0
+
+    - name: Refuse to lose the rows of unlogged tables
+      ansible.builtin.fail:
+        msg: >-
+          UnloggedRowsLost: the switchover {{ rolling__loss.unlogged }}. Nothing was installed or restarted. HINT: `ALTER TABLE … SET
+          LOGGED` keeps a table. To accept the loss once, add --lose-unlogged-rows to `primacy update`, `restart`, `resize` or `shrink`,
+          or else -e rolling_lose_unlogged_rows=true. To accept it always, set `primacy_lose_unlogged_rows: true`, and run `primacy apply`.
+      when: rolling__loss.unlogged != '' and not rolling_lose_unlogged_rows | bool
 
     - name: Name what the switchover loses
       ansible.builtin.debug:

@@ -1,6 +1,8 @@
 ---
 - name: Move the primary to another node
   when: rolling_stops_postgresql and rolling__is_primary and primacy_node_hosts | length > 1
+  environment:
+    PRIMACY_LOSE_UNLOGGED_ROWS: "{{ rolling_lose_unlogged_rows | bool | string }}"
   block:
     # A standby that has just restarted may not take over yet. If none ever may, the switchover says why.
     # For replay, the switchover itself waits, while clients are served.
@@ -9,7 +11,8 @@
       register: rolling__dry_run
       changed_when: false
       failed_when: false
-      until: rolling__dry_run.rc != 1 or 'would wait' in rolling__dry_run.stdout or rolling__dry_run.attempts | default(0) >= 30
+      until: >-
+        rolling__dry_run.rc != 1 or rolling__dry_run.stdout is search('would (wait|need)') or rolling__dry_run.attempts | default(0) >= 30
       retries: 30
       delay: 1
 

@@ -8,7 +8,9 @@
 # Retried, because a standby that has not reported since the agents restarted is refused at first.
 - name: Switch over to a standby
   ansible.builtin.command: failoverctl switchover --yes --json
-  environment: {PRIMACY_REASON: "{{ (hostvars[primacy_controller].primacy__lock.playbook | default('a playbook'))[:200] }}"}
+  environment:
+    PRIMACY_REASON: "{{ (hostvars[primacy_controller].primacy__lock.playbook | default('a playbook'))[:200] }}"
+    PRIMACY_LOSE_UNLOGGED_ROWS: "{{ rolling_lose_unlogged_rows | default(primacy_lose_unlogged_rows) | bool | string }}"
   register: scaling__handed
   changed_when: true
   until: scaling__handed.rc == 0

@@ -240,3 +240,16 @@ class DrillFailed(AgentError):
     """A drill could not continue, or the cluster did not recover from it in time."""
 
     remedy = "Run `failoverctl status`. Each node logs its part: `journalctl -u 'failover-drill-*'`."
+
+
+class UnloggedRowsLost(AgentError):
+    """A planned change of the primary was refused, because it would empty unlogged tables without consent.
+
+    No standby has their rows. A used sequence counts too, and so does a database that cannot be searched.
+    """
+
+    remedy = (
+        "`ALTER TABLE … SET LOGGED` keeps a table. To accept the loss once, add --lose-unlogged-rows; if the"
+        " command has no such option, first run `failoverctl switchover` or `failoverctl region switchover`"
+        " with it. To accept it always, set `primacy_lose_unlogged_rows: true`, and run `primacy apply`."
+    )

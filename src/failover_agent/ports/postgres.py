@@ -10,6 +10,7 @@ from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.failover.foresight import SwitchoverLoad
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.failover.seals import Position
+from failover_agent.core.failover.unlogged_loss import UnloggedRows
 from failover_agent.core.model import Server, SyncSet, Unknown
 from failover_agent.core.monitoring.work import Work
 from failover_agent.core.replication.copying import MissingWal, Source
@@ -228,6 +229,9 @@ class Postgres(Protocol):
 
     def switchover_load(self) -> SwitchoverLoad:
         """Estimate the work of a switchover from this primary. It may take seconds, so no round calls it."""
+
+    def unlogged_rows(self) -> UnloggedRows:
+        """Search this primary for the unlogged tables that have rows, for some seconds at most."""
 
     def checkpoint_for_rewind(self) -> None:
         """Checkpoint after a promotion, unless that is slow and pg_rewind does not need it."""

@@ -149,6 +149,7 @@ class Settings:
     relay: bool = True  # peers relay the calls that the holder cannot make itself (P4)
     egress_kind: EgressKind = ""  # egress of the private subnets; empty: not monitored
     archive_accepts_repeats: bool = False  # True: segments that may be missing are archived again (N8)
+    lose_unlogged_rows: bool = False  # True: a switchover needs no consent to empty unlogged tables (N10)
     certificates: tuple[tuple[str, float], ...] = ()  # each certificate's name and expiry, in Unix time
     postgres_version: int = 0  # the major version
     replicas: tuple[Member, ...] = ()  # the read replicas, except this node

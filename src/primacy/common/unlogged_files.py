@@ -18,6 +18,12 @@ def databases(tablespace: Path) -> list[Path]:
     return sorted(path for path in tablespace.iterdir() if path.name.isdecimal())
 
 
+def database_oids(data_dir: Path, version: int) -> list[int]:
+    """Return the databases that have unlogged relations. Raises OSError."""
+    found = (path for tablespace in tablespaces(data_dir, version) for path in databases(tablespace))
+    return sorted({int(path.name) for path in found if relations(path)})
+
+
 def relations(database: Path) -> dict[str, list[str]]:
     """Return each unlogged relation's file number, with its files other than the init fork. Raises OSError.
 

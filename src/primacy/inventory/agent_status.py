@@ -100,6 +100,7 @@ def switchover_loss(dry_run: Result, status: Result) -> dict[str, object]:
     return {
         "slots": loss.slots_at_risk,
         "is_synchronizing": bool(loss.synchronizing and not loss.slots),
+        "unlogged": loss.unlogged_loss(),
         "lines": loss.lines(),
     }
 

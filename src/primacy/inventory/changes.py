@@ -40,6 +40,7 @@ _APPLIED = """
     primacy_failsafe primacy_relay primacy_check_port primacy_way_out primacy_fencing primacy_endpoint_urls
     primacy_backup_retention_days primacy_backup_window primacy_backup_copy_region primacy_backup_copy_kms_key
     primacy_backup_copy_bucket primacy_backup_copy_account primacy_backup_version_days
+    primacy_lose_unlogged_rows
     primacy_audit primacy_drill_window primacy_prewarm primacy_s3_ca_file provision_connect_endpoint
     primacy_maintenance_window primacy_auto_replace primacy_auto_replace_after_min primacy_ssh_public_keys
     failover_agent_pip_args failover_agent_packages failover_agent_leave_after_s failover_agent_timings

@@ -19,7 +19,8 @@ from primacy.node.items import Attributes, Item
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore
 
-# state, at, to, by, reason, outcome, advanced_at, and may_lose: the logical slots that its author was shown
+# state, at, to, by, reason, outcome, advanced_at, may_lose (the logical slots that its author was shown), and
+# lose_unlogged_rows if its author has accepted that
 ITEM = Item("schedule#switchover", "scheduled switchover")
 DRILL_REPORTS = "drill#report#"  # then the drill's ID, which begins with its date; the monitor reads them too
 GRACE_S = 300  # a switchover that has not started this long after its time is given up

@@ -123,6 +123,9 @@ class Shop(Cluster):
                 checked = {"standbys": standbys, "unlogged_tables": self.unlogged_tables}
                 return Result(name, 0, json.dumps(checked).encode(), "")
             case ["failoverctl", "switchover", *_]:
+                assert not self.unlogged_tables or "PRIMACY_LOSE_UNLOGGED_ROWS=True" in argv, (
+                    "it would refuse"
+                )
                 self.holder = self._status()["sync"]["members"][0]
                 self.switchovers += 1
                 return Result(name, 0, json.dumps({"lost_logical_slots": self.slots}).encode(), "")

@@ -404,6 +404,26 @@ def test_a_move_loses_a_logical_slot_only_with_consent_and_holds_up_no_other(fle
     assert fleet.stops() == ["db2", "db1"]
 
 
+@pytest.mark.guard
+def test_no_deadline_is_consent_to_lose_unlogged_rows_and_the_refusal_is_an_event(
+    fleet: Fleet, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    members = [{"name": "db1", "state": "running"}, {"name": "db2", "state": "streaming"}]
+    fleet.set_status(members=members, unlogged_tables=["shop.public.carts"])  # also the dry run's answer
+    monkeypatch.setattr(instance_events, "NOTICE", timedelta(hours=23))
+    fleet.lab.api.region.degrade("db1")
+
+    assert "Would refuse" in fleet.primacy("maintain", "--now", "--dry-run")
+    fleet.primacy("maintain", "--now", error="UnloggedRowsLost")
+
+    (failed,) = (event for event in maintenance.read(store_of(fleet)).events if event.state == "failed")
+    assert (fleet.stops(), "shop.public.carts" in failed.summary, "EC2" in failed.summary) == ([], True, True)
+
+    fleet.settings["primacy_lose_unlogged_rows"] = True
+    fleet.primacy("maintain", "--now")
+    assert fleet.stops() == ["db1"]
+
+
 def test_a_move_that_ec2_forces_names_the_slot_in_its_event_before_it_can_crash(
     fleet: Fleet, monkeypatch: pytest.MonkeyPatch
 ) -> None:

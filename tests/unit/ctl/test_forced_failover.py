@@ -42,6 +42,15 @@ def force(*options: str) -> dict[str, Any]:
     return json.loads(done.stdout)
 
 
+def test_even_with_yes_it_says_that_it_empties_unlogged_tables(operate):
+    world = operate().world
+    world.postgres("db1").disk.unlogged = ("shop.public.carts",)
+
+    done = CliRunner().invoke(failover.failover, ["--force", "--yes", "--to", "db3"], obj="agent.yml")
+
+    assert (done.exit_code, failover.EMPTIES in done.stderr, world.primary()) == (0, True, "db3")
+
+
 @pytest.mark.parametrize("target", ["db2", "db3"])
 def test_the_named_standby_becomes_the_primary_with_every_commit(operate, target):
     world = operate().world

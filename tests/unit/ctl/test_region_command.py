@@ -81,6 +81,7 @@ def test_status_warns_until_the_witness_has_the_end(ended: bool, warns: bool) ->
 def test_the_simulated_operator_types_every_command_and_flag() -> None:
     for name, command in region.commands.items():
         flags = {p.name for p in command.params if getattr(p, "is_flag", False)} - {"yes", "as_json"}
+        flags.discard("loses_unlogged")  # a simulated pair has no unlogged tables
         typed = [
             {w for w in flags if args.get(w)} for step, args in (*RARER, *AND_AGAIN, *SKIPS) if step == name
         ]

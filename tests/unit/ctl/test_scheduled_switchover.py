@@ -192,7 +192,29 @@ def test_the_exit_status_of_a_dry_run_shows_its_result(
 
     done = cluster.agent.run("switchover", "--dry-run", "--yes", "--json")
 
-    assert (done.exit_code, json.loads(done.stdout), cluster.orders()) == (exit_code, answer, [])
+    printed = answer | {"needs_consent": False}
+    assert (done.exit_code, json.loads(done.stdout), cluster.orders()) == (exit_code, printed, [])
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("options", "is_standing", "sent"),
+    [((), False, []), ((), True, [None]), (("--lose-unlogged-rows",), False, [True])],
+)
+def test_rows_in_unlogged_tables_need_more_than_yes(
+    cluster: Cluster, options: tuple[str, ...], is_standing: bool, sent: list[bool | None]
+) -> None:
+    rows = {"unlogged_tables": ["shop.public.carts"], "may_lose_unlogged_rows": is_standing}
+    cluster.agent.answers["/switchover-check"] = lambda _: POSSIBLE | rows
+    cluster.agent.run("switchover", "--cancel")
+
+    checked = cluster.agent.run("switchover", "--dry-run", *options)
+    done = cluster.agent.run("switchover", "--at", f"@{AT}", "--yes", "--json", *options)
+    cluster.tick(0)
+
+    assert [order.get("lose_unlogged_rows") for order in cluster.orders()] == sent
+    refusal = (0, None) if sent else (1, "UnloggedRowsLost")
+    assert (checked.exit_code, json.loads(done.stdout).get("error")) == refusal
 
 
 def test_a_dry_run_never_makes_an_older_agent_switch_over(cluster: Cluster) -> None:

@@ -72,7 +72,7 @@ def test_the_watchdog_is_fed_only_while_this_drills_lock_holds(monkeypatch, dril
 def test_a_region_switchover_runs_for_as_long_as_the_lock_is_renewed(started):
     node = Node()
     with pytest.raises(region.DrillFailed):
-        region.there_and_back(node, REGION, "drill first")
+        region.there_and_back(node, replace(node.drill, plan=REGION))
     ((_, limit),) = started
     (sign,) = limit.signs
 

@@ -10,11 +10,11 @@ import pytest
 from tests.support.pair_status import partner
 
 from failover_agent.core.failover.fencing import Fencing
-from failover_agent.errors import DrillRefused
+from failover_agent.errors import DrillRefused, UnloggedRowsLost
 from primacy.cli.commands.drill import command
 from primacy.node.backup.window import parse_weekly_window, window_text
 from primacy.node.drill.node import settled
-from primacy.node.drill.plan import FAILURES, KINDS, Plan, plan
+from primacy.node.drill.plan import FAILURES, KINDS, Plan, check_unattended, plan
 from primacy.node.drill.report import Report, broken_promises, longest_gap_s, text
 
 MEMBERS = [{"name": "db1", "state": "running"}, *({"name": n, "state": "streaming"} for n in ("db2", "db3"))]
@@ -52,6 +52,20 @@ def refused_kinds(**changes: Any) -> set[str]:
         except DrillRefused:
             found.add(kind)
     return found
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("kind", KINDS)
+def test_every_change_of_primary_names_unlogged_rows_and_needs_consent(kind: str) -> None:
+    rows = DRY_RUN | {"unlogged_tables": ["shop.public.carts"]}
+    check_unattended(planned(kind, rows | {"needs_consent": False}))
+
+    found = planned(kind, rows | {"needs_consent": True})
+
+    assert ("shop.public.carts" in " ".join(found.notices), bool(found.unlogged_loss)) == (kind != "nat",) * 2
+    if found.unlogged_loss:
+        with pytest.raises(UnloggedRowsLost):
+            check_unattended(found)
 
 
 @pytest.mark.parametrize(

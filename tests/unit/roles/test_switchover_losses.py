@@ -1,4 +1,4 @@
-"""Every playbook that switches over names what that loses. `update` and `restart` need consent for slots."""
+"""Every playbook that switches over names what that loses. Slots and unlogged rows need consent."""
 
 from __future__ import annotations
 
@@ -43,10 +43,25 @@ def test_without_a_dry_run_the_status_decides():
     assert consent(None, standbys(db2=["cdc"])).error == "LogicalSlotsLost"
 
 
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("found", "extra", "error"),
+    [
+        ({"unlogged_tables": []}, {}, ""),
+        ({"unlogged_tables": ["shop.public.carts"]}, {}, "UnloggedRowsLost"),
+        ({"unlogged_tables": ["shop.public.carts"]}, {"update_lose_logical_slots": True}, "UnloggedRowsLost"),
+        ({"unlogged_tables": ["shop.public.carts"]}, {"primacy_lose_unlogged_rows": True}, ""),
+        ({"unlogged_tables": [], "unlogged_unknown": "1 database is silent"}, {}, "UnloggedRowsLost"),
+    ],
+)
+def test_an_update_is_refused_while_unlogged_tables_may_have_rows(found, extra, error):
+    assert consent({"target": "db2", "standbys": standbys(db2=[])} | found, **extra).error == error
+
+
 def test_with_consent_the_slots_and_unlogged_tables_are_named():
     checked = {"target": "db2", "standbys": standbys(db2=["cdc"]), "unlogged_tables": ["shop.public.carts"]}
 
-    play = consent(checked, update_lose_logical_slots=True)
+    play = consent(checked, update_lose_logical_slots=True, rolling_lose_unlogged_rows=True)
 
     said = str([call.arg("msg") for call in play.called("debug")])
     assert (play.error, "cdc" in said, "shop.public.carts" in said) == ("", True, True)

@@ -78,6 +78,7 @@ primacy_pool_connections: >-
   | select | map('int') | min - 20) * 3 // 4 }}
 primacy_drill_window: ""
 primacy_maintenance_window: ""
+primacy_lose_unlogged_rows: false
 primacy_auto_replace: false
 primacy_auto_replace_after_min: 20
 primacy_ssh_public_keys: []

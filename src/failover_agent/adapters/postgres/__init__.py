@@ -33,7 +33,7 @@ from failover_agent.adapters.postgres.replication.sealing import Sealing
 from failover_agent.adapters.postgres.replication.slots import Slots
 from failover_agent.adapters.postgres.replication.stalled_start import StalledStart
 from failover_agent.adapters.postgres.replication.synchronous import Synchronous
-from failover_agent.adapters.postgres.server import busy, process, switchover_load
+from failover_agent.adapters.postgres.server import busy, process, switchover_load, unlogged_rows
 from failover_agent.adapters.postgres.server.control import COMMAND_TIMEOUT_S, ServerControl
 from failover_agent.adapters.postgres.server.crashes import CrashWatch
 from failover_agent.adapters.postgres.server.observe import ServerObserver
@@ -43,6 +43,7 @@ from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.failover.foresight import SwitchoverLoad
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.failover.seals import Position
+from failover_agent.core.failover.unlogged_loss import UnloggedRows
 from failover_agent.core.model import Server, SyncSet, Unknown
 from failover_agent.core.monitoring.work import Work
 from failover_agent.core.replication.copying import MissingWal
@@ -191,6 +192,9 @@ class LocalPostgres:
 
     def switchover_load(self) -> SwitchoverLoad:
         return switchover_load.estimate(self._plan, self._sql)
+
+    def unlogged_rows(self) -> UnloggedRows:
+        return unlogged_rows.search(self._plan)
 
     def checkpoint_for_rewind(self) -> None:
         if not busy.may_skip_checkpoint_for_rewind(self._plan, self._sql):

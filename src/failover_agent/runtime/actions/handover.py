@@ -23,6 +23,7 @@ from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.actions.logical_slots import require_consent, send_confirmed
 from failover_agent.runtime.actions.targets import Assessment, assess, considered
+from failover_agent.runtime.actions.unlogged import require_still_empty
 from failover_agent.runtime.context import AgentContext
 
 POOLERS_S = 0.5  # switchover: for open transactions to finish while poolers hold new ones
@@ -54,15 +55,26 @@ def switch_over(context: AgentContext, request: SwitchoverRequest) -> None:
             if (may_lose := context.pending.may_lose(request.number)) is not None:
                 require_consent(context, target, assessment.slots[target], may_lose)
             lost = lost_by_promotion(context.slots.retained_wal, assessment.slots[target])
-            context.pacemaker.ask_to_move(target)
-            pause_poolers(context)
-            result = replace(hand_over(context, target), lost_slots=lost)
+            _leave_clients(context, target)
+            done = hand_over(context, target, stops_cleanly=context.pending.keeps_unlogged)
+            result = replace(done, lost_slots=lost)
     except AgentError as error:
         context.journal.event("switchover-failed", to=request.to, why=str(error.args[0]))
         context.pending.answer_switchover(request.number, error=error)
     else:
         context.pending.answer_switchover(request.number, result)
     context.ports.postgres.await_exit()
+
+
+def _leave_clients(context: AgentContext, target: str) -> None:
+    """Do the last steps that may still be refused. Once Pacemaker has moved the primary, none can be."""
+    if context.pending.unlogged_must_stay_empty:
+        pause_poolers(context)
+        require_still_empty(context)
+        context.pacemaker.ask_to_move(target)
+    else:
+        context.pacemaker.ask_to_move(target)
+        pause_poolers(context)
 
 
 def _hand_over_leading(context: AgentContext, target: str, epoch: int) -> HandedOver:
@@ -99,7 +111,7 @@ def pause_poolers(context: AgentContext, hold_s: float = 0.0) -> None:
         context.journal.event("poolers-paused", took_ms=took_ms, cut_off=left)
 
 
-def hand_over(context: AgentContext, target: str) -> HandedOver:
+def hand_over(context: AgentContext, target: str, *, stops_cleanly: bool = False) -> HandedOver:
     """Close the gate, stop PostgreSQL, release to `target` once it has all WAL. Raises AgentError.
 
     Call `postgres.await_exit` afterwards.
@@ -120,7 +132,7 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
     context.forwarder.expect(target, held_lease.epoch + 1)
     send_confirmed(context, [target], held_lease.epoch)
     leaves_archive = context.settings.archive_accepts_repeats  # to the next primary
-    successor = "" if held_lease.item.needs_every_member else target
+    successor = "" if stops_cleanly or held_lease.item.needs_every_member else target
     context.ports.postgres.stop(STOP_S, archives=not leaves_archive, successor=successor)
 
     end = context.ports.postgres.wal_end()

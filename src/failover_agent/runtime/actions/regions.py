@@ -25,6 +25,7 @@ from failover_agent.runtime.actions.handover import (
     pause_poolers,
     start_primary,
 )
+from failover_agent.runtime.actions.unlogged import require_still_empty
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.lease.state import Change
@@ -135,6 +136,7 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
 
     pause_poolers(context)
     since = context.ports.clock.now()
+    require_still_empty(context)
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
 

@@ -6,11 +6,12 @@ import threading
 from collections.abc import Callable, Collection
 
 from failover_agent.core.failover.foresight import Backlog
+from failover_agent.core.failover.unlogged_loss import UnloggedRows
 from failover_agent.core.model import LeaseItem
 from failover_agent.core.replication.slots import confirmed_positions, synchronizing
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError, PeerRefused, PeerSilent, PostgresFailed
-from failover_agent.runtime.actions import logical_slots
+from failover_agent.runtime.actions import logical_slots, unlogged
 from failover_agent.runtime.actions.handover import HandedOver
 from failover_agent.runtime.actions.targets import assess, considered
 from failover_agent.runtime.commands.await_writer import reached_after_s
@@ -34,7 +35,10 @@ READ_S = 0.2  # between two reads of the lease
 
 
 class Switchover(Command):
-    """The word `may_lose` lists the logical slots whose loss is accepted. Without it, any is."""
+    """The word `may_lose` lists the logical slots whose loss is accepted. Without it, any is.
+
+    Only the word `lose_unlogged_rows`, or the setting of that name, accepts the loss of unlogged rows.
+    """
 
     kind = "switchover"
     promotes = "to"
@@ -57,9 +61,12 @@ class Switchover(Command):
         held_lease = context.keeper.held_lease()
         waits = LongWaits(call)
         waits.require_same_primary()
+        emptied = UnloggedRows()
         if held_lease is not None and not held_lease.item.follows:
+            emptied = unlogged.require_consent(context, call.request)
+            stops_cleanly = held_lease.item.needs_every_member or context.pending.keeps_unlogged
             try:
-                _prepare(call, waits, stops_cleanly=held_lease.item.needs_every_member)
+                _prepare(call, waits, stops_cleanly=stops_cleanly)
             except (PeerRefused, PostgresFailed) as error:
                 error.hint = f"{error.hint} {WITHOUT_THE_PRIMARY}"
                 raise
@@ -78,6 +85,7 @@ class Switchover(Command):
                 "target": done.target,
                 "outage_s": round(context.ports.clock.now() - done.since, 3),
                 "lost_logical_slots": list(done.lost_slots),
+                **emptied.plain(),
                 "replaceable": False,
             }
 

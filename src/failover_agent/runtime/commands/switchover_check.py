@@ -8,11 +8,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from failover_agent.core.failover.logical_loss import Lost, logical_slots_at_risk
+from failover_agent.core.failover.unlogged_loss import UnloggedRows
 from failover_agent.core.replication.slots import confirmed_positions, lost_by_promotion
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import SwitchoverRequest
-from failover_agent.runtime.actions import logical_slots
+from failover_agent.runtime.actions import logical_slots, unlogged
 from failover_agent.runtime.actions.targets import Assessment, assess, considered
 from failover_agent.runtime.commands.command import CommandContext
 from failover_agent.runtime.commands.switchover import Switchover
@@ -21,7 +22,7 @@ from failover_agent.runtime.context import AgentContext
 
 class SwitchoverCheck(Switchover):
     kind = "switchover-check"
-    within_s = 20.0
+    within_s = 30.0
     again = True
 
     def does(self, request: OperatorRequest) -> str:
@@ -43,6 +44,7 @@ class SwitchoverCheck(Switchover):
             why_not = f"{target} has {assessment.backlogs[target].describe()}"
 
         lost = _lost_slots(call, assessment)
+        rows = UnloggedRows() if context.keeper.leading_epoch() else context.ports.postgres.unlogged_rows()
         return {
             "ok": True,
             "possible": not why_not,
@@ -52,6 +54,8 @@ class SwitchoverCheck(Switchover):
             "would_wait": would_wait,
             "warnings": warnings,
             "failover_slots": sorted(confirmed_positions(context.slots.retained_wal)),
+            **rows.plain(),
+            "may_lose_unlogged_rows": unlogged.has_consent(context, call.request),
             "standbys": [
                 {
                     "name": name,

@@ -9,6 +9,7 @@ from failover_agent.core.model import NodeReport, Pairing, Server, Unknown
 from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
 from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
+from failover_agent.runtime.actions import unlogged
 from failover_agent.runtime.actions.targets import measure_backlogs
 from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, log_request
 from failover_agent.runtime.commands.long_waits import LongWaits, Sighting, work_of_holder, work_of_own_holder
@@ -64,6 +65,7 @@ def _ask_writer(step: Step) -> dict[str, object]:
 def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
     context = step.context
     waits = LongWaits(step.call)
+    emptied = unlogged.require_consent(context, step.call.request)
 
     def measure() -> tuple[str, Backlog]:
         return _measure_leader(step, own)
@@ -88,6 +90,7 @@ def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
             "primary": "",
             "outage_s": round(context.ports.clock.now() - done.since, 3),
             "lost_logical_slots": list(lost),
+            **emptied.plain(),
         }
 
     if step.regions.partner.is_foreign:  # its operator promotes it

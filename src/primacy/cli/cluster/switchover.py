@@ -14,10 +14,17 @@ from primacy.common.switchover_loss import SwitchoverLoss
 
 REFUSED = "LogicalSlotsLost"
 CONSENT = "update_lose_logical_slots"
+UNLOGGED_REFUSED = "UnloggedRowsLost"
+UNLOGGED_CONSENT = "primacy_lose_unlogged_rows"
 CHECK_S = 60.0
 HINT = (
     "From PostgreSQL 17 on, create the slots with failover = true. To accept that their consumers must"
     f" resynchronize, run `primacy switchover`, or give `primacy maintain` -e {CONSENT}=true."
+)
+UNLOGGED_HINT = (
+    "`ALTER TABLE … SET LOGGED` keeps a table. To accept the loss once, add --lose-unlogged-rows; for"
+    " `primacy maintain`, run `primacy switchover` first. To accept it always, set"
+    f" `{UNLOGGED_CONSENT}: true`, and run `primacy apply`."
 )
 
 
@@ -27,17 +34,29 @@ def foresee(cluster: Cluster, node: Host) -> SwitchoverLoss:
     return SwitchoverLoss.of(checked if "standbys" in checked else status_on(cluster, node))
 
 
-def command(reason: str, *, keeps_slots: bool) -> list[str]:
+def require_no_unlogged_loss(loss: SwitchoverLoss, consequence: str = "Nothing was changed") -> None:
+    """Raise Failure if the switchover needs consent. Its agent would refuse it too, but only at its turn."""
+    if emptied := loss.unlogged_loss():
+        raise Failure(UNLOGGED_REFUSED, f"the switchover {emptied}. {consequence}", UNLOGGED_HINT)
+
+
+def command(reason: str, *, keeps_slots: bool, loses_unlogged: bool) -> list[str]:
     """Return the command line. Older releases ignore its variables, and would refuse them as options."""
-    variables = (f"PRIMACY_REASON={reason}", f"PRIMACY_KEEP_SLOTS={keeps_slots}")
+    variables = (
+        f"PRIMACY_REASON={reason}",
+        f"PRIMACY_KEEP_SLOTS={keeps_slots}",
+        f"PRIMACY_LOSE_UNLOGGED_ROWS={loses_unlogged}",
+    )
     return ["env", *variables, "failoverctl", "switchover", "--yes", "--json"]
 
 
 def lost_slots(done: Result) -> list[str]:
-    """Name and return the slots that `command` has lost. Raises Failure if it has refused to lose them."""
+    """Name and return the slots that `command` has lost. Raises Failure if it has refused a loss."""
     outcome = _document(done)
     if outcome.get("error") == REFUSED:
         raise Failure(REFUSED, outcome["message"], HINT)
+    if outcome.get("error") == UNLOGGED_REFUSED:
+        raise Failure(UNLOGGED_REFUSED, outcome["message"], UNLOGGED_HINT)
 
     lost: list[str] = outcome.get("lost_logical_slots", [])
     if lost:

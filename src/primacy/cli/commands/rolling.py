@@ -12,8 +12,10 @@ from primacy.cli.cluster.description import describe
 from primacy.cli.commands import iam_policy, procedure
 from primacy.cli.commands.completion import NodeName
 from primacy.cli.commands.procedure import Procedure, outage_option
+from primacy.cli.console.consent import lose_unlogged_option
 
 ONE_AT_A_TIME = "one at a time. That ends their sessions. A primary hands over to a standby before its turn."
+UNLOGGED = "rolling_lose_unlogged_rows"
 OTHER_GROUPS = ("nat", "pool", "quorum", "mon", "app")
 
 
@@ -28,8 +30,15 @@ def accepted(variable: str, is_accepted: bool) -> dict[str, object]:
     "--pending", is_flag=True, help="Write the inventory's settings, and restart only where that is due."
 )
 @outage_option
+@lose_unlogged_option
 def restart(
-    cluster: Cluster, _extra: Sequence[str], *, node: str | None, pending: bool, accept_outage: bool
+    cluster: Cluster,
+    _extra: Sequence[str],
+    *,
+    node: str | None,
+    pending: bool,
+    accept_outage: bool,
+    loses_unlogged: bool,
 ) -> Procedure:
     """Restart PostgreSQL on NODE, or on every node in turn.
 
@@ -40,7 +49,7 @@ def restart(
     """
     everyone = [host.name for host in (*cluster.nodes, *cluster.replicas)]  # the playbook starts replicas
     nodes = [cluster.node(node).name] if node else everyone
-    variables = accepted("update_without_standby", accept_outage)
+    variables = accepted("update_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
     where = f"{', '.join(nodes)} of {cluster.name}"
     if not pending:
         effect = f"This restarts PostgreSQL on {where}, {ONE_AT_A_TIME}"
@@ -66,6 +75,7 @@ def restart(
     "--skip", multiple=True, metavar="HOST", help="Also leave this host or group alone. Repeatable."
 )
 @outage_option
+@lose_unlogged_option
 def update(
     cluster: Cluster,
     _extra: Sequence[str],
@@ -74,12 +84,13 @@ def update(
     no_reboot: bool,
     skip: Sequence[str],
     accept_outage: bool,
+    loses_unlogged: bool,
 ) -> Procedure:
     """Install package updates and PostgreSQL's minor versions, and reboot where that is due.
 
     It takes one host at a time, and stops at the first that is worse off. Repeat the command to continue.
     """
-    variables = accepted("update_without_standby", accept_outage)
+    variables = accepted("update_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
     if packages:
         variables["update_packages"] = packages
     if no_reboot:
@@ -93,7 +104,8 @@ def update(
 
 @procedure.command("resize")
 @outage_option
-def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool) -> Procedure:
+@lose_unlogged_option
+def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, loses_unlogged: bool) -> Procedure:
     """Give the instances the types in the inventory's primacy_instance_types.
 
     It stops and starts one instance at a time. After an interruption, start any instance that is still
@@ -109,12 +121,13 @@ def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool) -> Pr
     effect = f"The instances of {cluster.name} have the types in primacy_instance_types already."
     if changes:
         effect = f"In {cluster.name}, this changes {', '.join(changes)}, {ONE_AT_A_TIME}"
-    variables = accepted("change_without_standby", accept_outage)
+    variables = accepted("change_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
     return Procedure("change_instance_type", effect, variables, follows_an_edit=True)
 
 
 @procedure.command("shrink")
-def shrink(cluster: Cluster, extra: Sequence[str]) -> Procedure:
+@lose_unlogged_option
+def shrink(cluster: Cluster, extra: Sequence[str], *, loses_unlogged: bool) -> Procedure:
     """Remove the nodes beyond the inventory's primacy_node_count, and surplus read replicas.
 
     Their instances are terminated, and their data volumes kept. A primary switches over first.
@@ -124,7 +137,8 @@ def shrink(cluster: Cluster, extra: Sequence[str]) -> Procedure:
     if surplus:
         effect = f"This removes {', '.join(surplus)} from {cluster.name}. Only the data volumes are kept."
     # The playbook refuses to remove any others.
-    return Procedure("shrink", effect, {"shrink_confirm": ",".join(surplus)}, follows_an_edit=True)
+    variables = {"shrink_confirm": ",".join(surplus)} | accepted(UNLOGGED, loses_unlogged)
+    return Procedure("shrink", effect, variables, follows_an_edit=True)
 
 
 @procedure.command("upgrade-agent")

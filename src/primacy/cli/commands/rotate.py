@@ -39,6 +39,7 @@ AGAIN = "The current passwords still work. Remove the cause, and run this again.
 @click.option(
     "--restart", is_flag=True, help="If the SSH key is lost: stop and start each host to give it one."
 )
+@consent.lose_unlogged_option
 @pair.partner_option
 @pair.extra_vars_option
 @consent.previews_without_yes("Rotate. Without it, only show what would be done.")
@@ -49,6 +50,7 @@ def rotate(
     what: str,
     roles: Sequence[str],
     restart: bool,
+    loses_unlogged: bool,
     partner: Sequence[str],
     extra: Sequence[str],
     yes: bool,
@@ -56,6 +58,8 @@ def rotate(
     """Rotate the passwords of the roles with rotate_days, the certificates, their CA, or the SSH key."""
     if restart and what != "ssh-key":
         raise click.UsageError("--restart applies only to ssh-key.")
+    if loses_unlogged and not restart:
+        raise click.UsageError("--lose-unlogged-rows applies only to ssh-key --restart.")
     if roles and what != "passwords":
         raise click.UsageError("--role applies only to passwords.")
     if (partner and what != "authority") or (extra and what not in REPLACES):
@@ -65,7 +69,7 @@ def rotate(
     elif what == "ssh-key":
         from primacy.cli.commands.ssh_key import rotation  # imports boto3
 
-        rotation.rotate(cluster, restarts=restart, yes=yes)
+        rotation.rotate(cluster, restarts=restart, loses_unlogged=loses_unlogged, yes=yes)
     elif what == "authority" and (other := pair.partner_of(cluster, partner)):
         _authority_of_pair(cluster, other, extra, yes)
     else:

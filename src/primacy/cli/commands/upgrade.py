@@ -50,7 +50,8 @@ BYTES_PER_S = 50 << 20  # assumed for the backup and the copy; the default of up
 @click.option(
     "--go-back",
     metavar="CLUSTER",
-    help="Return to the held-back standby, and lose every write since the upgrade. Implies --apply.",
+    help="Return to the held-back standby, and lose every write since the upgrade, and the rows of unlogged"
+    " tables. Implies --apply.",
 )
 @click.option(
     "--apply",

@@ -20,6 +20,7 @@ from primacy.node.primary_change import PrimaryChange
 CLAIM_TTLS = 4  # the old primary itself claims after two
 REJOIN_S = 30.0  # for a standby to join the new sync set
 POLL_S = 0.2
+EMPTIES = "like every failover, this empties unlogged tables"
 
 
 @click.command()
@@ -51,6 +52,8 @@ def failover(
     and strict mode no commit is lost: the standby that has them all takes over, and then switches over to
     --to. It needs --accept-loss in async mode, and if the sync set is empty or one of its members is down.
     It overrides a pause, and pauses failover again afterwards.
+
+    Like every failover, it empties unlogged tables.
     """
     if not target and (accept_loss or not force):
         raise click.MissingParameter(param_hint="'--to'", param_type="option")
@@ -86,6 +89,8 @@ def _force(
         loss = ", and may lose its last commits" if accept_loss else ""
         effects = f"This ends all client sessions and empties unlogged tables{loss}"
         confirm(f"Replace {holder} without its help? {effects}", "a forced failover")
+    else:
+        show_progress(EMPTIES)
 
     who = {"by": operator(), "reason": reason}
     revocation = control.order("revoke", to=target, accept_loss=accept_loss, **who)
@@ -112,7 +117,7 @@ def _force(
     if target and primary != target:
         show_progress(f"{primary} had more WAL and took over; switching over to {target}")
         wait_until(lambda: check(control, target)["possible"], REJOIN_S, POLL_S)  # else it says why not
-        change.run("switchover", to=target, **who)
+        change.run("switchover", to=target, lose_unlogged_rows=True, **who)
     else:
         change.await_writer(outcome)
     return outcome, f"{source} → {outcome['target']}"
@@ -153,6 +158,7 @@ def _with_loss(
     if not accept_loss:
         raise _loss_not_accepted(target, loss, answer)
     click.echo(loss, err=True)
+    show_progress(EMPTIES)
     if not yes:
         confirm(f"Promote {target} and lose this data permanently?", "a failover with loss")
     change = PrimaryChange(control, show_progress)

@@ -1,4 +1,4 @@
-"""The operator's name and reason, which the agent logs when it carries out a change of primary."""
+"""The operator's name, reason and consent, which go to the agent with a change of primary."""
 
 from __future__ import annotations
 
@@ -36,4 +36,11 @@ reason_option = click.option(
     envvar="PRIMACY_REASON",  # for the playbooks: an older release would refuse the option
     callback=_reason,
     help="Why, for `history`. It is logged with your name: $PRIMACY_OPERATOR, $SUDO_USER or the user name.",
+)
+lose_unlogged_option = click.option(
+    "--lose-unlogged-rows",
+    "loses_unlogged",
+    is_flag=True,
+    envvar="PRIMACY_LOSE_UNLOGGED_ROWS",
+    help="Accept that unlogged tables lose their rows. --yes alone does not.",
 )

@@ -15,8 +15,9 @@ from primacy.common.units import size
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.long_work import RUN_VARIABLE
-from primacy.node.ctl.orders import operator, reason_option
+from primacy.node.ctl.orders import lose_unlogged_option, operator, reason_option
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
+from primacy.node.ctl.switchover import consents_to_unlogged, show_emptied
 from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
 
@@ -72,17 +73,22 @@ def attach(path: Path, again: bool, as_json: bool) -> None:
 @click.option(
     "--to", "target", default="", help="The cluster that is to write. Default: the standby cluster."
 )
+@lose_unlogged_option
 @reason_option
 @yes_option
 @node_command
-def switchover(path: Path, target: str, reason: str, yes: bool, as_json: bool) -> None:
+def switchover(path: Path, target: str, loses_unlogged: bool, reason: str, yes: bool, as_json: bool) -> None:
     """Make the standby cluster the writer, without losing a commit. Run it in either cluster.
 
     Sessions end, and clients must connect to the other region. Refused unless that streams and could serve.
     All logical replication slots are lost, and unlogged tables are emptied. The command names them first.
+    Rows in those tables need consent, as for `switchover`.
     """
-    for line in _losses(path, target):
+    lost_slots = _lost_slots(path, target)
+    for line in lost_slots or ():
         show_progress(line)
+    if lost_slots is not None:
+        loses_unlogged = consents_to_unlogged(path, loses_unlogged, yes)
     if not yes:
         confirm(
             f"Stop this pair's primary, and write in {target or 'the standby cluster'}?",
@@ -91,7 +97,9 @@ def switchover(path: Path, target: str, reason: str, yes: bool, as_json: bool) -
     if RUN_VARIABLE in os.environ:  # `primacy teardown` follows it
         outlive_connection(path)
     change = PrimaryChange(control_client(path), show_progress)
-    outcome = change.run("region", step="switchover", to=target, by=operator(), reason=reason)
+    consent = {"lose_unlogged_rows": True} if loses_unlogged else {}
+    outcome = change.run("region", step="switchover", to=target, by=operator(), reason=reason, **consent)
+    show_emptied(outcome)
     text = f"{outcome['writer']} is the writer in term {outcome['term']}"
     if outcome["changed"]:
         text += f"; {outcome['primary']} served after {outcome['outage_s']:.1f} s"
@@ -102,24 +110,22 @@ def switchover(path: Path, target: str, reason: str, yes: bool, as_json: bool) -
     respond(as_json, outcome, text)
 
 
-def _losses(path: Path, target: str) -> list[str]:
-    """Return what the writer leaves behind. Only its own nodes know its slots."""
+def _lost_slots(path: Path, target: str) -> list[str] | None:
+    """Name the slots that the writer leaves behind, which only its nodes know. None if it will not move."""
     from primacy.node.ctl import unreplicated  # slow to import
 
     try:
         status = control_client(path).cluster()
     except AgentError:
-        return []  # the command itself says what is wrong
+        return None  # the command itself says what is wrong
     follows = pair.is_standby_cluster(status)
     if target and (target == status["cluster"]) != follows:
-        return []  # it is the writer already, or no cluster of this pair
+        return None  # it is the writer already, or no cluster of this pair
 
-    tables = unreplicated.unlogged_tables(path)
     if follows:
-        unknown = "The switchover loses all logical slots of the writer, if it has any."
-        return [unknown, *SwitchoverLoss(unlogged_tables=tables).lines()]
+        return ["The switchover loses all logical slots of the writer, if it has any."]
     slots = {*unreplicated.logical_slots(path), *SwitchoverLoss.of(status).slots}
-    return SwitchoverLoss(sorted(slots), unlogged_tables=tables).lines()
+    return SwitchoverLoss(sorted(slots)).lines()
 
 
 @region.command()

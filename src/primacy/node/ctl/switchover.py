@@ -5,27 +5,37 @@ from __future__ import annotations
 import math
 import sys
 import time
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 
+from failover_agent.core.failover import unlogged_loss
 from failover_agent.core.failover.logical_loss import without_consent
 from failover_agent.errors import ScheduleRefused
 from primacy.common.cluster_status import MemberStatus
-from primacy.common.switchover_loss import SwitchoverLoss
+from primacy.common.switchover_loss import SwitchoverLoss, listed
 from primacy.common.units import duration
 from primacy.node import schedule
 from primacy.node.backup.restore import times
 from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
 from primacy.node.ctl.control import control_client, lease_store
-from primacy.node.ctl.orders import operator, reason_option
+from primacy.node.ctl.orders import lose_unlogged_option, operator, reason_option
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
 from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
 
 TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")
 FURTHEST_DAYS = 366
+
+
+class _Consent(NamedTuple):
+    """The options that say what the switchover may do."""
+
+    yes: bool
+    keeps_slots: bool
+    loses_unlogged: bool
 
 
 @click.command()
@@ -56,6 +66,7 @@ FURTHEST_DAYS = 366
     envvar="PRIMACY_KEEP_SLOTS",
     help="Refuse if a logical replication slot would be lost.",
 )
+@lose_unlogged_option
 @reason_option
 @yes_option
 @node_command
@@ -68,15 +79,17 @@ def switchover(
     cancel: bool,
     max_wait_s: float | None,
     keeps_slots: bool,
+    loses_unlogged: bool,
     reason: str,
     yes: bool,
     as_json: bool,
 ) -> None:
     """Make another node the primary without data loss, and wait until clients reach it.
 
-    Client sessions are terminated. The command first names the logical replication slots that would be lost,
-    and the unlogged tables, which are emptied. It prefers a standby that has the slots, and waits for
-    failover slots while they synchronize.
+    Client sessions are terminated. The command first names the logical replication slots that would be lost.
+    It prefers a standby that has the slots, and waits for failover slots while they synchronize.
+    Unlogged tables are emptied. If one has rows, that needs a yes to the question, --lose-unlogged-rows, or
+    the inventory's primacy_lose_unlogged_rows.
     Clients are served until the target has replayed nearly all WAL, for as long as that backlog shrinks.
     It fails if the other nodes do not reach the new primary at the writer's address within a minute.
     In quorum mode it also waits up to 8 s until a standby could replace the new primary, and warns otherwise.
@@ -84,46 +97,48 @@ def switchover(
 
     A scheduled switchover starts within about a minute after TIME, on the node that is the primary then.
     While failover is paused or no standby can take over, it waits; after 5 minutes it is given up.
-    It fails rather than lose a slot that was not named when it was scheduled.
+    It fails rather than lose a slot that was not named when it was scheduled, or rows without consent.
     """
     if cancel and (target or dry_run or at is not None):
         raise click.UsageError("--cancel cannot be combined with --to, --dry-run or --at.")
     if dry_run and at is not None:
         raise click.UsageError("--dry-run checks the cluster as it is now. Use either --dry-run or --at.")
+    consent = _Consent(yes, keeps_slots, loses_unlogged)
     if cancel:
         outcome, text = _cancel(path)
     elif dry_run:
-        outcome = _dry_run(path, target, keeps_slots)
+        outcome = _dry_run(path, target, consent)
         text = _checked(outcome)
     elif at is not None:
-        outcome, text = _schedule(path, target, _time(at), reason, yes, keeps_slots=keeps_slots)
+        outcome, text = _schedule(path, target, _time(at), reason, consent)
     else:
         change = PrimaryChange(
             control_client(path), show_progress, math.inf if max_wait_s is None else max_wait_s
         )
-        outcome, text = _now(path, change, target, reason, yes, keeps_slots=keeps_slots)
+        outcome, text = _now(path, change, target, reason, consent)
     respond(as_json, outcome, text)
-    if dry_run and not outcome["possible"]:
+    if dry_run and (not outcome["possible"] or outcome["needs_consent"]):
         sys.exit(1)
 
 
 def _now(
-    path: Path, change: PrimaryChange, target: str, reason: str, yes: bool, *, keeps_slots: bool
+    path: Path, change: PrimaryChange, target: str, reason: str, consent: _Consent
 ) -> tuple[dict[str, Any], str]:
     cluster = change.control.cluster()
-    if keeps_slots:  # an older agent would not refuse
+    if consent.keeps_slots:  # an older agent would not refuse
         _require_slots(check(change.control, target))
     _warn_of_slots(cluster["members"], target)
     follows = pair.is_standby_cluster(cluster)
-    if not follows:
-        for line in SwitchoverLoss(unlogged_tables=_unlogged_tables(path)).lines():
-            show_progress(line)
-    if not yes:
+    loses_unlogged = not follows and consents_to_unlogged(path, consent.loses_unlogged, consent.yes)
+    if not consent.yes:
         holder, successor = cluster.get("holder") or "no primary", target or "the best standby"
         effect = "This only moves the standby leader" if follows else "This ends all client sessions"
         confirm(f"Switch over from {holder} to {successor}? {effect}", "a switchover")
-    consent: dict[str, list[str]] = {"may_lose": []} if keeps_slots else {}
-    outcome = change.run("switchover", to=target, by=operator(), reason=reason, **consent)
+    words: dict[str, object] = {"may_lose": []} if consent.keeps_slots else {}
+    if loses_unlogged:
+        words["lose_unlogged_rows"] = True
+    outcome = change.run("switchover", to=target, by=operator(), reason=reason, **words)
+    show_emptied(outcome)
     if lost := outcome.get("lost_logical_slots"):
         show_progress(f"the logical slots {', '.join(lost)} are lost; their consumers must resynchronize")
     if outcome.get("replaceable") is False:  # an older agent does not say
@@ -154,23 +169,44 @@ def _require_slots(checked: dict[str, Any]) -> None:
         raise without_consent(checked["target"] or "a standby", slots)
 
 
-def _unlogged_tables(path: Path) -> list[str] | None:
+def consents_to_unlogged(path: Path, has_option: bool, yes: bool) -> bool:
+    """Name the unlogged tables. True if their loss is accepted, once the question that follows has a yes."""
+    if yes and not has_option:
+        return False
+
+    found = _unlogged_tables(path)
+    for line in found.lines():
+        show_progress(line)
+    return has_option or bool(found.unlogged_loss())
+
+
+def show_emptied(outcome: Mapping[str, Any]) -> None:
+    if tables := outcome.get("unlogged_tables"):
+        show_progress(f"the unlogged tables {listed(tables)} have lost their rows")
+
+
+def _unlogged_tables(path: Path) -> SwitchoverLoss:
     from primacy.node.ctl import unreplicated  # slow to import
 
     return unreplicated.unlogged_tables(path)
 
 
-def _dry_run(path: Path, target: str, keeps_slots: bool) -> dict[str, Any]:
-    """Return the primary's check, with the unlogged tables if they are known."""
+def _dry_run(path: Path, target: str, consent: _Consent) -> dict[str, Any]:
+    """Return the primary's check, and whether the switchover needs consent that it does not have."""
     control = control_client(path)
     checked = check(control, target)
-    if keeps_slots:
+    if consent.keeps_slots:
         _require_slots(checked)
 
-    tables = _unlogged_tables(path)
-    if tables and pair.is_standby_cluster(control.cluster()):
-        tables = []
-    return checked if tables is None else checked | {"unlogged_tables": tables}
+    if "unlogged_tables" not in checked and not pair.is_standby_cluster(control.cluster()):  # 0.4.0's agent
+        found = _unlogged_tables(path)
+        if found.unlogged_tables is not None:
+            checked |= {"unlogged_tables": found.unlogged_tables, "unlogged_unknown": found.unlogged_unknown}
+
+    has_consent = consent.loses_unlogged or checked.get("may_lose_unlogged_rows")
+    return checked | {
+        "needs_consent": bool(SwitchoverLoss.of_unlogged(checked).unlogged_loss()) and not has_consent
+    }
 
 
 def check(control: ControlClient, target: str) -> dict[str, Any]:
@@ -193,6 +229,8 @@ def _checked(outcome: dict[str, Any]) -> str:
     lines += outcome.get("warnings", ())  # an older agent gives none
     if outcome.get("would_wait"):
         return "\n".join((*lines, f"a switchover would wait while clients are served: {outcome['why_not']}"))
+    if outcome["possible"] and outcome["needs_consent"]:
+        return "\n".join((*lines, "a switchover would need a yes to its question, or --lose-unlogged-rows"))
     if outcome["possible"]:
         return "\n".join((*lines, f"a switchover would go from {outcome['from']} to {outcome['target']}"))
     return "\n".join((*lines, f"a switchover would be refused: {outcome['why_not']}"))
@@ -217,9 +255,7 @@ def _time(text: str) -> int:
     return at
 
 
-def _schedule(
-    path: Path, target: str, at: int, reason: str, yes: bool, *, keeps_slots: bool
-) -> tuple[dict[str, Any], str]:
+def _schedule(path: Path, target: str, at: int, reason: str, consent: _Consent) -> tuple[dict[str, Any], str]:
     if not TIMER.exists():
         raise ScheduleRefused.about(
             TIMER.name,
@@ -227,7 +263,11 @@ def _schedule(
             expected="the timer that starts scheduled switchovers",
             hint="Run `primacy apply` on the controller, which installs it. Nothing was changed.",
         )
-    checked = _dry_run(path, target, keeps_slots)
+    checked = _dry_run(path, target, consent)
+    if checked["needs_consent"] and consent.yes:
+        raise unlogged_loss.without_consent(
+            "scheduled switchover", SwitchoverLoss.of_unlogged(checked).unlogged_loss()
+        )
     store = lease_store(path)
     before = schedule.ITEM.read(store)
     if before and schedule.is_open(other := schedule.as_of(before, time.time())):
@@ -238,12 +278,12 @@ def _schedule(
             hint="Run `failoverctl switchover --cancel` first. Nothing was changed.",
         )
     named = _warn_of_slots(checked["standbys"], target)
-    emptied = SwitchoverLoss(unlogged_tables=checked.get("unlogged_tables"))
-    for warning in (*emptied.lines(), *checked.get("warnings", ())):
+    loses_unlogged = consents_to_unlogged(path, consent.loses_unlogged, consent.yes)
+    for warning in checked.get("warnings", ()):
         show_progress(warning)
     if not checked["possible"]:
         show_progress(f"at present it could not begin: {checked['why_not']}")
-    if not yes:
+    if not consent.yes:
         when = f"{schedule.utc(at)}, in {duration(at - time.time())}"
         question = f"Switch over to {target or 'the best standby'} at {when}? This ends all client sessions"
         confirm(question, "a scheduled switchover")
@@ -254,8 +294,10 @@ def _schedule(
         "by": operator(),
         "reason": reason,
         "outcome": "",
-        "may_lose": "" if keeps_slots else " ".join(sorted(named)),
+        "may_lose": "" if consent.keeps_slots else " ".join(sorted(named)),
     }
+    if loses_unlogged:
+        item["lose_unlogged_rows"] = "true"
     schedule.write(store, item, before)
     scheduled = schedule.as_of(item, time.time())
     return {"changed": True, "switchover": scheduled}, schedule.describe(scheduled)

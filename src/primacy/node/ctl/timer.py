@@ -62,7 +62,11 @@ def _switch_over(
             item = advanced
 
     change = PrimaryChange(control, record_progress, max_wait_s=schedule.LONGEST_WAIT_S)
-    consent = {"may_lose": item["may_lose"].split()} if "may_lose" in item else {}  # 0.3.0 recorded none
+    consent: dict[str, object] = {}
+    if "may_lose" in item:  # 0.3.0 recorded none
+        consent["may_lose"] = item["may_lose"].split()
+    if "lose_unlogged_rows" in item:
+        consent["lose_unlogged_rows"] = True
     try:
         done = change.run("switchover", to=item["to"], by=item["by"], reason=item["reason"], **consent)
     except AgentError as error:

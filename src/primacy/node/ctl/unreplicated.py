@@ -1,6 +1,6 @@
 """Lists what a change of primary leaves behind, from this node's server. A standby has the catalogs too.
 
-Every switchover waits for this list, and psql answers sooner than psycopg is imported.
+The question before a switchover waits for this list, and psql answers sooner than psycopg is imported.
 """
 
 from __future__ import annotations
@@ -9,8 +9,9 @@ import json
 from pathlib import Path
 
 from failover_agent.config import Config
-from primacy.common import database_names, programs, session_options, switchover_loss, wait
+from primacy.common import programs, session_options, switchover_loss, unlogged_files, wait
 from primacy.common.psql import psql
+from primacy.common.switchover_loss import SwitchoverLoss
 from primacy.node.ctl.control import agent_config
 
 TIMEOUT_S = 2
@@ -20,29 +21,41 @@ _SETTINGS = {
     "default_transaction_read_only": "on",
     "session_preload_libraries": "",
 }
+# An unlogged sequence starts over, which goes without saying if its own table is emptied.
+_UNLOGGED = """
+SELECT oid::regclass || CASE relkind WHEN 'S' THEN ' (a sequence)' ELSE '' END FROM pg_class c
+ WHERE relpersistence = 'u' AND (relkind = 'r' OR relkind = 'S' AND NOT EXISTS (
+   SELECT FROM pg_depend JOIN pg_class t ON (t.tableoid, t.oid) = (refclassid, refobjid)
+    WHERE (classid, objid) = (c.tableoid, c.oid) AND t.relpersistence = 'u')) ORDER BY 1
+"""
 _LOGICAL_SLOTS = """
 SELECT slot_name FROM pg_replication_slots
  WHERE slot_type = 'logical' AND NOT temporary AND wal_status <> 'lost'
 """
 
 
-def unlogged_tables(config_path: Path) -> list[str] | None:
-    """Return the unlogged tables and sequences; None if the server does not answer."""
+def unlogged_tables(config_path: Path) -> SwitchoverLoss:
+    """Return the unlogged tables and sequences, with or without rows, which only the primary can tell."""
     until = wait.now() + LIST_S
     config = agent_config(config_path)
-    databases = _column(config, "postgres", database_names.CONNECTABLE)
+    try:
+        oids = unlogged_files.database_oids(config.postgres.data_dir, config.postgres.version)
+    except OSError:
+        return SwitchoverLoss(unlogged_tables=None)
+
+    databases = _column(config, "postgres", switchover_loss.databases_query(oids)) if oids else []
     if databases is None:
-        return None
+        return SwitchoverLoss(unlogged_tables=None)
 
     tables: list[str] = []
-    unlisted = []
+    unsearched = []
     for database in databases:
-        found = _column(config, database, switchover_loss.UNLOGGED) if wait.now() < until else None
+        found = _column(config, database, _UNLOGGED) if wait.now() < until else None
         if found is None:
-            unlisted.append(f"{database}.* (if any: not listed)")
+            unsearched.append(database)
         else:
             tables += (f"{database}.{table}" for table in found)
-    return tables + unlisted
+    return SwitchoverLoss(unlogged_tables=tables, unlogged_unknown=switchover_loss.unsearched(unsearched))
 
 
 def logical_slots(config_path: Path) -> list[str]:

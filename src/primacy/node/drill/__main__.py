@@ -16,12 +16,13 @@ from failover_agent import config
 from failover_agent.errors import AgentError, DrillFailed
 from primacy.common.wait import poll
 from primacy.node.backup.window import parse_weekly_window
+from primacy.node.ctl.orders import lose_unlogged_option
 from primacy.node.ctl.output import print_json, report_errors
 from primacy.node.drill import faults, participant
 from primacy.node.drill.items import LOCK_S, Drill
 from primacy.node.drill.node import Node
 from primacy.node.drill.observer import Observer
-from primacy.node.drill.plan import KINDS, SCHEDULE, Plan, check_unattended, refused
+from primacy.node.drill.plan import KINDS, SCHEDULE, Plan, check_consent, check_unattended, refused
 from primacy.node.drill.report import Report, drill_id
 from primacy.node.drill.writer import check_unpublished
 from primacy.node.monitor import pair
@@ -68,10 +69,13 @@ def check(node: Node, kind: str) -> dict[str, Any]:
 @kind_argument
 @click.option("--by", required=True)
 @click.option("--confirmed", multiple=True, help="A notice that the operator has accepted.")
+@lose_unlogged_option
 @answers
-def begin(node: Node, kind: str, by: str, confirmed: tuple[str, ...]) -> dict[str, Any]:
+def begin(node: Node, kind: str, by: str, confirmed: tuple[str, ...], loses_unlogged: bool) -> dict[str, Any]:
     """Check again and take the lock. Nothing happens until every node has joined."""
-    drill = _new(node, kind, by)
+    drill = replace(_new(node, kind, by), loses_unlogged=loses_unlogged)
+    if not loses_unlogged:
+        check_consent(kind, drill.plan.unlogged_loss)
     if list(confirmed) != drill.plan.notices:
         raise refused(kind, "the cluster has changed since the question", "no change", "Run it again.")
     _lock(node, drill)

@@ -37,6 +37,7 @@ class Drill:
     verifier: str = ""  # of the writer's password, which never leaves the observer
     fault_by: float = 0.0  # no fault may begin later
     log: list[str] = field(default_factory=list)
+    loses_unlogged: bool = False  # its operator has accepted that
 
     @property
     def reason(self) -> str:

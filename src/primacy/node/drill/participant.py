@@ -16,7 +16,7 @@ from primacy.node.drill import faults, region
 from primacy.node.drill.items import Drill
 from primacy.node.drill.node import COMMAND_S, Node, settled
 from primacy.node.drill.observer import POLL_S
-from primacy.node.drill.plan import SCHEDULE, unhealthy
+from primacy.node.drill.plan import FAILURES, SCHEDULE, check_consent, unhealthy, unlogged_loss
 from primacy.node.primary_change import PrimaryChange
 
 SWITCHOVER_WAIT_S = 60.0  # for replay and the checkpoint; the drill's observer waits longer
@@ -67,6 +67,10 @@ def _step(node: Node, drill: Drill, state: str) -> tuple[str, str] | None:
 
 def announce_fault(node: Node, drill: Drill) -> None:
     """Check the cluster one last time, and record that the fault begins. Raises AgentError."""
+    kind = drill.plan.kind
+    if kind in FAILURES and not drill.loses_unlogged:  # no agent can refuse these
+        check_consent(kind, unlogged_loss(kind, node.ctl("switchover", "--dry-run")))
+
     status = settled(node.control.cluster)
     wrong = list(unhealthy(status))
     if status["epoch"] != drill.plan.epoch:
@@ -83,11 +87,13 @@ def _cause(node: Node, drill: Drill) -> tuple[str, str]:
     try:
         if plan.kind == "switchover":
             change = PrimaryChange(node.control, max_wait_s=SWITCHOVER_WAIT_S)
-            consent: dict[str, list[str]] = {"may_lose": []} if drill.by == SCHEDULE else {}
+            consent: dict[str, object] = {"may_lose": []} if drill.by == SCHEDULE else {}
+            if drill.loses_unlogged:
+                consent["lose_unlogged_rows"] = True
             change.run("switchover", to=plan.successor, by=drill.by, reason=drill.reason, **consent)
             return "done", ""
         if plan.kind == "region":
-            region.there_and_back(node, plan, drill.reason)
+            region.there_and_back(node, drill)
             return "done", ""
         node.items.announce(drill)
         script = faults.script(plan.kind, plan.hold_s, drill.fault_by)

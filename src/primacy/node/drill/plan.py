@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from failover_agent.core.failover.fencing import Fencing
+from failover_agent.core.failover.unlogged_loss import without_consent
 from failover_agent.errors import DrillRefused
 from primacy.common.cluster_status import ClusterStatus, MemberStatus
-from primacy.common.switchover_loss import SwitchoverLoss, listed
+from primacy.common.switchover_loss import SwitchoverLoss
 from primacy.hosts.healthy import problems
 from primacy.node.monitor import pair
 from primacy.node.monitor.pair import Json
@@ -33,6 +34,7 @@ class Plan:
     hold_s: int  # the fault expires after this time
     notices: list[str] = field(default_factory=list)
     lost_slots: list[str] = field(default_factory=list)  # the logical slots that will not reach the successor
+    unlogged_loss: str = ""  # what it does to unlogged rows, unless the inventory accepts that
 
 
 def unhealthy(status: ClusterStatus) -> Iterator[str]:
@@ -57,7 +59,7 @@ def plan(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing, ttl_
         hint = "Run `failoverctl resume`." if status["paused"] else "See `failoverctl status`."
         raise refused(kind, "; ".join(wrong), "a healthy cluster", hint)
     if kind == "region":
-        return _of_region(status)
+        return replace(_of_region(status, dry_run), unlogged_loss=unlogged_loss(kind, dry_run))
     if not dry_run.get("possible"):
         why = [f"{s['name']}: {s['why_not']}" for s in dry_run.get("standbys", ()) if s["why_not"]]
         value = "; ".join(why) or dry_run.get("why_not") or dry_run.get("message") or "no standby"
@@ -70,6 +72,7 @@ def plan(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing, ttl_
     victim = _nat(status) if kind == "nat" else primary
     hold_s = {"switchover": 0, "nat": NAT_HOLD_S}.get(kind, max(SHORTEST_HOLD_S, round(3 * ttl_s)))
     planned = Plan(kind, victim, observer, primary, successor, status["epoch"], status["mode"], hold_s)
+    planned = replace(planned, unlogged_loss=unlogged_loss(kind, dry_run))
     planned.notices.extend(_notices(planned, dry_run, fencing))
     if kind != "nat":
         loss = SwitchoverLoss.of(dry_run)
@@ -77,8 +80,24 @@ def plan(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing, ttl_
     return planned
 
 
+def unlogged_loss(kind: str, dry_run: Json) -> str:
+    """Return what a drill does to unlogged rows, if that needs consent."""
+    return (
+        SwitchoverLoss.of_unlogged(dry_run).unlogged_loss()
+        if kind != "nat" and dry_run.get("needs_consent")
+        else ""
+    )
+
+
+def check_consent(kind: str, loss: str) -> None:
+    """Raise UnloggedRowsLost if a drill without consent has such a `loss`."""
+    if loss:
+        raise without_consent(f"{kind} drill", loss)
+
+
 def check_unattended(planned: Plan) -> None:
-    """Raise DrillRefused if the drill would destroy something, which needs an operator's yes."""
+    """Raise AgentError if the drill would destroy something, which needs an operator's yes."""
+    check_consent(planned.kind, planned.unlogged_loss)
     if planned.lost_slots:
         value = f"promoting {planned.successor} would lose the logical slots {', '.join(planned.lost_slots)}"
         hint = "Run `primacy drill switchover`, which asks, or unset primacy_drill_window."
@@ -96,7 +115,7 @@ def _counting(status: ClusterStatus) -> list[MemberStatus]:
     return [member for member in status["members"] if not member.get("replica")]
 
 
-def _of_region(status: ClusterStatus) -> Plan:
+def _of_region(status: ClusterStatus, dry_run: Json) -> Plan:
     partner, primary = status.get("partner"), status["holder"]
     if not partner or partner["state"] != "writer":
         value = f"the cluster is {partner['state']}" if partner else "the cluster has no partner"
@@ -109,11 +128,16 @@ def _of_region(status: ClusterStatus) -> Plan:
         f"{partner['cluster']} in {partner['region']} becomes the writer, and then hands back.",
         "Sessions on the primary end twice. Clients that know only this region cannot write in between.",
         "Consumers of logical replication slots find no slot in the partner, and may have to copy again.",
-        "Unlogged tables are emptied.",
+        *_emptied(dry_run),
         "With backups, each cluster starts a full backup when it becomes the writer.",
     ]
     epoch, mode = status["epoch"], status["mode"]
     return Plan("region", primary, observer, primary, partner["holder"], epoch, mode, REGION_HOLD_S, notices)
+
+
+def _emptied(dry_run: Json) -> Iterator[str]:
+    if loss := SwitchoverLoss.of_unlogged(dry_run).unlogged_loss():
+        yield f"It {loss}. Their rows are LOST."
 
 
 def _check_failure(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing) -> None:
@@ -164,8 +188,7 @@ def _notices(planned: Plan, dry_run: Json, fencing: Fencing) -> Iterator[str]:
         ):
             slots = ", ".join(standby["lost_logical_slots"])
             yield f"Promoting {standby['name']} LOSES the logical replication slots {slots}."
-    if tables := dry_run.get("unlogged_tables"):
-        yield f"The unlogged tables {listed(tables)} are EMPTIED."
+    yield from _emptied(dry_run)
     if planned.kind in FAILURES and planned.mode == "async":
         yield "The mode is async: your applications' commits that no standby has received yet will be LOST."
     if planned.kind in FAILURES and fencing.method != "none":

@@ -9,27 +9,30 @@ from failover_agent.errors import DrillFailed
 from primacy.common.cluster_status import ClusterStatus, pair_state
 from primacy.common.programs import Stall
 from primacy.common.progress import poll
+from primacy.node.drill.items import Drill
 from primacy.node.drill.node import STALLED_S, Node
-from primacy.node.drill.plan import Plan, unhealthy
+from primacy.node.drill.plan import unhealthy
 
 LEG_S = 300.0  # without progress, for the former writer to follow and to be accepted as the target
 AGAIN_S = 2.0
 
 
-def there_and_back(node: Node, plan: Plan, reason: str) -> None:
+def there_and_back(node: Node, drill: Drill) -> None:
     """Switch over, wait until this cluster follows, and switch back. Raises DrillFailed."""
+    plan = drill.plan
     here, partner = node.config.cluster, plan.successor.partition(".")[0]
-    if refusal := _switch(node, partner, reason):
+    if refusal := _switch(node, partner, drill):
         raise DrillFailed(f"the switchover to {partner} failed: {refusal}", hint=DrillFailed.remedy)
     _wait(node, lambda: _not_following(node.status()), f"{partner} stays the writer")
     time.sleep(plan.hold_s)  # the observer writes there meanwhile
-    _wait(node, lambda: _switch(node, here, reason), f"the switchover back from {partner} failed")
+    _wait(node, lambda: _switch(node, here, drill), f"the switchover back from {partner} failed")
 
 
-def _switch(node: Node, to: str, reason: str) -> str:
+def _switch(node: Node, to: str, drill: Drill) -> str:
     """Return why the switchover failed; empty if `to` is the writer. The command ends when it stalls."""
     limit = Stall(STALLED_S, (node.lock_expiry,))
-    answer = node.ctl("region", "switchover", "--to", to, "--reason", reason, "--yes", timeout_s=limit)
+    consent = ("--yes", "--lose-unlogged-rows") if drill.loses_unlogged else ("--yes",)
+    answer = node.ctl("region", "switchover", "--to", to, "--reason", drill.reason, *consent, timeout_s=limit)
     return str(answer.get("message", ""))
 
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
-import os
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -13,11 +11,10 @@ from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.failover.foresight import SwitchoverLoad
 from failover_agent.errors import PostgresFailed
-from primacy.common import wait
+from primacy.common import unlogged_files, wait
 
 ASK_S = 3.0
 LIST_S = 4.0
-INIT_FORK = "_init"  # only an unlogged relation has one
 # PostgreSQL counts dirty buffers only with an extension, so the WAL since the last checkpoint stands in.
 _DIRTY_BYTES = """
 SELECT least(pg_current_wal_insert_lsn() - redo_lsn, pg_size_bytes(current_setting('shared_buffers')))
@@ -43,25 +40,17 @@ def _unlogged(plan: PostgresPlan) -> SwitchoverLoad:
     until = wait.now() + LIST_S
     relations = 0
     size_bytes = 0
-    for path in _relation_files(plan):
+    for database in _databases(plan):
         if wait.now() >= until:
             return SwitchoverLoad(relations, size_bytes, has_counted_all=False)
-        if path.endswith(INIT_FORK):
-            relations += 1
-            size_bytes += _main_fork_bytes(path.removesuffix(INIT_FORK))
+        with contextlib.suppress(OSError):  # a table may just have been dropped
+            for names in unlogged_files.relations(database).values():
+                relations += 1
+                size_bytes += sum((database / name).stat().st_size for name in names if "_" not in name)
     return SwitchoverLoad(relations, size_bytes)
 
 
-def _relation_files(plan: PostgresPlan) -> Iterator[str]:
-    in_tablespaces = plan.data_dir.glob(f"pg_tblspc/*/PG_{plan.version}_*/[0-9]*")
-    for database in itertools.chain(plan.data_dir.glob("base/[0-9]*"), in_tablespaces):
-        with contextlib.suppress(OSError), os.scandir(database) as entries:  # it may just have been dropped
-            yield from (entry.path for entry in entries)
-
-
-def _main_fork_bytes(first_segment: str) -> int:
-    size_bytes = 0
-    with contextlib.suppress(OSError):  # at the first segment that does not exist
-        for number in itertools.count():
-            size_bytes += Path(f"{first_segment}.{number}" if number else first_segment).stat().st_size
-    return size_bytes
+def _databases(plan: PostgresPlan) -> Iterator[Path]:
+    for tablespace in unlogged_files.tablespaces(plan.data_dir, plan.version):
+        with contextlib.suppress(OSError):
+            yield from unlogged_files.databases(tablespace)

@@ -31,9 +31,11 @@ def check(cluster: Cluster, kind: str) -> Json:
     return plan
 
 
-def begin(cluster: Cluster, plan: Mapping[str, Any], by: str) -> str:
+def begin(cluster: Cluster, plan: Mapping[str, Any], by: str, *, loses_unlogged: bool) -> str:
     """Take the lock, start every node's part, and return the drill's ID."""
     confirmed = [f"--confirmed={notice}" for notice in plan["notices"]]
+    if loses_unlogged and "unlogged_loss" in plan:  # 0.4.0 would refuse the option
+        confirmed.append("--lose-unlogged-rows")
     observer = plan["observer"]
     drill_id = str(_call(cluster, observer, "begin", plan["kind"], f"--by={by}", *confirmed)["id"])
     _call(cluster, observer, "join", drill_id)  # first, because it ends a drill that others do not join

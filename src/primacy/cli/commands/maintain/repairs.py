@@ -37,6 +37,7 @@ URGENT_S = DAY_S  # this long before its event, a host is moved outside the wind
 KEPT_UNAPPLIED = 20
 AFTER_MIN = "primacy_auto_replace_after_min"
 VARIABLES = (*SURVEY_VARIABLES, "primacy_endpoints", "ansible_inventory_sources", switchover.CONSENT)
+MUST_STAY = ("StrictAlone", refusals.REFUSED, switchover.REFUSED, switchover.UNLOGGED_REFUSED)
 AGAIN = "The next run tries again."
 
 
@@ -74,8 +75,10 @@ class Repairs:
             note(f"cannot tell what the switchover would lose: {failure.message}")
             return
 
-        if loss.slots and self._keeps_slots([event]):
-            say(f"Would refuse: {_refusal(loss, [event]).message}.")
+        try:
+            self._require_consent(loss, [event])
+        except Failure as refusal:
+            say(f"Would refuse: {refusal.message}.")
             return
         for line in loss.lines():
             say(line)
@@ -247,7 +250,7 @@ class Repairs:
             try:
                 self._move([event for event in events if event.host == host])
             except Failure as failure:
-                if failure.name not in ("StrictAlone", refusals.REFUSED, switchover.REFUSED):
+                if failure.name not in MUST_STAY:
                     raise
                 refused.append(Failure(failure.name, f"{host} not moved: {failure.message}", failure.hint))
         if refused:
@@ -279,15 +282,20 @@ class Repairs:
     def _stop(self, host: Host, survey: Survey, events: Sequence[InstanceEvent]) -> list[str]:
         """Return the slots that were lost. The event names them first, because this run may not end."""
         loss = self._restarter.foresee([host])
-        keeps_slots = self._keeps_slots(events)
-        if loss.slots and keeps_slots:
-            raise _refusal(loss, events)
+        self._require_consent(loss, events)
 
         sentences = [f"moving {_described(events[0])}.", *loss.lines()]
         if loss.slots_at_risk and any(map(_is_urgent, events)):
             sentences.append("EC2's deadline leaves no time to wait for consent.")
         self._run.report("started", " ".join(sentences).removesuffix("."))
-        return self._restarter.stop(host, survey.answering, keeps_slots=keeps_slots)
+        return self._restarter.stop(host, survey.answering, keeps_slots=self._keeps_slots(events))
+
+    def _require_consent(self, loss: SwitchoverLoss, events: Sequence[InstanceEvent]) -> None:
+        if loss.slots and self._keeps_slots(events):
+            raise _refusal(loss, events)
+        if not self._restarter.loses_unlogged:
+            event = f"EC2's {events[0].code} after {utc(events[0].not_before)}"
+            switchover.require_no_unlogged_loss(loss, f"If the host stays, {event} causes a failover")
 
     def _keeps_slots(self, events: Sequence[InstanceEvent]) -> bool:
         """False with consent, or if EC2 is about to cause a failover, which would lose the slots as well."""

@@ -183,8 +183,12 @@ def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
 @subcommand
 @with_yes
 @with_timeout
-def back(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
-    """Return the clients to the source, with everything that they have written since the switch."""
+@consent.lose_unlogged_option
+def back(cluster: Cluster, yes: bool, timeout_s: float, loses_unlogged: bool) -> Outcome:  # noqa: ARG001  # they are copied
+    """Return the clients to the source, with everything that they have written since the switch.
+
+    Only a physical migration leaves the rows of unlogged tables behind, and needs consent for that.
+    """
     return _move_clients(cluster, "back", "source", yes, timeout_s)
 
 

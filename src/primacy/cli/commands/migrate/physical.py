@@ -219,16 +219,17 @@ def _require_databases(cluster: Cluster, state: Json) -> None:
             raise outcome
 
 
-def back(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:  # noqa: ARG001  # the agent has its own
+def back(cluster: Cluster, yes: bool, timeout_s: float, loses_unlogged: bool) -> Outcome:  # noqa: ARG001  # the agent has its own timeout
     if not yes:
         plan = [
             "Would stop this cluster's primary, or cancel a switch that has begun.",
             "Clients would then wait until you promote the source, with the command that this one prints.",
+            "Unlogged tables would be empty there. If one has rows, that needs --lose-unlogged-rows.",
         ]
         return {"plan": plan}, (*plan, NOT_DONE)
 
     with _unless_refused(INTERRUPTED["back"]):
-        answer = _on_holder(cluster, "back")
+        answer = _on_holder(cluster, "back", *(["--lose-unlogged-rows"] if loses_unlogged else []))
     lines = list(
         physical_report.action("This cluster accepts no writes. Promote the source", answer["action"])
     )

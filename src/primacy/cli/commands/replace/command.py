@@ -12,6 +12,7 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console import arguments, consent
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import say
+from primacy.inventory.features import is_true
 from primacy.inventory.storage import MAX_GIB
 
 
@@ -41,6 +42,7 @@ def _instance_type(context: click.Context, parameter: click.Parameter, typed: st
 @click.option("--volume", "volume_id", callback=_word, metavar="ID", help="Attach this data volume instead.")
 @click.option("--volume-gib", type=arguments.gib(1, MAX_GIB), help="With --all: the new data volumes' size.")
 @click.option("--accept-collations", is_flag=True, help="Let a node join whose collation versions differ.")
+@consent.lose_unlogged_option
 @pair.partner_option_for(
     "In a pair: also run `apply` for the partner, which admits the new node. Required with --all."
 )
@@ -63,10 +65,11 @@ def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, 
     partner_inventory = given.pop("partner")
     if given.pop("accept_collations"):
         extra = (*extra, "-e", "update_accept_collations=true")
-    request = plan.Request(**given)
 
     with reported(), aws.failing_as("AwsCallFailed", plan.AWS_HINT):
         settings = Settings.read(cluster, extra)
+        given["loses_unlogged"] |= is_true(settings.get(switchover.UNLOGGED_CONSENT))
+        request = plan.Request(**given)
         partner = partners.named(settings, partner_inventory, is_required=is_all)
         survey = take_survey(cluster, settings)
         planned = None if is_all else plan.from_survey(survey, request)
@@ -74,8 +77,11 @@ def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, 
         for line in lines:
             say(line)
         if planned.switches_over if planned else all_nodes.switches_over(survey):
-            for line in switchover.foresee(cluster, cluster.node(survey.informant)).lines():
+            loss = switchover.foresee(cluster, cluster.node(survey.informant))
+            for line in loss.lines():
                 say(line)
+            if not request.loses_unlogged:
+                switchover.require_no_unlogged_loss(loss)
         if settings.has("partner") and (not planned or planned.role == "db"):
             say(partners.note(settings, partner))
 

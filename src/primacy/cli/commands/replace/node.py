@@ -26,12 +26,14 @@ HEALTH_CHECKS_S = 15.0  # of the readers' load balancer
 SEE_STATUS = "See `primacy status`, and repeat the command."
 
 
-def switch_over(cluster: Cluster, survey: Survey, *, keeps_slots: bool) -> None:
+def switch_over(cluster: Cluster, survey: Survey, *, keeps_slots: bool, loses_unlogged: bool) -> None:
     """Move the primary to a standby, and wait until that serves."""
     old = survey.primary
     informant = cluster.node(survey.informant)
     progress(f"Switching over from {old}")
-    argv = switchover.command(f"primacy replace {old}", keeps_slots=keeps_slots)
+    argv = switchover.command(
+        f"primacy replace {old}", keeps_slots=keeps_slots, loses_unlogged=loses_unlogged
+    )
     for left_s in poll(ORDER_S, POLL_S):
         done = lasting.run(cluster, informant, argv, ORDER_S)
         switchover.lost_slots(done)

@@ -30,6 +30,7 @@ class Request:
     keeps_volume: bool = False
     volume_id: str = ""  # keep this one, in place of the node's last
     keeps_slots: bool = False  # refuse a switchover that would lose a logical slot
+    loses_unlogged: bool = False  # accept one that empties unlogged tables
 
 
 @dataclass(frozen=True, slots=True)

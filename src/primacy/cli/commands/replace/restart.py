@@ -28,6 +28,7 @@ from primacy.common.wait import call_with_retry, poll
 from primacy.controller import aws, read_cluster, retire_lease
 from primacy.controller.power import Power
 from primacy.hosts import healthy
+from primacy.inventory.features import is_true
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import InstanceTypeDef
@@ -50,12 +51,18 @@ def is_interrupted(instance: InstanceTypeDef) -> bool:
 class Restarter:
     """The caller holds the playbook lock. Every method raises Failure, or botocore's errors."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, *, loses_unlogged: bool = False) -> None:
         self._cluster = cluster
+        self._loses_unlogged = loses_unlogged
         self._client = aws.clients(aws.session(cluster.region))
         self._ec2 = self._client("ec2")
         self.power = Power(self._client, Owner(cluster.name, cluster.region), cluster.store_table)
         self._stopped: set[Host] = set()  # by this process, even if the tag is missing or not visible yet
+
+    @property
+    def loses_unlogged(self) -> bool:
+        """True if the operator or the inventory accepts a switchover that empties unlogged tables."""
+        return self._loses_unlogged or is_true(self._cluster.setting(switchover.UNLOGGED_CONSENT))
 
     def interrupted(self) -> list[Host]:
         ids = {instance_id for instance_id, one in self._instances().items() if is_interrupted(one)}
@@ -143,7 +150,9 @@ class Restarter:
 
     def _switch_over(self, primary: Host, keeps_slots: bool) -> list[str]:
         progress(f"Switching over from {primary.name}")
-        argv = switchover.command(f"restart of {primary.name}", keeps_slots=keeps_slots)
+        argv = switchover.command(
+            f"restart of {primary.name}", keeps_slots=keeps_slots, loses_unlogged=self.loses_unlogged
+        )
         done = self._cluster.run(self._standby(primary), argv, SWITCHOVER_S)
         lost = switchover.lost_slots(done)
         if not done.ok:

@@ -73,7 +73,12 @@ class _Run:
             hint = "To replace it anyway, repeat the command."
             raise Failure(refusals.REFUSED, f"{now.host} has returned since the plan was made", hint)
         if now.switches_over:
-            node.switch_over(self.cluster, now.survey, keeps_slots=now.request.keeps_slots)
+            node.switch_over(
+                self.cluster,
+                now.survey,
+                keeps_slots=now.request.keeps_slots,
+                loses_unlogged=now.request.loses_unlogged,
+            )
             now = self._plan_again()
             if now.survey.primary in ("", now.host):
                 raise Failure("PrimaryMissing", f"no standby has taken over from {now.host}", node.SEE_STATUS)

@@ -12,7 +12,7 @@ from enum import Enum
 from functools import partial
 from pathlib import Path
 
-from primacy.cli.cluster import operations, safeguards
+from primacy.cli.cluster import operations, safeguards, switchover
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.commands.replace import restart
 from primacy.cli.commands.ssh_key import delivery
@@ -39,13 +39,13 @@ class Access(Enum):
     LOCKED = "accepts no key of this controller; --restart stops and starts it"
 
 
-def rotate(cluster: Cluster, *, restarts: bool, yes: bool) -> None:
+def rotate(cluster: Cluster, *, restarts: bool, loses_unlogged: bool, yes: bool) -> None:
     """Raises Failure."""
     lock = operations.locked(cluster, "primacy rotate ssh-key", AGAIN) if yes else contextlib.nullcontext()
     with lock, reported(), aws.failing_as("AwsCallFailed", AGAIN):
         cluster.reload()
         try:
-            rotation = Rotation(cluster, restarts)
+            rotation = Rotation(cluster, restarts, loses_unlogged)
             rotation.plan(creates_directory=yes)
             if yes:
                 rotation.perform()
@@ -56,11 +56,11 @@ def rotate(cluster: Cluster, *, restarts: bool, yes: bool) -> None:
 class Rotation:
     """A host that fails holds up no other: the old key may be in the wrong hands."""
 
-    def __init__(self, cluster: Cluster, restarts: bool) -> None:
+    def __init__(self, cluster: Cluster, restarts: bool, loses_unlogged: bool) -> None:
         self._cluster = cluster
         self._restarts = restarts
         self._ec2 = aws.client("ec2", cluster.region)
-        self._restarter = restart.Restarter(cluster)
+        self._restarter = restart.Restarter(cluster, loses_unlogged=loses_unlogged)
         self._keyring = Keyring(cluster.secrets_dir)
         self._pair_name = str(cluster.setting("primacy_iam_prefix") or cluster.name)
         self._access: dict[Host, Access] = {}
@@ -110,10 +110,13 @@ class Rotation:
         try:
             loss = self._restarter.foresee(self._hosts(Access.LOCKED))
         except Failure:  # the standbys may be locked too
-            say("The switchover loses the logical slots that the standbys lack, and empties unlogged tables.")
+            say("The switchover loses the logical slots that the standbys lack.")
+            say("If unlogged tables have rows, it needs --lose-unlogged-rows.")
             return
         for line in loss.lines():
             say(line)
+        if not self._restarter.loses_unlogged:
+            switchover.require_no_unlogged_loss(loss)
 
     def perform(self) -> None:
         if self._pair:

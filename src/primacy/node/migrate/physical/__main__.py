@@ -63,7 +63,7 @@ def _answer(args: argparse.Namespace) -> Json:
         "verify": lambda: text_order.verify(move.plan),
         "begin": lambda: switch.begin(move, is_dry_run=args.dry_run),
         "complete": lambda: switch.complete(move, args.token, args.timeout_s),
-        "back": lambda: switch.back(move),
+        "back": lambda: switch.back(move, loses_unlogged=args.lose_unlogged_rows),
         "finish": lambda: ending.finish(move, is_dry_run=args.dry_run),
         "abort": lambda: ending.abort(move, is_dry_run=args.dry_run),
     }
@@ -87,6 +87,7 @@ def main() -> None:
         "abort",
     )
     parser.add_argument("step", choices=steps)
+    parser.add_argument("--lose-unlogged-rows", action="store_true", help="back: accept that")
     parser.add_argument("--dry-run", action="store_true", help="begin, finish, abort: only check")
     parser.add_argument("--network", action="append", default=[], help="disconnect: a server of the source")
     parser.add_argument("--token", default="", help="complete: as `begin` returned it")

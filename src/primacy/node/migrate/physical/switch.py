@@ -298,7 +298,7 @@ def _missing_copies(move: Move, status: ClusterStatus) -> Iterator[str]:
         )
 
 
-def back(move: Move) -> Json:
+def back(move: Move, *, loses_unlogged: bool = False) -> Json:
     """Stop writing here, or cancel a switch. Returns the operator's action only once that is safe."""
     own = move.pairing()
     before = move.handover()
@@ -309,7 +309,8 @@ def back(move: Move) -> Json:
         raise MigrationFailed("NoMigration", "the migration is finished", "The source no longer follows.")
 
     if own.state != "standby":
-        PrimaryChange(move.control).change("region", {"step": "switchover", "to": NAME, "as_writer": True})
+        words = {"step": "switchover", "to": NAME, "as_writer": True, "lose_unlogged_rows": loses_unlogged}
+        PrimaryChange(move.control).change("region", words)
         crash_point("move-returned")
     rule_out_promotion(move, "aborted" if before and before.state == "aborted" else "canceled")
     return {"action": actions.promotion(move)}
