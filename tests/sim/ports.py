@@ -337,6 +337,8 @@ class SimProbes:
 
     def start(self) -> None: ...
 
+    def spare_space_while(self, is_busy: Callable[[], bool]) -> None: ...
+
     def watch_primary(self, primary: bool) -> None:
         self._asks = primary
 

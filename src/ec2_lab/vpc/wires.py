@@ -14,6 +14,7 @@ Simulated:
 - [assumed] the router drops packets silently; its only ICMP error is `packet too big`
 - [documented] the address of a host that is off does not respond <VPC user guide: VPC networking>
 - [assumed] security groups pass any segment of a tracked flow, whatever its sequence numbers
+- [assumed] a reset that is lost on its way does not end the tracking of its flow
 - [assumed] no latency or bandwidth limit between hosts, whatever their AZ, and no loss without a fault
 """
 
@@ -55,6 +56,12 @@ ROUTER_SYSCTLS = {
     # After a route change, a flow reaches a host that never saw it; that host's replies must still pass.
     "net.netfilter.nf_conntrack_tcp_be_liberal": "1",
     "net.netfilter.nf_conntrack_tcp_ignore_invalid_rst": "1",
+    # The router tracks a packet before a fault drops it. The other end, which never gets that reset, FIN or
+    # data, must keep its flow; Linux would forget it after 10 s to 5 min.
+    **{
+        f"net.netfilter.nf_conntrack_tcp_timeout_{state}": "3600"
+        for state in ("close", "fin_wait", "close_wait", "unacknowledged", "max_retrans")
+    },
 }
 INTERNET_SYSCTLS = {"net.ipv4.conf.all.rp_filter": "0", "net.ipv4.conf.default.rp_filter": "0"}
 GSO_MAX_SEGMENTS = 65535  # the kernel's default

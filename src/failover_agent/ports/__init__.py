@@ -258,6 +258,9 @@ class Probes(Protocol):
 
     def start(self) -> None: ...
 
+    def spare_space_while(self, is_busy: Callable[[], bool]) -> None:
+        """Neither create the ballast nor end the alarm `disk-full` while `is_busy` (N5)."""
+
     def watch_primary(self, primary: bool) -> None:
         """Turn the probes of sessions and commits on or off. They apply only to a primary."""
 

@@ -88,6 +88,8 @@ class EndpointRouter:
         self._settled = True  # every route points where it should
         self._turn: int | None = None  # the lease's turn, as last seen (T1)
         self._failed: dict[tuple[str, str], int] = {}  # (address, node without sessions) → routes to it
+        self._unrouted: set[tuple[str, str]] = set()  # those of them whose routes could not be moved
+        self._context.connection_reset.unrouted_readers = frozenset()
         self._followed_at = now  # when a standby last seemed to follow this primary
         self._spared: frozenset[str] = frozenset()  # the standbys that keep their routes and sessions (S13)
         self.plans = ()
@@ -319,10 +321,18 @@ class EndpointRouter:
         self._turn = held_lease.item.turn
 
     def _reset_connections(self) -> None:
-        """Have a failed node's clients reset, as soon as their answers go to another node (R2)."""
+        """Have a failed node's clients reset, as soon as their answers may reach a live host (R2)."""
         before = self._failed
         self._failed = forwarding.failed(self.plans, self._azs.keys() - {self._context.me})
-        for node, vips in forwarding.newly_left(before, self._failed).items():
+        vips_by_node = forwarding.newly_left(before, self._failed)
+
+        unrouted = set() if self._settled else {key for key, routes in self._failed.items() if routes}
+        for vip, node in unrouted - self._unrouted:
+            vips_by_node[node] = vips_by_node.get(node, frozenset()) | {vip}
+        self._unrouted = unrouted
+        self._context.connection_reset.unrouted_readers = frozenset(vip for vip, _ in unrouted)
+
+        for node, vips in sorted(vips_by_node.items()):
             self._context.connection_reset.mark_failed(node, vips)
             self._context.routes_waker.set()
 

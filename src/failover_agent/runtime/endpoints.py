@@ -14,6 +14,7 @@ from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.network.backoff import is_throttled
 from failover_agent.core.network.endpoints import NOT_KNOWN
 from failover_agent.errors import AgentError
+from failover_agent.runtime.connection_reset import SavedClients
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.routes import IDLE_S, RECONCILE_S, Routes
 
@@ -38,6 +39,10 @@ class PrimaryRouter:
         self._turn = 0  # the lease's turn, as last seen (T1)
         self._interface_at = 0.0  # when to read the source/destination check next
         self._drops_strangers = False  # that check is on
+        self._saved_clients = SavedClients(
+            context.ports.state_files, context.settings.boot_id, context.journal
+        )
+        context.connection_reset.record_own_lost(self._saved_clients.of_earlier_boot)
 
     def round(self) -> None:
         """Point the routes here if this node is serving or about to. Then read them, if that is due.
@@ -47,9 +52,10 @@ class PrimaryRouter:
         self._notice_new_holder()
         if self._has_a_route():
             self._context.forwarder.record_route_here()
-        self._reset_connections()  # if the routes moved before the gate opened, do not wait for the API
+        self._reset_connections()  # another node may pass the clients on, so do not wait for the API
         self._repair()
         self.routes.read_if_due()
+        self._save_clients()
 
     def _notice_new_holder(self) -> None:
         epoch = self._context.keeper.routing_epoch()
@@ -110,8 +116,23 @@ class PrimaryRouter:
 
     def _reset_connections(self) -> None:
         context = self._context
-        epoch = context.keeper.serving_epoch()
-        context.connection_reset.round(epoch, context.ports.clock.now(), is_routed=self._has_a_route())
+        context.connection_reset.round(
+            self._clients_epoch(), context.ports.clock.now(), is_routed=self.is_routed()
+        )
+
+    def _clients_epoch(self) -> int:
+        """Return the epoch in which this primary admits clients, or 0."""
+        keeper = self._context.keeper
+        return keeper.serving_epoch() if keeper.gate.admits_writers() else 0
+
+    def _save_clients(self) -> None:
+        """Save this primary's connections, unless that would use up the spare files of a full root volume."""
+        context = self._context
+        lines = context.connection_reset.own
+        now = context.ports.clock.now()
+        is_writable = not context.health_monitor.health.write_fault
+        if context.keeper.serving_epoch() and is_writable and self._saved_clients.is_due(lines, now):
+            self.routes.in_background("save-clients", partial(self._saved_clients.save, lines, now))
 
     def _has_a_route(self) -> bool:
         """True if any route of the primary's endpoints is known to point here."""
@@ -149,7 +170,7 @@ class PrimaryRouter:
         now = self._context.ports.clock.now()
         read_at = self.routes.read_due_at()  # past while a read runs
         due = [now + RECONCILE_S, read_at if read_at > now else now + RETRY_S]
-        reset_at = self._context.connection_reset.due_at()
+        reset_at = self._context.connection_reset.due_at() if self._clients_epoch() else None
         if self._context.keeper.routing_epoch() and not self.is_routed():
             due.append(now + RETRY_S)
         if reset_at is not None:

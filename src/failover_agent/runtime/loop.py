@@ -60,6 +60,7 @@ class Loop:
         self._context = context
         self._observer = observer
         self._executor = Executor(context, observer)
+        context.ports.probes.spare_space_while(lambda: bool(context.jobs.running()))
         self._round_ended = context.ports.clock.now()
         self._gate_checked_at = 0.0
         self._permit_renewed_at = 0.0

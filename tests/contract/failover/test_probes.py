@@ -44,6 +44,7 @@ class Watch:
     """Takes the history as the decision round does, several times a second, on a thread of its own."""
 
     def __init__(self, node: Node) -> None:
+        self.is_busy = False
         self._node = node
         self._probes = NodeProbes(node.plan, LIMITS, SystemClock())
         self._over = threading.Event()
@@ -52,6 +53,7 @@ class Watch:
         self.worst_stuck_s = 0.0
 
     def __enter__(self) -> Watch:
+        self._probes.spare_space_while(lambda: self.is_busy)
         self._probes.start()
         self._probes.watch_primary(True)
         self._thread = threading.Thread(target=self._rounds)

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import socket
+import time
+
 import pytest
 
-from .vpc_world import ADDRESSES, NETWORK, World, echo, eni, gets_no_echo, open_to_all, with_interface
+from primacy.common import sockets
+
+from .vpc_world import ADDRESSES, NETWORK, PORT, World, echo, eni, gets_no_echo, open_to_all, with_interface
 
 pytestmark = pytest.mark.lab
 
 DB1, DB2, APP1 = ADDRESSES["db1"], ADDRESSES["db2"], ADDRESSES["app1"]
+LINUX_FORGETS_S = 10  # a flow after its reset, by default
 
 
 def test_cut_and_heal(world: World) -> None:
@@ -87,3 +93,24 @@ def test_a_silenced_interface_wakes_with_its_connections(world: World) -> None:
         world.vpc.wake(eni("db1"))
         # Retransmissions back off.
         assert echo(connection, "two ", within_s=30).startswith("one ")
+
+
+def test_a_reset_that_a_cut_has_dropped_does_not_end_the_clients_flow(world: World) -> None:
+    """Its security group admits only replies, so a tickle ACK needs the flow to be tracked (R2)."""
+    app1, db1 = world["app1"], world["db1"]
+    with app1.dial(DB1) as connection:
+        connection.recv(100)
+        client = connection.getsockname()
+        world.vpc.cut(eni("db1"))
+        db1.do(lambda: sockets.destroy(PORT))
+        time.sleep(LINUX_FORGETS_S + 1)
+        world.vpc.heal(eni("db1"))
+
+        def tickle() -> None:
+            with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
+                raw.sendto(sockets.tickle_ack(socket.AF_INET, (DB1, PORT), client, b"\0"), (client[0], 0))
+
+        db1.do(tickle)
+
+        with pytest.raises(ConnectionResetError):
+            connection.recv(100)

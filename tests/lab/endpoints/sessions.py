@@ -20,6 +20,10 @@ class Session:
         assert psql.stdin is not None
         assert psql.stdout is not None
         self._in, self._out = psql.stdin, psql.stdout
+        self._psql = psql
+
+    def has_ended(self) -> bool:
+        return self._psql.poll() is not None
 
     def send(self, statements: str) -> None:
         self._in.write(f"{statements}\n\\echo {DONE}\n")

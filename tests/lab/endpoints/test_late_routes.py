@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from rehearsal.aws import client
+from rehearsal.clients.recorder import DEFAULT_SETTINGS
 from rehearsal.cluster import Cluster
 from rehearsal.scenarios.faults import POSTGRES_UNIT, api_fault, kill
 from rehearsal.scenarios.steps import (
@@ -21,7 +22,7 @@ from rehearsal.scenarios.steps import (
     wait_for_another,
     wait_for_rejoin,
 )
-from rehearsal.waiting import wait_for
+from rehearsal.waiting import wait_for, wait_until
 from tests.lab.conftest import SPEC
 from tests.lab.endpoints.sessions import SessionEnded, session
 from tests.lab.failover.test_surroundings import Tables
@@ -31,6 +32,9 @@ pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]  # the late changes 
 
 SOON_S = 120.0
 PORT = 5432
+POOLERS_PORT = 9999
+CUT_S = 15.0  # after the takeover: longer than the first series of tickle ACKs
+SLEEPERS = "select count(*) from pg_stat_activity where wait_event = 'PgSleep'"
 WRITES_AT = "select current_setting('cluster_name') from pg_current_xact_id();"
 # Prints how each of many attempts to connect ends. The timeout is too short for a second SYN.
 CONNECTING = """
@@ -102,6 +106,42 @@ def test_clients_follow_two_changes_of_primary_before_the_route_moves(run: TestR
 
         wait_for("the routes to move", lambda: tables.targets() == {tables.interface(third)}, SOON_S)
         assert kept.ask(WRITES_AT) == third
+
+
+def test_waiting_clients_are_reset_through_the_old_primary_while_ec2_does_not_answer(run: TestRun) -> None:
+    """The old primary's own resets are lost in the cut, and no keepalive is due for two hours (R2)."""
+    cluster = run.cluster
+    tables = Tables(cluster)
+    first = cluster.primary()
+    route = tables.targets()
+    ec2_is_down = api_fault(cluster.lab, "slow", "3600", "--service", "ec2", undo="slow 0 --service ec2")
+    with ExitStack() as stack:
+        conninfos = (f"service=writer port={port} {DEFAULT_SETTINGS}" for port in (PORT, POOLERS_PORT))
+        waiting = [stack.enter_context(session(cluster, conninfo)) for conninfo in conninfos]
+        for one in waiting:
+            assert one.ask(WRITES_AT) == first
+            one.send("BEGIN READ WRITE; SELECT pg_current_xact_id() FROM pg_sleep(3000);")
+        wait_for("both to wait", lambda: cluster.query(first, SLEEPERS) == "2", SOON_S)
+
+        stack.enter_context(ec2_is_down)
+        cut_at = time.time()
+        cluster.lab.fault("cut", first)
+        try:
+            wait_for("a successor", lambda: has_opened(cluster, first, cut_at), SOON_S)
+            wait_until(time.time() + CUT_S)
+        finally:
+            cluster.lab.fault("heal", first)
+
+        wait_for("both clients to be reset", lambda: all(one.has_ended() for one in waiting), SOON_S)
+        assert writes_at(cluster, "service=writer") not in ("", first)
+        assert "name=routed" not in cluster.journal(cluster.primary(), cut_at)
+
+    wait_for("the routes to move", lambda: tables.targets() != route, SOON_S)
+    cluster.wait_until_healthy(SPEC.nodes)
+
+
+def has_opened(cluster: Cluster, old: str, since: float) -> bool:
+    return any("name=opened" in cluster.journal(node, since) for node in cluster.nodes().keys() - {old})
 
 
 @contextmanager

@@ -78,7 +78,8 @@ class DiskProbe:
         refused = (write for write in self._writes if write.refusal)
         return next((f"the {write.where} volume refuses writes: {write.refusal}" for write in refused), "")
 
-    def round(self, now: float) -> None:
+    def round(self, now: float, *, is_busy: bool = False) -> None:
+        """`is_busy`: a job runs. It counts on the free space, and pg_rewind frees more only for a moment."""
         answered = [write.round(now) for write in self._writes]
         if self._keeper is not None and self._keeper.status() is not None:
             self._keeper.words()
@@ -86,8 +87,8 @@ class DiskProbe:
         if answered[0]:
             with contextlib.suppress(OSError):
                 self._detect_wal_volume()
-                self._measure()
-                self._keep_ballast()
+                self._measure(is_busy)
+                self._keep_ballast(is_busy)
 
     def _detect_wal_volume(self) -> None:
         """Detect a separate WAL volume, once the data directory exists. It does not move afterwards."""
@@ -104,11 +105,12 @@ class DiskProbe:
             self._writes[0].has_wal = False
             self._writes.append(_Write("WAL", folder, has_wal=True))
 
-    def _measure(self) -> None:
+    def _measure(self, is_busy: bool) -> None:
         space = os.statvfs(self._data_dir.parent)
         self.free_bytes = space.f_bavail * space.f_frsize
         self.ballast = self._ballast_stands()
-        self.full = liveness.is_full(self.full, self.free_bytes, self.ballast, self._limits)
+        if not (self.full and is_busy):
+            self.full = liveness.is_full(self.full, self.free_bytes, self.ballast, self._limits)
 
     def _ballast_stands(self) -> bool:
         try:
@@ -116,13 +118,13 @@ class DiskProbe:
         except FileNotFoundError:
             return False
 
-    def _keep_ballast(self) -> None:
+    def _keep_ballast(self, is_busy: bool) -> None:
         if self._keeper is not None:
             return
         if liveness.free_ballast(self.free_bytes, self._ballast.exists()):
             # Sync, because a file system releases the space only with its next commit.
             self._keeper = self._shell('rm -f -- "$1" && sync -f -- "$2"')
-        elif liveness.make_ballast(self.free_bytes, self.ballast, self._limits):
+        elif not is_busy and liveness.make_ballast(self.free_bytes, self.ballast, self._limits):
             self._keeper = self._shell('fallocate -l "$3" -- "$1" || rm -f -- "$1"')
 
     def _shell(self, script: str) -> Child:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.probes.commits import CommitReader
@@ -27,9 +28,13 @@ class NodeProbes:
         self._disk = DiskProbe(plan.data_dir, limits)
         self._root_volume = RootVolumeProbe((plan.agent_config_file.parent, plan.state_dir))
         self._primary = False
+        self._is_busy: Callable[[], bool] = lambda: False
         self._stop = threading.Event()
         self._shown = Readings()
         self._watched_s = 0.0
+
+    def spare_space_while(self, is_busy: Callable[[], bool]) -> None:
+        self._is_busy = is_busy
 
     def start(self) -> None:
         self._commits.start()
@@ -54,7 +59,7 @@ class NodeProbes:
         now = self._clock.now()
         if self._shown.at is not None:
             self._watched_s = liveness.watched(self._watched_s, self._shown.at, now)
-        self._disk.round(now)
+        self._disk.round(now, is_busy=self._is_busy())
         self._root_volume.round(self._watched_s)
         self._commits.set_enabled(self._primary)
         if self._primary:

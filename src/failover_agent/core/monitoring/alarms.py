@@ -51,8 +51,8 @@ ALARMS = {
         "The data volume has less than 32 MiB free.",
         "It deletes the file `ballast` next to the data directory, so that PostgreSQL can continue and shut"
         " down cleanly, and hands over if a standby has space (128 MiB plus its own ballast). Otherwise"
-        " writes fail, or PostgreSQL restarts. Once there is space, the agent recreates the ballast and"
-        " clears the alarm.",
+        " writes fail, or PostgreSQL restarts. Once there is space, and no rewind, clone or restore needs"
+        " it, the agent recreates the ballast and clears the alarm.",
         "Remove the `*.kept-*` and `diverged/*` directories next to the data directory if you no longer need"
         " them, or enlarge the volume and run `resize2fs` (there is no partition to grow). Never delete"
         " files in `pg_wal`.",

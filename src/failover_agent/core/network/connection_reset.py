@@ -12,8 +12,10 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 MOST_REPORTED = 4000  # connections to one address in one report: 24 kB
-# Seconds after the address has moved. A route takes effect later than EC2 reports.
+# Seconds after the node serves, and after each route change. That takes effect later than EC2 reports.
 AFTER_S = (0.0, 0.15, 0.35, 0.7, 1.1, 1.5, 2.0, 4.0, 8.0)
+# While a route has not moved. The node at its end may come back at any time, and pass the answers on (R3).
+UNROUTED_EVERY_S = 2.0
 
 
 class Connection(NamedTuple):

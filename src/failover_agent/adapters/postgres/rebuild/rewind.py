@@ -95,8 +95,8 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
         theirs = tablespaces.by_oid(plan, upstream)
         own = plan.data_dir / "pg_tblspc"
         tablespaces.refuse_missing(plan, (at for oid, at in theirs.items() if not (own / oid).exists()))
-        space.require_for_rewind(plan, upstream)
         summary = _keep_diverged(plan, upstream, needed.fork, kept, progress)
+        space.require_for_rewind(plan, upstream)  # last, because the kept WAL takes space too
 
         mark_rewind(plan, upstream, str(kept))
         crash_point("marked-before-overwrite")
