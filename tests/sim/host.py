@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from failover_agent.core.model import Timings
 from failover_agent.core.timings import PROFILES
 from failover_agent.ports import VERIFY_DUE
+from failover_agent.runtime.failover_losses import STATE_FILE as FAILOVER_LOSSES
 from tests.sim.sched import Call, Event, Scheduler, Task
 
 if TYPE_CHECKING:
@@ -122,7 +123,7 @@ class Pages:
         return json.loads(text) if text is not None else None
 
     def save(self, key: str, value: Mapping[str, object]) -> None:
-        if key != VERIFY_DUE:  # no agent reads it, and a delay here would shift the planted bugs' seeds
+        if key not in (VERIFY_DUE, FAILOVER_LOSSES):  # a delay here would shift the planted bugs' seeds
             self._host.disk_busy(0.0005, 0.004)
         self.pages[key] = json.dumps(value)
 

@@ -13,7 +13,13 @@ from tests.sim.mutants import Catch, load, mutated
 from tests.sim.regions import run as regions
 from tests.sim.regions.pair import ARCHIVE_SEED
 from tests.sim.run import Result, run_seed, threaded_modules
-from tests.sim.seeds import FIRST_DISCARDING_SEED, FIRST_PARTIAL_SEED, FIRST_REPLACEMENT_SEED, FIRST_SLOW_SEED
+from tests.sim.seeds import (
+    FIRST_DISCARDING_SEED,
+    FIRST_LOGICAL_SEED,
+    FIRST_PARTIAL_SEED,
+    FIRST_REPLACEMENT_SEED,
+    FIRST_SLOW_SEED,
+)
 from tests.sim.values import unlock_values
 
 # Earlier seeds never meet these rules.
@@ -27,6 +33,7 @@ FIRST_SEEDS |= dict.fromkeys(("N9", "S14"), FIRST_DISCARDING_SEED)
 FIRST_SEEDS["s13_sick_primary_takes_the_readers"] = FIRST_SEEDS["n5_lost_primary_awaited"] = (
     FIRST_DISCARDING_SEED
 )
+FIRST_SEEDS |= dict.fromkeys(("C1", "C2", "C3", "C4"), FIRST_LOGICAL_SEED)
 # These are met once in thousands of seeds, so their search begins near a known one.
 FIRST_SEEDS |= {"n5_leader_takes_no_turn": 3_002_660, "x4_timeline_not_reserved": 3_001_820}
 FIRST_SEEDS |= {"d4_stopped_server_still_follows": 22_050, "d4_candidate_while_connecting": 88_420}

@@ -20,6 +20,7 @@ from tests.sim.discarding import Discarding
 from tests.sim.faults import Faults
 from tests.sim.health import at_end, is_healthy, until_healthy
 from tests.sim.history import Phase
+from tests.sim.logical import LogicalReplication
 from tests.sim.network import Way
 from tests.sim.operators import Operators
 from tests.sim.partial import PartialFaults
@@ -30,6 +31,7 @@ from tests.sim.replacements import Replacement
 from tests.sim.sched import threading_of
 from tests.sim.seeds import (
     FIRST_DISCARDING_SEED,
+    FIRST_LOGICAL_SEED,
     FIRST_PARTIAL_SEED,
     FIRST_REPLACEMENT_SEED,
     FIRST_SLOW_SEED,
@@ -75,6 +77,8 @@ def _run_cluster(seed: int) -> tuple[World, list[Anomaly]]:
     with threading_of(world.scheduler, threaded_modules()):
         if world.has_slow_work:
             _slow_phases(world)
+        elif seed >= FIRST_LOGICAL_SEED:
+            _story_phases(world, LogicalReplication)
         elif seed >= FIRST_DISCARDING_SEED:
             _story_phases(world, Discarding)
         elif seed >= FIRST_PARTIAL_SEED:
@@ -221,7 +225,9 @@ def _slow_phases(world: World) -> None:
     slow.record(world)
 
 
-def _story_phases(world: World, kind: type[StoppedClocks | PartialFaults | Discarding]) -> None:
+def _story_phases(
+    world: World, kind: type[StoppedClocks | LogicalReplication | PartialFaults | Discarding]
+) -> None:
     bound_s = 40 + 6 * world.slowest.ttl_s
     _phase(world, "liveness", lambda: until_healthy(world, bound_s))
     if not world.history.ends[-1].whole:

@@ -66,6 +66,11 @@ class Synchronous(Commits):
         self.command(ServerState.PRIMARY)
         return 0
 
+    def disable_pglogical(self) -> tuple[str, ...]:
+        raise AssertionError("a simulation has no pglogical")
+
+    def learn_agents(self, is_newer: Mapping[str, bool]) -> None: ...
+
     def remove_slots(self, names: Sequence[str]) -> None:
         raise AssertionError(f"a simulation has no logical slots, so not {names}")
 

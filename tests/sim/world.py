@@ -39,6 +39,7 @@ from tests.sim.heartbeats import DEAF
 from tests.sim.history import Ack, History, LeaseWrite, Mistake, Promised, Promotion, shown
 from tests.sim.host import Host, Session
 from tests.sim.life import VIP, Life
+from tests.sim.logical_postgres import LogicalPostgres
 from tests.sim.network import Network
 from tests.sim.past import as_if_it_had_run
 from tests.sim.postgres import SimPostgres
@@ -47,6 +48,7 @@ from tests.sim.replication import Receiver
 from tests.sim.sched import Scheduler
 from tests.sim.seeds import (
     FIRST_DISCARDING_SEED,
+    FIRST_LOGICAL_SEED,
     FIRST_PARTIAL_SEED,
     FIRST_REPLACEMENT_SEED,
     FIRST_SLOW_SEED,
@@ -85,6 +87,8 @@ def _deaf_node(dice: random.Random, names: list[str]) -> str:
 
 def _sizes(seed: int) -> tuple[int, ...]:
     """Return the numbers of nodes that a single cluster of this seed may have."""
+    if seed >= FIRST_LOGICAL_SEED:
+        return (2, 3, 3, 4)
     if seed >= FIRST_DISCARDING_SEED:
         return (3,)
     if seed >= FIRST_PARTIAL_SEED:
@@ -176,10 +180,15 @@ class World:
     def _host(self, name: str, index: int, members: list[str]) -> Host:
         host = Host(self.scheduler, name, index, self.members[name].az, self.dice_for(f"host {name}"))
         host.member, host.replica, host.knows = name in members, self.members[name].replica, tuple(members)
-        host.postgres = (replicas.PostgresWithSlots if self.history.replicas else SimPostgres)(host, self)
+        host.postgres = self._kind_of_server()(host, self)
         host.on_change = self.windows.look
         host.profile = self.profile
         return host
+
+    def _kind_of_server(self) -> type[SimPostgres]:
+        if self.seed >= FIRST_LOGICAL_SEED:
+            return LogicalPostgres
+        return replicas.PostgresWithSlots if self.history.replicas else SimPostgres
 
     def _receiver(self, name: str) -> Receiver:
         return Receiver(self.hosts[name], self.hosts, self.network, self.dice_for(f"receiver {name}"))

@@ -360,6 +360,16 @@ groups:
       summary: A standby is behind in receiving WAL
       description: Check the standby's network and volume.
       runbook: docs/how-to/runbook.md#a-standby-lags
+  - alert: PrimacySubscriptionDisabled
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="subscription-disabled"}[5m])) == 1
+    labels:
+      name: subscription-disabled
+      severity: critical
+      source: monitor
+    annotations:
+      summary: A subscription was disabled, because a failover may have lost changes that it had confirmed
+      description: Drop the subscription, empty its tables, and subscribe again.
+      runbook: docs/how-to/runbook.md#a-subscription-was-disabled
   - alert: PrimacySlotStale
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="slot-stale"}[5m])) == 1
     labels:

@@ -301,7 +301,7 @@ class Server:
     upstream: str = ""  # the node that a running or starting standby is configured to follow
     clean: bool = False  # stopped: the control file says so
     history: tuple[Fork, ...] = ()  # the history of its timeline, oldest first
-    replicas: tuple[str, ...] = ()  # primary: application names of streaming standbys
+    replicas: tuple[str, ...] = ()  # primary: the nodes that stream from it
     standby_signal: bool = False  # stopped or starting: standby.signal exists
     slot: str = ""  # standby: the upstream slot that it uses, or tries to
     held: str = ""  # standby: the settings, lower than the primary's, that pause replay
@@ -439,6 +439,8 @@ class NodeReport:
     # no claim of this node can have begun a later epoch (P6); None: older agent
     claimed_epoch: int | None = None
     missed_epoch: int | None = None  # the epoch whose primary it misses (S13); 0: none; None: older agent
+    # the logical slots that it has synchronized; None: an older agent, which streams under its bare name (C5)
+    ready_slots: int | None = None
 
     @property
     def accepts_writes(self) -> bool:

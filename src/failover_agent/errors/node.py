@@ -129,9 +129,10 @@ class LogicalSlotsAtRisk(AgentError):
     """A standby lacks some of the primary's logical slots. If it is promoted, consumers must start over."""
 
     remedy = (
-        "On PostgreSQL 17 and later, create the slot with `failover => true` or the subscription with"
-        " `failover = true`, and wait until its consumer has advanced once. On earlier versions no logical"
-        " slot survives a failover: stop writing, let the consumers catch up, switch over, and recreate the"
+        "From PostgreSQL 17 on, the agents copy a new slot within seconds. A standby that was just cloned"
+        " gets it once its consumer has advanced. Otherwise, look for `slot synchronization` in the standby's"
+        " `journalctl -u primacy-postgresql`: a slot of the same name that was created there must be dropped."
+        " Before PostgreSQL 17, stop writing, let the consumers catch up, switch over, and recreate the"
         " slots."
     )
 
@@ -140,9 +141,21 @@ class LogicalSlotsLost(AgentError):
     """A switchover was refused, because it would lose logical replication slots without consent."""
 
     remedy = (
-        "From PostgreSQL 17 on, create the slots with `failover = true`. To accept that their consumers must"
-        " resynchronize, run `failoverctl switchover` yourself. `update`, `restart` and `maintain` accept it"
-        " with `-e update_lose_logical_slots=true`."
+        "From PostgreSQL 17 on, see `failoverctl explain LogicalSlotsAtRisk`. To accept that their consumers"
+        " must resynchronize, run `failoverctl switchover` yourself. `update`, `restart` and `maintain`"
+        " accept it with `-e update_lose_logical_slots=true`."
+    )
+
+
+class SubscriptionDisabled(AgentError):
+    """A failover may have lost changes that a subscription had confirmed, so the new primary disabled it.
+
+    Its publisher does not send those changes again.
+    """
+
+    remedy = (
+        "Drop the subscription, empty its tables, and subscribe again. Enable it instead only if its tables"
+        " lack no change that the publisher made before the failover."
     )
 
 

@@ -326,6 +326,7 @@ class Agent:
             reads_open=self.keeper.gate.reads_open(now),
             health=self.context.health_monitor.health,
             kept=self.context.slots.retained_wal,
+            ready_slots=len(self.context.slots.retained_wal.ready()),
             promised=self.keeper.promises.epoch(),
             claimed_epoch=self.context.last_claim.epoch,
             missed_epoch=self.observer.missed_epoch,

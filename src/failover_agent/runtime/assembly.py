@@ -112,7 +112,7 @@ def build_context(
         rejoin_permit=_permit(ports, settings, keeper, sync_set),
         fencer=fencer,
         unfencer=unfencer,
-        slots=SlotKeeper(ports.postgres, ports.clock, workers, journal),
+        slots=SlotKeeper(ports.postgres, ports.state_files, ports.clock, workers, journal),
         role_maintenance=RoleMaintenance(ports.postgres, ports.clock, workers, journal),
         restores=Restores(ports.state_files, ports.in_place_restore, keeper, ports.clock, journal),
         upgrades=Upgrades(me, ports.upgrade, ports.state_files, ports.clock, journal),

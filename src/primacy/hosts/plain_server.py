@@ -139,6 +139,7 @@ class Steps:
     def do(self) -> None:
         self._delete_our_tables()
         self._write(AGENT_CONFIG, self._settings(), like=AGENT_CONFIG.parent / "postgresql.conf")
+        AGENT_CONFIG.with_name("slot_limit.conf").unlink(missing_ok=True)  # no agent updates it now
         self._write(UNIT, plain_unit(UNIT.read_text()))
         self._signal()
         systemctl("daemon-reload")

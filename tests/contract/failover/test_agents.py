@@ -58,7 +58,8 @@ class World:
     interfaces: dict[str, str]
     agents: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
 
-    def start(self, name: str, die_at: str = "") -> None:
+    def start(self, name: str, die_at: str = "", root: Path = ROOT) -> None:
+        """`root`: the checkout whose agent runs."""
         node = self.nodes[name]
         log = (self.place / f"{name}.log").open("ab")
         with entered(node.namespace):
@@ -71,10 +72,10 @@ class World:
                     node.unit.name,
                     node.namespace,
                 ),
-                cwd=ROOT,
+                cwd=root,
                 stdout=log,
                 stderr=log,
-                env={**os.environ, "PYTHONPATH": str(ROOT / "src"), killpoints.VARIABLE: die_at},
+                env={**os.environ, "PYTHONPATH": str(root / "src"), killpoints.VARIABLE: die_at},
             )
 
     def lose_power(self, name: str) -> None:

@@ -29,8 +29,9 @@ LIVENESS = {
 
 TRIES = 3
 STREAMS_BY_ITS_SLOT = """
-SELECT application_name FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid
- WHERE state = 'streaming'
+SELECT replace(slot_name, 'primacy_', '') FROM pg_stat_replication
+  JOIN pg_replication_slots ON pid = active_pid
+ WHERE state = 'streaming' AND slot_type = 'physical'
 """
 
 

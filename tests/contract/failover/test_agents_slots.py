@@ -60,14 +60,15 @@ def test_a_consumer_gets_each_change_once_across_a_switchover_and_back(world: Wo
     until(lambda: unreplicated.unlogged_tables(world.configs["db2"]) == ['shop.public."Carts"'])
     until(lambda: control.order("switchover-check")["possible"])
 
-    in_shop(db1.plan, "SELECT pg_create_logical_replication_slot('plain', 'test_decoding')")
+    # Like a migration's, this slot is not marked by the agent.
+    in_shop(db1.plan, "SELECT pg_create_logical_replication_slot('primacy_plain', 'test_decoding')")
     with pytest.raises(Refused) as refused:
         PrimaryChange(control).run("switchover", may_lose=[])
     assert (refused.value.kind, unreplicated.logical_slots(world.configs["db1"])) == (
         "LogicalSlotsLost",
-        ["plain"],
+        ["primacy_plain"],
     )
-    db1.sql("SELECT pg_drop_replication_slot('plain')")
+    db1.sql("SELECT pg_drop_replication_slot('primacy_plain')")
 
     # The standby's copy begins ahead of this slot, and becomes ready only as the consumer advances.
     until(lambda: db2.sql(WORKER))  # the postmaster starts one at most every 10 s

@@ -20,8 +20,9 @@ from failover_agent.journal import Journal
 from failover_agent.runtime.slots import SlotKeeper
 from primacy.common.threads import Threads
 from primacy.node.ctl.doctor.partner import slot_room
-from tests.contract.postgres_nodes import USER, empty_nodes, look
+from tests.contract.postgres_nodes import USER, empty_nodes, look, until
 from tests.contract.replication.test_tablespaces import Pair, fill, pair_with_spaces
+from tests.support.machine import Pages
 from tests.unit.core.test_region_rules import holding, view
 
 pytestmark = pytest.mark.lab
@@ -153,7 +154,7 @@ def test_a_rewind_does_not_begin_if_foreign_files_of_a_location_would_not_fit(pa
 def test_a_lost_partners_slot_is_given_up_before_the_volume_is_full(pair: Pair) -> None:
     db1, clock = pair.db1, SystemClock()
     journal = Journal(clock.wall, lambda *_: None)
-    keeper = SlotKeeper(db1.postgres, clock, Threads(), journal)
+    keeper = SlotKeeper(db1.postgres, Pages(), clock, Threads(), journal)
     db1.postgres.change_slots([CreateSlot("primacy_partner")])
     assert "given up at" in slot_room(db1.plan)
     assert getattr(db1.postgres.slots(), "volume_bytes", None) == 300 * MIB
@@ -161,7 +162,37 @@ def test_a_lost_partners_slot_is_given_up_before_the_volume_is_full(pair: Pair) 
     for _ in range(25):  # 400 MiB of WAL
         db1.sql("SELECT pg_logical_emit_message(false, 'test', 'x'), pg_switch_wal()")
         db1.sql("CHECKPOINT")
-        keeper._pass(holding("writer", 2, view("standby", 2)).but(server=look(db1), others=()))
+        keeper._pass(holding("writer", 2, view("standby", 2)).but(server=look(db1), others=()), ())
         assert space.free_bytes(db1.plan.wal_dir) > 64 * MIB
 
     assert [type(problem) for problem in journal.problems()] == [SlotGivenUp]
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("is_explicit", [False, True])
+def test_a_users_slot_lasts_while_the_volume_has_room_unless_its_limit_is_explicit(is_explicit: bool) -> None:
+    with empty_nodes() as (db1, _), volume(db1.plan.data_dir.parent, 400):
+        follows = "" if is_explicit else f"include_if_exists='{db1.plan.slot_limit_file}'\n"
+        settings = f"{SMALL}wal_level=logical\nmax_slot_wal_keep_size=64MB\n{follows}"
+        db1.plan.config_file.write_text(db1.plan.config_file.read_text() + settings)
+        db1.postgres.init(lambda _: None)
+        db1.postgres.start_primary()
+        db1.sql("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')")
+        clock = SystemClock()
+        journal = Journal(clock.wall, lambda *_: None)
+        keeper = SlotKeeper(db1.postgres, Pages(), clock, Threads(), journal)
+        alone = holding("writer", 2, view("standby", 2)).but(partner=None, others=())
+
+        free_while_valid = []
+        for _ in range(40):  # 640 MiB of WAL
+            keeper._pass(alone.but(server=look(db1)), ())
+            db1.sql("SELECT pg_logical_emit_message(false, 'test', 'x'), pg_switch_wal()")
+            if not keeper.retained_wal.slots[0].lost:
+                free_while_valid.append(space.free_bytes(db1.plan.wal_dir))
+            if is_explicit:
+                db1.sql("CHECKPOINT")
+
+        assert keeper.retained_wal.slots[0].lost
+        assert min(free_while_valid) > 200 * MIB if is_explicit else 0 < min(free_while_valid) < 48 * MIB
+        until(lambda: space.free_bytes(db1.plan.wal_dir) > 200 * MIB)
+        assert journal.problems() == ()

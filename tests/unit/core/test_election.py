@@ -15,6 +15,7 @@ CRITERIA = {
     "received_lsn": (500, 450),
     "differs": (False, True),
     "full": (False, True),
+    "ready_slots": (2, 1),
     "reaches_ec2": (True, False),
     "replayed_lsn": (440, 430),
     "az": ("preferred", "other"),
@@ -58,3 +59,11 @@ def test_the_only_candidate_is_elected_unless_it_is_unfit(change, is_elected):
     only = replace(candidate(**BEST), **change)
 
     assert elect([only], ITEM, LAG_LIMIT).winner == (only.name if is_elected else "")
+
+
+def test_slots_do_not_count_beside_an_agent_that_ignores_them():
+    """Otherwise each would wait for the other."""
+    older = candidate(**BEST | {"ready_slots": None})
+    newer = candidate(**BEST | {"name": "b"})
+
+    assert elect([older, newer], ITEM, LAG_LIMIT, "preferred").winner == "a"

@@ -10,12 +10,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from failover_agent.core.replication.slot_room import within_room
 from failover_agent.core.replication.slots import (
     AdvanceSlot,
     Change,
     CreateSlot,
     DropSlot,
-    HoldConsumers,
     RetainedWal,
     Slot,
     SlotsSeen,
@@ -23,7 +23,6 @@ from failover_agent.core.replication.slots import (
     lost_by_promotion,
     plan,
     slot_name,
-    within_room,
 )
 
 DB1, DB2, DB3 = (Slot(f"primacy_db{i}", 100) for i in (1, 2, 3))
@@ -117,38 +116,27 @@ def test_rows_that_a_slot_pinned_in_another_life_are_let_go_on_a_standby() -> No
     assert plan(on_primary(DB2, pinned), OTHERS, "", None) == ()
 
 
-def test_consumers_wait_for_whom_commits_wait_for_as_long_as_they_stream_by_their_slot() -> None:
-    streams, away = replace(DB2, active=True), DB3
-    seen = on_primary(streams, away, awaited=("db2", "db3"), consumers_wait_for=())
+@pytest.mark.guard
+def test_a_slot_that_holds_consumers_back_is_recreated_only_behind_its_standby() -> None:
+    seen = on_primary(replace(DB2, lost=True), DB3, consumers_wait_for=("primacy_db2",), restart_point=700)
 
-    assert plan(seen, OTHERS, "", None) == (HoldConsumers(("primacy_db2",)),)
-    held = replace(seen, consumers_wait_for=("primacy_db2",))
-    assert plan(held, OTHERS, "", None) == ()
-    nobody = replace(held, kept=RetainedWal((DB2, DB3), 1))
-    assert plan(nobody, OTHERS, "", None) == (HoldConsumers(()),), "a dead member stops no consumer"
-    assert plan(replace(seen, consumers_wait_for=None), OTHERS, "", None) == (), "older than 17"
-    assert plan(replace(seen, awaited=()), OTHERS, "", None) == (), "async: nobody is waited for"
+    assert plan(seen, OTHERS, "", None) == ()
+    assert plan(replace(seen, flushed={"db2": 699}), OTHERS, "", None) == ()
+    assert CreateSlot("primacy_db2") in plan(replace(seen, flushed={"db2": 700}), OTHERS, "", None)
 
 
 CDC = Slot("cdc", 50, logical=True, failover=True)
 
 
-def test_a_former_primarys_own_failover_slot_gives_way_to_the_primarys() -> None:
+@pytest.mark.guard
+def test_a_former_primary_drops_only_its_own_logical_slots_and_only_while_another_serves() -> None:
     others = replace(DB1, lsn=300), replace(DB3, lsn=400)
-    told = replace(TELLS, slots=(*TELLS.slots, CDC))
+    own = replace(CDC, left_over=True)
 
-    assert plan_of_standby(*others, CDC, told=told) == (DropSlot("cdc"),)
-    for kept in (replace(CDC, synced=True), replace(CDC, failover=False), replace(CDC, active=True)):
-        assert plan_of_standby(*others, kept, told=told) == ()
-    assert plan_of_standby(*others, CDC) == (), "the primary has none of that name: it may be all there is"
-
-
-def test_a_former_primary_drops_a_migrations_slot_unless_it_is_synchronized() -> None:
-    others = replace(DB1, lsn=300), replace(DB3, lsn=400)
-    slot = Slot("primacy_migration_7_0", 50, logical=True)
-
-    assert plan_of_standby(*others, slot) == (DropSlot(slot.name),)
-    assert plan_of_standby(*others, replace(slot, failover=True, synced=True)) == ()
+    assert plan_of_standby(*others, own) == (DropSlot("cdc"),)
+    assert plan_of_standby(*others, own, told=None) == ()
+    for kept in (replace(own, synced=True), replace(own, left_over=False)):
+        assert plan_of_standby(*others, kept) == ()
 
 
 @pytest.mark.parametrize(

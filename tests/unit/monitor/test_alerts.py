@@ -222,6 +222,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("drill-overdue", drilled(99, 16), follows(drilled(99, 16))),
     ("no-write-permission", paired("writer", permission_s=0), paired("writer", permission_s=0.1)),
     ("detach-incomplete", problem("DetachIncomplete"), problem("PartnerDetached")),
+    ("subscription-disabled", problem("SubscriptionDisabled"), problem("PartnerDetached")),
     ("slot-given-up", problem("SlotGivenUp"), problem("PartnerDetached")),
     ("source-promoted", problem("SourcePromoted"), problem("PartnerDetached")),
     ("writer-unreachable", paired("standby", reachable=False), paired("writer", reachable=False)),

@@ -12,6 +12,7 @@ from tests.support.requests import give, let_decide
 from tests.unit.monitor.recorded import RecordedWorld
 
 from failover_agent.core.model import Unknown
+from failover_agent.core.replication.slots import Slot
 from failover_agent.errors import StoreUnreachable
 from primacy.common import logfmt
 from primacy.node.monitor.history.changes import Change, read_changes
@@ -55,6 +56,17 @@ def test_a_power_loss_is_timed_from_the_last_sign_of_life_on_one_clock(tmp_path:
     assert change["measured_on"] == new
     assert change["without_primary_s"] == change["phases"][-1]["after_s"]
     assert change["lost"]["state"] == "nothing"
+
+
+def test_a_failover_names_the_logical_slots_that_it_lost(tmp_path: Path) -> None:
+    world = RecordedWorld(tmp_path, mode="quorum")
+    world.postgres("db1").logical = (Slot("cdc", 50, logical=True),)
+    world.run(5)
+    world.lose_power("db1")
+
+    change, created = world.history()
+
+    assert (change["lost_slots"], created["lost_slots"]) == (["cdc"], [])
 
 
 @pytest.mark.parametrize("mode", ["async", "quorum"])

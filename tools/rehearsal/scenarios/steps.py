@@ -7,6 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field, replace
 
+from failover_agent.core.replication.slots import slot_name
 from failover_agent.core.timings import PROFILES
 from rehearsal import dead_ends
 from rehearsal.clients.history import Ack, acked_after, double, longest_gap, lost
@@ -141,7 +142,8 @@ def wait_for_rejoin(run: TestRun, node: str, since: float) -> float:
     cluster = run.cluster
 
     def streams() -> bool:
-        return node in (cluster.try_query(cluster.primary(), STREAMING) or "").split()
+        names = (cluster.try_query(cluster.primary(), STREAMING) or "").split()
+        return slot_name(node) in names or node in names  # a replica, or a released agent's standby
 
     wait_for(f"{node} to catch up", streams, timeout_s=240, check=cluster.needs_node(node))
     rejoined_s = time.time() - since

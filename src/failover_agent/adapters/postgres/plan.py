@@ -62,6 +62,11 @@ class PostgresPlan:
         return self.agent_config_file.with_name("slots.conf")
 
     @property
+    def slot_limit_file(self) -> Path:
+        """Included by postgresql.conf, unless the inventory sets max_slot_wal_keep_size."""
+        return self.agent_config_file.with_name("slot_limit.conf")
+
+    @property
     def brings_logical_slots(self) -> bool:
         """True from PostgreSQL 17, whose standbys synchronize the logical slots marked `failover`."""
         return self.version >= 17

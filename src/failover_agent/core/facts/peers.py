@@ -170,6 +170,7 @@ def myself(s: Snapshot) -> Candidate:
         differs=bool(s.differs),
         unwritable=bool(health.write_fault),
         writes_by_ballast=health.writes_by_ballast,
+        ready_slots=len(s.kept.ready()),
     )
 
 
@@ -200,6 +201,7 @@ def candidate_of(r: NodeReport) -> Candidate:
         None if r.differs is None else bool(r.differs),
         None if r.health.write_fault is None else bool(r.health.write_fault),
         r.health.writes_by_ballast,
+        r.ready_slots,
     )
 
 

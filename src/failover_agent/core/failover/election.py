@@ -32,6 +32,7 @@ class Candidate:
     differs: bool | None = False
     unwritable: bool | None = False  # a volume refuses writes; None: its agent is too old to know
     writes_by_ballast: bool = False  # it is `unwritable`, but can still write what a promotion needs
+    ready_slots: int | None = 0  # the logical slots that it has synchronized; None: its agent ignores them
 
     @property
     def may_fail_to_promote(self) -> bool:
@@ -114,6 +115,8 @@ def elect(
         fit = [replace(c, differs=False) for c in fit]
     if any(c.unwritable is None for c in fit):  # likewise
         fit = [replace(c, unwritable=False) for c in fit]
+    if any(c.ready_slots is None for c in fit):  # likewise
+        fit = [replace(c, ready_slots=0) for c in fit]
     fit.sort(key=lambda c: _rank(c, lease, prefer_az))
     if not fit:
         return Verdict("", tuple(reasons.items()))
@@ -146,10 +149,11 @@ def _rank(c: Candidate, lease: LeaseItem, prefer_az: str) -> tuple[object, ...]:
     )
 
 
-def preference(c: Candidate, prefer_az: str) -> tuple[bool, bool, int, bool, int, str]:
-    """Break ties by free space, EC2 access (P5), most WAL replayed, zone, priority and name."""
+def preference(c: Candidate, prefer_az: str) -> tuple[bool, int, bool, int, bool, int, str]:
+    """Break ties by free space, logical slots, EC2 access (P5), WAL replayed, zone, priority and name."""
     replayed = c.server.replayed_lsn if isinstance(c.server, Server) else 0
-    return (c.full, not c.reaches_ec2, -replayed, c.az != prefer_az, -c.priority, c.name)
+    slots = c.ready_slots or 0
+    return (c.full, -slots, not c.reaches_ec2, -replayed, c.az != prefer_az, -c.priority, c.name)
 
 
 def _behind(other: Candidate, best: Candidate, lease: LeaseItem) -> str:
@@ -167,4 +171,6 @@ def _behind(other: Candidate, best: Candidate, lease: LeaseItem) -> str:
         return f"its root volume is full, and {best.name} has as much WAL"
     if other.differs and not best.differs:
         return f"its data differs, and {best.name} has as much WAL"
+    if (other.ready_slots or 0) < (best.ready_slots or 0):
+        return f"{best.name} has as much WAL, and more of the logical slots"
     return f"{best.name} has as much WAL and ranks higher"

@@ -1,21 +1,63 @@
-"""Find the logical replication slots that a failover or switchover would lose. Pure.
+"""Find what a failover or switchover costs logical replication. Pure.
 
-Before PostgreSQL 17, logical slots exist only on the primary; later versions synchronize only failover slots.
-If the next primary lacks a slot, its consumer (a subscription, change data capture) must start over and never
-receives the changes that it had not read.
+Before PostgreSQL 17, logical slots exist only on the primary; later versions synchronize them to the
+standbys. If the next primary lacks a slot, its consumer (a subscription, change data capture) must start
+over. If it lacks commits, positions that were exchanged with other servers may be beyond its WAL.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from enum import IntEnum
 
-from failover_agent.core.facts.peers import serving_holder
-from failover_agent.core.model import NodeReport, Server, ServerState
+from failover_agent.core.facts.peers import an_operator_accepted_the_loss, serving_holder
+from failover_agent.core.failover.election import lsn_on_lease_timeline
+from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
+from failover_agent.core.replication.consumers import HOLD_S
 from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import LogicalSlotsAtRisk, LogicalSlotsLost
 
 Lost = Mapping[str, tuple[str, ...]]  # by the standby that would be promoted
+_REPORT_DELAY_S = 3.0  # a report may be this much older than its arrival
+
+
+class Lacks(IntEnum):
+    """What a new primary may lack of its predecessor's WAL. Each value includes the lower ones."""
+
+    NOTHING = 0
+    UNAWAITED = 1  # commits that waited for no standby
+    ACKNOWLEDGED = 2  # any commits, but none that a consumer has received
+    CONSUMED = 3
+
+
+def claimant_lacks(s: Snapshot, lease: LeaseSeen, covered_at: float) -> Lacks:
+    """Return what this node may lack if it claims `lease`.
+
+    `covered_at`: when the holder last reported that its consumers wait for this node.
+    """
+    item = lease.item
+    has_all = isinstance(s.server, Server) and lsn_on_lease_timeline(s.server, item) >= item.lsn
+    is_own = item.last_holder == s.me.name
+    if item.follows:
+        return Lacks.NOTHING  # no promotion follows
+    if an_operator_accepted_the_loss(s):
+        return Lacks.NOTHING if is_own and has_all else Lacks.CONSUMED
+    if is_own:
+        return Lacks.NOTHING
+
+    is_offered = item.offered_to == s.me.name
+    was_demoted = item.holder is None and item.stack == "pacemaker"  # which offers it to no node
+    if (is_offered or was_demoted) and has_all:
+        return Lacks.NOTHING
+    if item.mode != "async":
+        return Lacks.UNAWAITED
+    if is_offered:
+        return Lacks.NOTHING  # in async, only a standby with all WAL gets an offer
+
+    gate_closed_at = min(s.now, lease.token_seen_at + item.ttl_s)
+    was_held_for = gate_closed_at < covered_at + HOLD_S - _REPORT_DELAY_S
+    return Lacks.ACKNOWLEDGED if was_held_for else Lacks.CONSUMED
 
 
 def logical_slots_at_risk(s: Snapshot) -> Lost:
@@ -51,7 +93,7 @@ def at_risk(target: str, slots: tuple[str, ...]) -> LogicalSlotsAtRisk:
         f"logical slots {', '.join(slots)} of the primary",
         value=f"not ready on {target}, and lost if it is promoted",
         expected="failover slots that are synchronized there",
-        hint="On PostgreSQL 17 and later, create the slot or subscription with failover = true. See"
+        hint="From PostgreSQL 17 on, that takes a few seconds. If it persists, see"
         " `failoverctl explain LogicalSlotsAtRisk`.",
     )
 

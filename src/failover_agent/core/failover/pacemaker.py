@@ -32,6 +32,7 @@ FIRST = 800  # the standby that is first by name
 # Adjustments to FIRST.
 PER_NAME = 10  # subtracted for each member that comes earlier by name
 LAST = 50  # added for the last holder
+LACKS_SLOTS = 100  # subtracted if another standby has more of the logical slots
 DIFFERS = 200  # subtracted if its data differs, or a volume refuses writes
 BEHIND = 400  # subtracted if others go first
 
@@ -106,9 +107,18 @@ def score(s: Snapshot) -> int:
     own = FIRST - PER_NAME * rank
     if s.differs or s.health.write_fault:
         own -= DIFFERS  # more WAL still counts for more (S12)
+    if _another_has_more_slots(s):
+        own -= LACKS_SLOTS
     if _lets_others_go_first(s):
-        return own - BEHIND
+        return max(1, own - BEHIND)
     return FIRST + LAST if _may_go_on(s) else own
+
+
+def _another_has_more_slots(s: Snapshot) -> bool:
+    standbys = (
+        r for r in s.fresh() if isinstance(r.server, Server) and r.server.state is ServerState.STANDBY
+    )
+    return any((r.ready_slots or 0) > len(s.kept.ready()) for r in standbys)
 
 
 def why_not(s: Snapshot) -> str:

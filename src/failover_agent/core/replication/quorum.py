@@ -128,6 +128,7 @@ class SyncSeen:
     proved: bool = True  # a commit was seen to wait in this server process
     waiting: int = 0  # sessions whose commit is waiting
     longest_wait_s: float = 0.0  # the age of the oldest statement among them
+    renamed: bool = False  # a member streams under another name than when the list was written
 
 
 # The plan
@@ -155,6 +156,7 @@ class SyncState:
     wanted: CommitQuorum
     sealed: tuple[str, ...] = ()  # members that report a seal for this version
     proved: bool = True  # see SyncSeen
+    renamed: bool = False  # likewise
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,6 +215,8 @@ def next_step(at: SyncState) -> Step:
         return SetPostgres(of_item(at.sync))  # changed from outside: restore the item's quorum
     if at.shown.k > 0 and not at.proved:
         # After a restart the list shows at once, but no commit waits until the checkpointer has read it.
+        return SetPostgres(at.shown)
+    if at.renamed:
         return SetPostgres(at.shown)
 
     if at.shown != at.wanted:

@@ -13,22 +13,22 @@ A partner cluster counts as one more member, which streams without its slot. A s
 standbys' slots as a primary does, and treats the partner as its primary.
 
 Invariant: no slot retains more than `max_slot_wal_keep_size`; an invalidated slot is recreated. An inactive
-slot with our prefix that belongs to no other member is dropped. No plan touches users' slots, except for a
-former primary's own failover slot that keeps PostgreSQL from synchronizing the new primary's, and for those
-that would fill a standby cluster's volume (`within_room`).
+slot with our prefix that belongs to no other member is dropped. This plan touches no user's slot, except for
+the logical slots that a former primary has left behind (C4). `consumers`, `slot_room`, `subscriptions` and
+`wal_senders` plan the other changes.
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from failover_agent.core.backup.archiving import Archiving
 
 PREFIX = "primacy_"
 REPLICA_GONE_S = 15.0  # outlasts a restart of its agent
-ALMOST_FULL_FRACTION = 0.05  # free; `disk-space-low` fires, and a volume grows, at twice that
+ANCHOR = f"{PREFIX}_anchor"  # see `AnchorCopies`; no member's name begins with a hyphen
 _NAME_LENGTH_MAX = 63  # NAMEDATALEN - 1
 
 
@@ -46,6 +46,17 @@ class Slot:
     failover: bool = False  # logical: to be synchronized to standbys
     synced: bool = False  # logical: synchronized from the primary
     confirmed: int = 0  # logical: its consumer has confirmed the changes up to here
+    catalog_xmin: int = 0  # logical: with its epoch; 0: none, or not reported (older agent)
+    unreserved: bool = False  # the next checkpoint will invalidate it
+    left_over: bool = False  # logical, on a standby: it dates from this node's time as the primary
+
+    @property
+    def is_lasting_logical(self) -> bool:
+        return self.logical and not self.temporary and not self.lost
+
+    @property
+    def is_for_a_node(self) -> bool:
+        return self.name.startswith(PREFIX) and not self.logical
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,28 +65,60 @@ class RetainedWal:
 
     slots: tuple[Slot, ...] = ()
     oldest_wal: int = 0  # start of the oldest WAL on disk; 0: not reported (older agent, or stopped)
+    covered: tuple[str, ...] = ()  # an async primary: the standbys that have all that its consumers have
 
     def of(self, member: str) -> Slot | None:
         """Return a member's slot, if it exists and is usable."""
         wanted = slot_name(member)
         return next((s for s in self.slots if s.name == wanted and not s.logical and not s.lost), None)
 
+    def ready(self) -> set[str]:
+        """Return the names of the synchronized slots that consumers could use after a promotion."""
+        return {slot.name for slot in self.slots if slot.is_lasting_logical and slot.synced}
+
 
 NOTHING_RETAINED = RetainedWal()
 
 
 @dataclass(frozen=True, slots=True)
+class Subscription:
+    oid: int
+    name: str
+    database: str
+    enabled: bool
+    synchronous_commit: str  # in lower case
+
+
+@dataclass(frozen=True, slots=True)
+class ClientStream:
+    """A WAL sender that serves no node of this cluster or of its partner."""
+
+    pid: int
+    slot: str = ""  # through which it streams
+    counts_as: str = ""  # the member in whose name it can acknowledge commits
+
+
+@dataclass(frozen=True, slots=True)
 class SlotsSeen:
-    """The slot state of this node's server."""
+    """The slots, WAL senders and subscriptions of this node's server."""
 
     primary: bool
     kept: RetainedWal
     flushed: Mapping[str, int] = field(default_factory=dict)  # primary: by streaming standby
     restart_point: int = 0  # where recovery would begin, were it restarted now
-    awaited: tuple[str, ...] = ()  # members that commits wait for
+    awaited: tuple[str, ...] | None = ()  # the members that commits wait for; None: unknown
+    awaited_count: int = 0  # how many of them
     consumers_wait_for: tuple[str, ...] | None = None  # synchronized_standby_slots; None: the server has none
     archiving: Archiving | None = None  # the state of WAL archiving, if this is a primary that archives
     subscribes_impatiently: bool = False  # it has subscriptions, and the standbys' short wal_receiver_timeout
+    subscriptions: tuple[Subscription, ...] = ()
+    has_pglogical: bool = False  # that library is loaded
+    clients: tuple[ClientStream, ...] = ()
+    max_wal_senders: int = 0  # 0: unknown
+    end: int = 0  # of the WAL that it has flushed or, on a standby, replayed
+    max_wal_bytes: int = 0  # max_wal_size
+    limit_mib: int | None = None  # the max_slot_wal_keep_size that the agent has written, if any
+    obeys_limit: bool = False  # that value is in force, because the inventory has none
     free_bytes: int = -1  # the free space on the volume of pg_wal; -1: unknown
     volume_bytes: int = 0  # the size of that volume; 0: unknown
     # A standby: the primary decodes logically. None: that cannot change while it runs, as before version 19.
@@ -101,17 +144,19 @@ class AdvanceSlot:
 
 @dataclass(frozen=True, slots=True)
 class HoldConsumers:
-    """Hold logical consumers back until these physical slots have confirmed the WAL."""
+    """Hold logical consumers back until these physical slots have confirmed the WAL.
+
+    It is skipped unless commits still wait for `awaited`: a new list has brought its own slots.
+    """
 
     slots: tuple[str, ...]
+    awaited: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class RaiseReceiverTimeout:
     """Give a primary's subscriptions PostgreSQL's default wal_receiver_timeout: a publisher that decodes a
-    large transaction may be silent for 30 s. This rewrites the file that also has the held `slots`."""
-
-    slots: tuple[str, ...]
+    large transaction may be silent for 30 s."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,7 +169,72 @@ class SynchronizeSlots:
     on: bool
 
 
-Change = CreateSlot | DropSlot | AdvanceSlot | HoldConsumers | RaiseReceiverTimeout | SynchronizeSlots
+@dataclass(frozen=True, slots=True)
+class EnableFailover:
+    """Make a logical slot a failover slot. It must be idle for a moment, so `end_pid` is terminated."""
+
+    name: str
+    end_pid: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class AnchorCopies:
+    """Have a standby copy the primary's failover slots from this point on, and not from its own position."""
+
+    lsn: int
+    catalog_xmin: int
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitStandbys:
+    """Set synchronous_commit = on for these subscriptions."""
+
+    subscriptions: tuple[Subscription, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class DisableSubscriptions:
+    subscriptions: tuple[Subscription, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class EndStream:
+    stream: ClientStream
+
+
+@dataclass(frozen=True, slots=True)
+class LimitClientStreams:
+    """Terminate all but the oldest `most`, for as long as a standby takes to try again."""
+
+    most: int
+
+
+@dataclass(frozen=True, slots=True)
+class LimitRetention:
+    mib: int | None  # for max_slot_wal_keep_size; None: the configured value
+
+
+@dataclass(frozen=True, slots=True)
+class Checkpoint:
+    """Invalidate the slots that are beyond the limit, and remove their WAL."""
+
+
+Change = (
+    CreateSlot
+    | DropSlot
+    | AdvanceSlot
+    | HoldConsumers
+    | RaiseReceiverTimeout
+    | SynchronizeSlots
+    | EnableFailover
+    | AnchorCopies
+    | AwaitStandbys
+    | DisableSubscriptions
+    | EndStream
+    | LimitClientStreams
+    | LimitRetention
+    | Checkpoint
+)
 
 
 def slot_name(member: str) -> str:
@@ -153,46 +263,14 @@ def plan(
         goals = _on_standby(seen, names, holder, theirs)
     else:
         return ()
-    changes: list[Change] = [*_drops(seen, names), *_in_the_way(seen, theirs)]
+    changes: list[Change] = [*_drops(seen, names), *_left_over(seen, theirs)]
     for name in names:
         changes += _for_member(seen, slot_name(name), goals.get(name, 0))
 
     if seen.decodes is not None and seen.decodes != seen.synchronizes:
         changes.append(SynchronizeSlots(seen.decodes))
-
-    held = tuple(_consumers(seen))
-    if seen.primary and seen.subscribes_impatiently and not held:
-        changes.append(RaiseReceiverTimeout(seen.consumers_wait_for or ()))
-    return (*changes, *held)
-
-
-def within_room(
-    seen: SlotsSeen, planned: Sequence[Change], end: int, *, follows: bool
-) -> tuple[AdvanceSlot | DropSlot, ...]:
-    """Return the changes that give up each slot that retains more WAL, up to `end`, than is still free.
-
-    A pair's `max_slot_wal_keep_size` ignores the free space, and applies on all nodes at once. This leaves
-    half of that space. In a cluster that `follows`, users' slots count too: their consumers have moved on.
-    They go only once the volume is almost full, so that the alerts and storage autoscaling come first.
-    """
-    is_almost_full = seen.free_bytes < ALMOST_FULL_FRACTION * seen.volume_bytes
-    takes_users_slots = follows and is_almost_full
-    goals = {c.name: c.lsn for c in planned if isinstance(c, AdvanceSlot)}
-    dropped = {c.name for c in planned if isinstance(c, DropSlot)}
-
-    changes: list[AdvanceSlot | DropSlot] = []
-    for slot in seen.kept.slots:
-        if slot.active or slot.lost or slot.synced or slot.name in dropped:
-            continue
-        is_ours = slot.name.startswith(PREFIX) and not slot.logical
-        if not is_ours and not takes_users_slots:
-            continue
-
-        start = goals.get(slot.name, slot.lsn)
-        retains_old_wal = 0 < start < seen.restart_point
-        exceeds_free_space = 0 <= seen.free_bytes < end - start
-        if retains_old_wal and exceeds_free_space:
-            changes.append(DropSlot(slot.name) if slot.logical else AdvanceSlot(slot.name, end))
+    if seen.primary and seen.subscribes_impatiently:
+        changes.append(RaiseReceiverTimeout())
     return tuple(changes)
 
 
@@ -220,6 +298,10 @@ def _on_standby(
 
 def _for_member(seen: SlotsSeen, name: str, goal: int) -> Iterator[Change]:
     slot = next((s for s in seen.kept.slots if s.name == name), None)
+    is_usable = slot is not None and not slot.lost
+    if not is_usable and name in (seen.consumers_wait_for or ()) and goal < seen.restart_point:
+        return  # a new slot begins at the restart point, and would release WAL that its standby lacks (C2)
+
     if slot is None:
         yield CreateSlot(name)
     elif slot.active or slot.logical:
@@ -235,59 +317,33 @@ def _for_member(seen: SlotsSeen, name: str, goal: int) -> Iterator[Change]:
 
 def _drops(seen: SlotsSeen, others: list[str]) -> Iterator[Change]:
     """Drop this node's own slot and those of former members."""
-    wanted = {slot_name(name) for name in others}
+    wanted = {ANCHOR, *map(slot_name, others)}
     for slot in seen.kept.slots:
-        ours = slot.name.startswith(PREFIX) and not slot.logical
-        if ours and slot.name not in wanted and not slot.active:
+        if slot.is_for_a_node and slot.name not in wanted and not slot.active:
             yield DropSlot(slot.name)
 
 
-def _in_the_way(seen: SlotsSeen, theirs: RetainedWal | None) -> Iterator[Change]:
-    """Drop a former primary's own failover slots, which block synchronization of slots of the same name.
+def _left_over(seen: SlotsSeen, theirs: RetainedWal | None) -> Iterator[Change]:
+    """Drop a former primary's own logical slots, once another node serves (C4).
 
-    A migration's slots go in any case: nothing else would drop them, and they keep vacuum from its work.
+    PostgreSQL itself updates or drops those that this node had once synchronized.
     """
     if seen.primary or theirs is None:
         return
-    there = {slot.name for slot in theirs.slots if slot.logical and slot.failover}
     for slot in seen.kept.slots:
-        stale = slot.logical and not slot.synced and not slot.active
-        blocks_synchronization = slot.failover and slot.name in there
-        is_of_a_migration = slot.name.startswith(f"{PREFIX}migration_")
-        if stale and (blocks_synchronization or is_of_a_migration):
+        if slot.left_over and not slot.synced:
             yield DropSlot(slot.name)
-
-
-def _consumers(seen: SlotsSeen) -> Iterator[Change]:
-    """Make logical consumers wait for the synchronous standbys that are streaming through their slots.
-
-    The slot of an absent member would block every consumer, so only active slots are listed. A standby that
-    disconnects is removed within one round.
-    """
-    if not seen.primary or seen.consumers_wait_for is None:
-        return
-    slots = (seen.kept.of(member) for member in seen.awaited)
-    wanted = tuple(sorted(slot.name for slot in slots if slot is not None and slot.active))
-    if wanted != seen.consumers_wait_for:
-        yield HoldConsumers(wanted)
-
-
-def _is_lasting_logical(slot: Slot) -> bool:
-    return slot.logical and not slot.temporary and not slot.lost
 
 
 def lost_by_promotion(primary: RetainedWal, target: RetainedWal) -> tuple[str, ...]:
     """Return the names of the primary's logical slots that consumers would not find on `target`."""
-    ready = {slot.name for slot in target.slots if _is_lasting_logical(slot) and slot.synced}
-    needed = [slot.name for slot in primary.slots if _is_lasting_logical(slot)]
-    return tuple(sorted(name for name in needed if name not in ready))
+    needed = {slot.name for slot in primary.slots if slot.is_lasting_logical}
+    return tuple(sorted(needed - target.ready()))
 
 
 def confirmed_positions(primary: RetainedWal) -> dict[str, int]:
     """Return the primary's failover slots, each with the position that its consumer has confirmed."""
-    return {
-        slot.name: slot.confirmed for slot in primary.slots if _is_lasting_logical(slot) and slot.failover
-    }
+    return {slot.name: slot.confirmed for slot in primary.slots if slot.is_lasting_logical and slot.failover}
 
 
 def synchronizing(primary: RetainedWal, target: RetainedWal) -> dict[str, int]:

@@ -351,6 +351,7 @@ class SyncSetManager:
             choice.wanted,
             sealed_members(seen.fresh(), held_lease.epoch, sync.version),
             observed.proved,
+            observed.renamed,
         )
 
     def _complain(self, now: SyncState) -> None:

@@ -247,7 +247,7 @@ def _slots_of_target(target: Session) -> Iterator[Finding]:
     if kept_mib >= 0:
         hint = (
             "After the switch, a larger transaction or backlog makes `back` impossible."
-            " Raise postgresql_max_slot_wal_keep_size if you expect one."
+            " Unless postgresql_max_slot_wal_keep_size is set, the limit will then follow the free space."
         )
         yield warning("wal_kept", "max_slot_wal_keep_size on the target", f"is {kept_mib}MB", hint)
 

@@ -8,6 +8,7 @@ from typing import Any
 import psycopg
 from psycopg.sql import SQL, Composable, Identifier, Literal
 
+from failover_agent.core.replication.slots import slot_name
 from primacy.common import quoting, scram, session_options
 from primacy.common.wait import poll
 from primacy.node.rotation.secret import Version
@@ -134,8 +135,9 @@ class Logins:
     def wait_for_replay(self, standbys: Sequence[str], timeout_s: float) -> None:
         """Wait until those of `standbys` that are connected have replayed all that was committed."""
         ((position,),) = self._query("SELECT pg_current_wal_flush_lsn()::text")
+        nodes = {stream: name for name in standbys for stream in (slot_name(name), name)}
         for _ in poll(timeout_s, POLL_S):
-            if not (behind := [name for (name,) in self._query(BEHIND, list(standbys), position)]):
+            if not (behind := [nodes[name] for (name,) in self._query(BEHIND, list(nodes), position)]):
                 return
         raise RotationFailed(f"the new password was not replayed on {', '.join(behind)}")
 

@@ -61,6 +61,14 @@ def refused(role: str, upstream: str, secret: Path, error_text: str) -> LoginRef
             hint="Wait 10 s for the primary's agent to reset the role's password from its own secret. If"
             " that does not help, run `primacy apply` on the controller to give every node the same secret.",
         )
+    if "max_wal_senders" in line:
+        return LoginRefused.about(
+            f"login of role {role} at {upstream}",
+            value=line,
+            expected="a free WAL sender",
+            hint=f"The agent on {upstream} frees one by terminating the newest replication client. To serve"
+            " them all, raise `max_wal_senders` in `postgresql_settings`.",
+        )
     if is_full(line):
         return LoginRefused.about(
             f"login of role {role} at {upstream}",

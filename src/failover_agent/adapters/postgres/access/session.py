@@ -14,6 +14,7 @@ from psycopg.conninfo import make_conninfo
 from psycopg.types.json import set_json_loads
 
 from failover_agent.adapters.postgres.plan import REPLICATOR, SUPERUSER, PostgresPlan
+from failover_agent.adapters.postgres.replication.standby_names import own_name
 from primacy.common import quoting, session_options
 
 # For local superuser sessions: only they may set the first, and our commits must not wait for a standby.
@@ -108,7 +109,8 @@ def receiver(plan: PostgresPlan, upstream: str) -> str:
     Streaming needs no database, but synchronizing logical slots does. Raises PostgresFailed.
     """
     database = "postgres" if plan.brings_logical_slots else ""
-    where = plan.conninfo(upstream, user=REPLICATOR, application_name=plan.node, database=database)
+    name = own_name(plan, upstream)
+    where = plan.conninfo(upstream, user=REPLICATOR, application_name=name, database=database)
     idle = {"idle_session_timeout": "0"} if plan.version >= 14 else {}  # it idles between queries
     return f"{where} options={quoting.conninfo_value(session_options.as_options(_RECEIVERS | idle))}"
 

@@ -15,7 +15,7 @@ from psycopg.rows import namedtuple_row
 
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.postgres.access import session
-from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
 from failover_agent.adapters.postgres.server.hot_standby_settings import held_column
 from failover_agent.errors import PostgresFailed
 from primacy.common import progress
@@ -53,7 +53,7 @@ SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
        current_setting('primary_conninfo') AS conninfo,
        current_setting('primary_slot_name') AS slot, pg_postmaster_start_time()::text AS since,
        ARRAY(SELECT application_name FROM pg_stat_replication
-             WHERE state = 'streaming' ORDER BY application_name) AS replicas,
+             WHERE state = 'streaming' AND usename = '{REPLICATOR}' ORDER BY application_name) AS replicas,
        {{held}} AS held,
        CASE WHEN r.yes THEN pg_is_wal_replay_paused() OR current_setting('recovery_min_apply_delay') <> '0'
             ELSE false END AS replay_waits,

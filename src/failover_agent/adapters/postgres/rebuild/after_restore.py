@@ -18,6 +18,7 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.sql import CONNECT_TIMEOUT_S, Ask
 from failover_agent.adapters.postgres.access.watched import watched
 from failover_agent.adapters.postgres.plan import MIGRATOR, RESERVED_FOR, PostgresPlan
+from failover_agent.adapters.postgres.replication.subscriptions import disable_pglogical
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
 from primacy.common import migration_remains
@@ -120,6 +121,7 @@ def reapply_roles(
     """See `ports.InPlaceRestore.reapply_roles`."""
     with _session(plan, "carrying the roles over") as ask:
         ask(_DISABLE)  # first, and committed at once: their workers are starting
+        disable_pglogical(plan)
         of_migration = _end_migration(plan, before, progress)
         ask(_BEGIN)
         work = _Work(ask, progress)

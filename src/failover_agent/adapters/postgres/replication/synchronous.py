@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -26,8 +26,8 @@ import psycopg
 from psycopg.errors import ProgramLimitExceeded, QueryCanceled
 
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
-from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
+from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
+from failover_agent.adapters.postgres.replication.standby_names import node_of, parsed, standby_names
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen, waits
@@ -49,13 +49,14 @@ NO_SUCH_STANDBY = "primacy-nobody"
 _SHOW = "SELECT current_setting('synchronous_standby_names')"
 _SINCE = "SELECT pg_postmaster_start_time()::text"
 _SENDERS = """
-SELECT coalesce(json_agg(json_build_array(pid, application_name, state, flush_lsn - '0/0'::pg_lsn)), '[]')
+SELECT coalesce(json_agg(json_build_array(
+         pid, application_name, usename, state, flush_lsn - '0/0'::pg_lsn)), '[]')
   FROM pg_stat_replication
 """
-_ADDRESSES = """
+_ADDRESSES = f"""
 SELECT coalesce(json_agg(json_build_array(pid, application_name, host(client_addr))), '[]')
-  FROM pg_stat_replication
-"""
+  FROM pg_stat_replication WHERE usename = '{REPLICATOR}'
+"""  # noqa: S608  # no external input
 _CLIENTS_WAIT = """
 SELECT json_build_array(count(*), coalesce(extract(epoch FROM max(clock_timestamp() - query_start)), 0))
   FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name <> 'primacy-probe'
@@ -93,17 +94,19 @@ class Synchronous:
             text, senders, since, waiting = self._observe()
         except PostgresFailed as error:
             return Unknown(str(error.args[0]))
-        shown = parsed(str(text))
+        shown = parsed(self._plan, str(text))
         if isinstance(shown, Unknown):
             return shown
         flushed: dict[str, int] = {}
-        for _pid, name, state, position in senders:
-            if state == "streaming" and position is not None:
+        for _pid, stream, role, state, position in senders:
+            if role == REPLICATOR and state == "streaming" and position is not None:
+                name = node_of(self._plan, stream)
                 # Of two connections with one name, use the lower position: one may be of a lost disk.
                 flushed[name] = min(int(position), flushed.get(name, int(position)))
         count, longest_s = (float(x) for x in waiting)
         proved = self._verified_start() == str(since)
-        return SyncSeen(shown, written, flushed, proved, int(count), max(0.0, longest_s))
+        renamed = text != standby_names(self._plan, shown, _streams(senders))
+        return SyncSeen(shown, written, flushed, proved, int(count), max(0.0, longest_s), renamed)
 
     def forget(self) -> None:
         """Force a new connection for the next check after a promotion, which clients are waiting for."""
@@ -143,11 +146,13 @@ class Synchronous:
         return barrier
 
     def _write(self, wait: CommitQuorum) -> None:
-        """Write agent.conf, reload, and wait until a new connection shows it. Raises PostgresFailed."""
+        """Write the list, reload, and wait until a new connection shows it. Raises PostgresFailed."""
         self._shown = ("", "")
-        settings.write_agent_config(self._plan, "", wait)
+        row = self._sql.do(_SENDERS, COMMAND_TIMEOUT_S)
+        streams = _streams(row[0] if row else ())
+        settings.write_waits(self._plan, wait, streams)
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
-        wanted = standby_names(wait)
+        wanted = standby_names(self._plan, wait, streams)
         shown = ""
         for left in poll(SHOWN_S, POLL_S):
             row = self._sql.do(_SHOW, COMMAND_TIMEOUT_S)
@@ -268,7 +273,9 @@ class Synchronous:
     def end_other_streams(self, addresses: Mapping[str, str]) -> int:
         """See `ports.Postgres.end_other_streams`."""
         row = self._sql.do(_ADDRESSES, COMMAND_TIMEOUT_S)
-        senders = row[0] if row else ()
+        senders = [
+            (pid, node_of(self._plan, name), address) for pid, name, address in (row[0] if row else ())
+        ]
         pids = [int(pid) for pid, name, address in senders if addresses.get(name, address) != address]
         for pid in pids:
             self._sql.do(f"SELECT pg_terminate_backend({pid})", COMMAND_TIMEOUT_S)
@@ -294,8 +301,9 @@ class Synchronous:
         row = self._sql.do(_SENDERS, COMMAND_TIMEOUT_S)
         return {
             int(pid): position
-            for pid, name, _state, position in (row[0] if row else ())
-            if (names is None or name in names) and (position is None or int(position) < barrier)
+            for pid, name, _role, _state, position in (row[0] if row else ())
+            if (names is None or node_of(self._plan, name.lower()) in names)
+            and (position is None or int(position) < barrier)
         }
 
     def _end(self, pids: set[int], names: set[str] | None, barrier: int) -> None:
@@ -311,6 +319,11 @@ class Synchronous:
             f"walsenders {sorted(pids)} neither read the new list nor exit",
             hint="They may still release commits by the old list: check them in pg_stat_activity.",
         )
+
+
+def _streams(senders: Iterable[Sequence[Any]]) -> set[str]:
+    """Return the names under which nodes stream, given the rows of `_SENDERS`."""
+    return {name for _pid, name, role, *_ in senders if role == REPLICATOR}
 
 
 def _flush_a_record(ask: Ask) -> int:

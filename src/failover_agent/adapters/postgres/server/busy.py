@@ -6,7 +6,8 @@ import contextlib
 from dataclasses import dataclass
 
 from failover_agent.adapters.postgres.access.sql import LocalSql
-from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
+from failover_agent.adapters.postgres.replication.standby_names import node_of
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.replication.quorum import CommitQuorum
 from failover_agent.errors import PostgresFailed
@@ -20,18 +21,19 @@ BUSY_BYTES = 1 << 20
 SPREAD_BYTES = 32 << 20  # from which the checkpoint after a promotion is left to PostgreSQL
 MOST_RECOVERY_BYTES = 1 << 30  # that a switchover leaves to the old primary's crash recovery
 # Each archive_timeout may skip the rest of a segment. A standby counts if it lags by less than a segment.
-_QUERY = """
+_QUERY = f"""
 SELECT pg_current_wal_insert_lsn() - redo_lsn - CASE WHEN has_archive AND switch_s > 0
          THEN segment * ceil(extract(epoch FROM now() - checkpoint_time) / switch_s - 0.25) ELSE 0 END AS wal,
        has_archive,
        ARRAY(SELECT application_name FROM pg_stat_replication
-              WHERE state = 'streaming' AND pg_current_wal_flush_lsn() - flush_lsn < segment) AS standbys,
+              WHERE state = 'streaming' AND usename = '{REPLICATOR}'
+                AND pg_current_wal_flush_lsn() - flush_lsn < segment) AS standbys,
        timeline_id < ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int AS is_new
   FROM pg_control_checkpoint(),
        (SELECT current_setting('archive_mode') <> 'off' AS has_archive,
                extract(epoch FROM current_setting('archive_timeout')::interval) AS switch_s,
                pg_size_bytes(current_setting('wal_segment_size')) AS segment) settings
-"""
+"""  # noqa: S608  # no external input
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,5 +89,6 @@ def _load(plan: PostgresPlan, sql: LocalSql) -> _Load:
     """A server that does not answer counts as idle, so that no checkpoint is skipped."""
     with contextlib.suppress(PostgresFailed):
         if row := sql.again("WAL since the checkpoint", _QUERY, ASK_S):
-            return _Load(int(row[0]), row[1], len(plan.members.keys() & row[2]), row[3])
+            standbys = plan.members.keys() & {node_of(plan, name) for name in row[2]}
+            return _Load(int(row[0]), row[1], len(standbys), row[3])
     return _Load()

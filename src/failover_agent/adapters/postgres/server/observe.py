@@ -18,6 +18,7 @@ from failover_agent.adapters.postgres.data_dir.interrupted import is_half_rewoun
 from failover_agent.adapters.postgres.data_dir.seen_timeline import SeenTimeline
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.replication.receiver import ReceiverSilence
+from failover_agent.adapters.postgres.replication.standby_names import node_of
 from failover_agent.adapters.postgres.server import hot_standby_settings, process, settings
 from failover_agent.core.model import Damaged, Fork, Server, ServerState, Unknown
 from failover_agent.errors import (
@@ -163,7 +164,7 @@ class ServerObserver:
             upstream=self._upstream(row.conninfo) if row.in_recovery else "",
             slot=row.slot if row.in_recovery else "",
             history=self._history(timeline),
-            replicas=() if row.in_recovery else tuple(row.replicas),
+            replicas=() if row.in_recovery else tuple(node_of(self._plan, name) for name in row.replicas),
             held=hot_standby_settings.held(self._plan, row.held),
             replay_waits=row.replay_waits,
             replay_blocked=row.replay_blocked,

@@ -15,6 +15,7 @@ from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres.access.sql import IS_NOT_THE_AGENT, Ask, LocalSql
 from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
 from failover_agent.adapters.postgres.server import process
+from failover_agent.core.replication.slots import slot_name
 from failover_agent.errors import PostgresFailed
 from primacy.common.wait import poll
 
@@ -31,13 +32,16 @@ _FLUSH = """
 SELECT pg_logical_emit_message(true, 'primacy', '')
  WHERE pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn()
 """
-_HAS_ALL = """
-SELECT bool_and(flush_lsn >= pg_current_wal_insert_lsn()) FROM pg_stat_replication WHERE application_name = {}
-"""
+_HAS_ALL = f"""
+SELECT bool_and(flush_lsn >= pg_current_wal_insert_lsn()) FROM pg_stat_replication
+ WHERE usename = '{REPLICATOR}' AND application_name IN ({{}}, {{}})
+"""  # noqa: S608  # no external input
 
 
 def shut_down(plan: PostgresPlan, unit: Unit, sql: LocalSql, postmaster: int, successor: str) -> bool:
     """True if an immediate shutdown was requested. Otherwise a smart one may be under way."""
+
+    has_all = _HAS_ALL.format(quote(slot_name(successor)), quote(successor))
 
     def steps(ask: Ask) -> bool:
         process.signals(postmaster, signal.SIGTERM)
@@ -50,7 +54,7 @@ def shut_down(plan: PostgresPlan, unit: Unit, sql: LocalSql, postmaster: int, su
         for _ in poll(SETTLE_S, POLL_S):
             is_alone = arriving.isdisjoint(unit.processes()) and ask(_END_SESSIONS) == (0,)
             ask(_FLUSH)
-            if is_alone and ask(_HAS_ALL.format(quote(successor))) == (True,):
+            if is_alone and ask(has_all) == (True,):
                 return process.signals(postmaster, signal.SIGQUIT)
         return False
 

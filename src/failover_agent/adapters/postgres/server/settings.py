@@ -11,16 +11,23 @@ import os
 import pwd
 import re
 import threading
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
-from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
+from failover_agent.adapters.postgres.replication.standby_names import (
+    newer_agents,
+    newer_agents_file,
+    own_name,
+    parsed,
+    standby_names,
+)
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum
+from failover_agent.core.replication.slots import slot_name
 from failover_agent.errors import PostgresFailed
 from primacy.common import files, programs
 from primacy.common.postgres_conf import AUTO_CONF, assignments, escaped, quoted
@@ -36,6 +43,7 @@ def agent_config(
     upstream: str,
     wait: CommitQuorum = NO_QUORUM,
     raised: Mapping[str, int | str] = NOTHING_RAISED,
+    streams: Collection[str] = (),
 ) -> str:
     """Return the text of agent.conf for a server that follows `upstream` (empty: none).
 
@@ -47,14 +55,14 @@ def agent_config(
         "# Written by failover-agent; changes are lost. Settings of people belong into postgresql.conf.\n"
         f"primary_conninfo = {quoted(conninfo)}\n"
         "recovery_target_timeline = 'latest'\n"
-        f"synchronous_standby_names = {quoted(standby_names(wait))}\n"
+        f"synchronous_standby_names = {quoted(standby_names(plan, wait, streams))}\n"
         f"include_if_exists '{plan.slots_config_file.name}'\n"
         + "".join(f"{name} = {value}\n" for name, value in raised.items())
     )
 
 
-def slots_config(plan: PostgresPlan, slot: str = "", logical: bool = False, held: Sequence[str] = ()) -> str:
-    """Return the text of slots.conf: a standby's slot, and the slots that logical consumers wait for.
+def slots_config(plan: PostgresPlan, slot: str = "", logical: bool = False) -> str:
+    """Return the text of a standby's slots.conf. A primary changes single settings in it.
 
     `logical` synchronizes the primary's logical slots. That needs hot_standby_feedback, so a long query here
     costs the primary as much as one of its own.
@@ -62,7 +70,7 @@ def slots_config(plan: PostgresPlan, slot: str = "", logical: bool = False, held
     lines = ["# Written by failover-agent; changes are lost.", f"primary_slot_name = {quoted(slot)}"]
     if plan.brings_logical_slots:
         lines += _SYNCHRONIZING if slot and logical else ()
-        lines.append(f"synchronized_standby_slots = {quoted(', '.join(held))}")
+        lines.append("synchronized_standby_slots = ''")
     return "".join(f"{line}\n" for line in lines)
 
 
@@ -78,6 +86,53 @@ def synchronize_slots(plan: PostgresPlan, on: bool) -> None:
         written = {one.name: one.value for one in assignments(plan.slots_config_file.read_text())}
         if slot := written.get("primary_slot_name"):
             files.write_if_other(plan.slots_config_file, slots_config(plan, slot, on), owner=plan.user)
+
+
+def write_waits(plan: PostgresPlan, wait: CommitQuorum, streams: Collection[str]) -> None:
+    """Make a primary's commits and logical consumers wait for `wait` (C2). Raises PostgresFailed."""
+    with _writing_slots:
+        if plan.brings_logical_slots:
+            _set_for_slots(plan, "synchronized_standby_slots", ", ".join(map(slot_name, wait.members)))
+        with changing(plan.agent_config_file):
+            text = agent_config(plan, "", wait, streams=streams)
+            files.write_if_other(plan.agent_config_file, text, owner=plan.user)
+
+
+def hold_consumers(plan: PostgresPlan, slots: Sequence[str], awaited: Sequence[str]) -> None:
+    """Make logical consumers wait for `slots`, if commits still wait for `awaited`. Raises PostgresFailed."""
+    with _writing_slots:
+        wait = written_waits(plan)
+        if isinstance(wait, CommitQuorum) and wait.members == tuple(awaited):
+            _set_for_slots(plan, "synchronized_standby_slots", ", ".join(slots))
+
+
+def raise_receiver_timeout(plan: PostgresPlan) -> None:
+    """Raises PostgresFailed."""
+    with _writing_slots:
+        _set_for_slots(plan, "wal_receiver_timeout", "60s")
+
+
+def _set_for_slots(plan: PostgresPlan, name: str, value: str) -> None:
+    path = plan.slots_config_file
+    with changing(path):
+        text = path.read_text() if path.exists() else slots_config(plan)
+        others = [line for line in text.splitlines(keepends=True) if not line.startswith(f"{name} =")]
+        files.write_if_other(path, "".join([*others, f"{name} = {quoted(value)}\n"]), owner=plan.user)
+
+
+def write_slot_limit(plan: PostgresPlan, mib: int | None) -> None:
+    """Write the max_slot_wal_keep_size that fits the free space, or none. Raises PostgresFailed."""
+    setting = "" if mib is None else f"max_slot_wal_keep_size = {mib}\n"
+    with changing(plan.slot_limit_file):
+        text = f"# Written by failover-agent; changes are lost.\n{setting}"
+        files.write_if_other(plan.slot_limit_file, text, owner=plan.user)
+
+
+def written_slot_limit(plan: PostgresPlan) -> int | None:
+    """Return that limit in MiB; None if there is none, or it cannot be read."""
+    with contextlib.suppress(OSError, IndexError, ValueError):
+        return int(_values(plan.slot_limit_file, "max_slot_wal_keep_size")[0])
+    return None
 
 
 def write_agent_config(
@@ -111,20 +166,21 @@ def written_waits(plan: PostgresPlan) -> CommitQuorum | Unknown:
     path = plan.agent_config_file
     try:
         seen = path.stat()
-        return _waits_in(path, (seen.st_ino, seen.st_ctime_ns, seen.st_size))
+        values = _standby_names_in(path, (seen.st_ino, seen.st_ctime_ns, seen.st_size))
     except FileNotFoundError:
         return NO_QUORUM
     except OSError as error:
         return Unknown(f"{path} cannot be read: {error.strerror}")
 
-
-@functools.lru_cache(maxsize=4)
-def _waits_in(path: Path, _state: tuple[int, int, int]) -> CommitQuorum | Unknown:
-    """Parse agent.conf, cached by the file's state because every round asks. Raises OSError."""
-    values = _values(path, "synchronous_standby_names")
     if len(values) != 1:
         return Unknown(f"{path} is not in the format that the agent writes")
-    return parsed(values[0])
+    return parsed(plan, values[0])
+
+
+@functools.lru_cache(maxsize=4)
+def _standby_names_in(path: Path, _state: tuple[int, int, int]) -> list[str]:
+    """Parse agent.conf, cached by the file's state because every round asks. Raises OSError."""
+    return _values(path, "synchronous_standby_names")
 
 
 def _values(path: Path, name: str) -> list[str]:
@@ -132,8 +188,17 @@ def _values(path: Path, name: str) -> list[str]:
     return [one.value for one in assignments(path.read_text()) if one.name == name]
 
 
+def learn_agents(plan: PostgresPlan, is_newer: Mapping[str, bool]) -> None:
+    """Record which members' agents are newer than 0.4.0. Raises PostgresFailed."""
+    before = newer_agents(plan)
+    after = {name for name in (*before, *is_newer) if is_newer.get(name, True)}
+    if after != before:
+        with changing(newer_agents_file(plan)):
+            files.write_durably(newer_agents_file(plan), "".join(f"{name}\n" for name in sorted(after)))
+
+
 def renew_conninfo(plan: PostgresPlan) -> bool:
-    """Add the client certificate to primary_conninfo, or remove it. True if agent.conf changed.
+    """Update the client certificate and the name in primary_conninfo. True if agent.conf changed.
 
     The upstream and all other settings stay. Raises PostgresFailed.
     """
@@ -141,7 +206,12 @@ def renew_conninfo(plan: PostgresPlan) -> bool:
         written = written_upstream(plan)
         host = re.search(r"\bhost=(\S+)", written)
         upstream = plan.member_at(host.group(1)) if host else ""
-        if not upstream or (" sslcert=" in written) == bool(plan.client_cert):
+        if not upstream:
+            return False
+        has_its_name = (
+            upstream in plan.partners or f" application_name={own_name(plan, upstream)} " in written
+        )
+        if has_its_name and (" sslcert=" in written) == bool(plan.client_cert):
             return False
         renewed = session.receiver(plan, upstream)
         text = plan.agent_config_file.read_text().replace(escaped(written), escaped(renewed))

@@ -62,6 +62,14 @@ WITH disabled AS (UPDATE pg_subscription SET subenabled = false WHERE subenabled
 SELECT ARRAY(SELECT {database_names.printable("subname")} || ' in ' || {database_names.PRINTABLE}
                FROM disabled JOIN pg_database d ON d.oid = subdbid ORDER BY 1)
 """  # noqa: S608
+USES_PGLOGICAL = "SELECT EXISTS (SELECT FROM pg_replication_origin WHERE starts_with(roname, 'pgl_'))"
+DISABLE_PGLOGICAL = """
+DO $$ BEGIN
+    IF EXISTS (SELECT FROM pg_extension WHERE extname = 'pglogical') THEN
+        UPDATE pglogical.subscription SET sub_enabled = false;
+    END IF;
+END $$
+"""
 # The playbook and the rotation set these passwords only once clients can connect.
 REPLACED = """
 SELECT rolname FROM pg_authid WHERE rolpassword IS NOT NULL AND (rolname = ANY (%s)
@@ -339,6 +347,9 @@ class NewCluster:
 
         self._warnings += migration_remains.remove(self._server.ask, PostgresFailed)
         (subscriptions,) = self._server.row(DISABLE_SUBSCRIPTIONS)
+        (uses_pglogical,) = self._server.row(USES_PGLOGICAL)
+        for database in databases if uses_pglogical else ():
+            self._server.ask(database, DISABLE_PGLOGICAL)
         old_logins = self._end_replaced_logins()
         report = {
             "last_commit": position.last_commit,

@@ -1,6 +1,6 @@
 """Finds data that the guarantee for acknowledged commits does not cover (S8).
 
-It reads persistent state: settings of files, roles and databases, and relations that are not WAL-logged.
+It reads persistent state: settings of files, roles, databases and subscriptions, and unlogged relations.
 PostgreSQL does not expose another session's own settings.
 """
 
@@ -15,7 +15,7 @@ import psycopg
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
-from primacy.common.database_names import PRINTABLE
+from primacy.common.database_names import PRINTABLE, printable
 
 TIMEOUT_S = 2
 
@@ -33,6 +33,11 @@ SELECT format('%s for %s', split_part(c, '=', 2),
  WHERE lower(split_part(c, '=', 1)) = 'synchronous_commit'
    AND lower(split_part(c, '=', 2)) IN ('local', 'off', 'false', 'no', '0')
  ORDER BY 1
+"""  # noqa: S608
+# The agent changes every other value that does not wait (C1).
+_OF_SUBSCRIPTIONS = f"""
+SELECT format('local for subscription %s in database %s', {printable("subname")}, {PRINTABLE})
+  FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE lower(subsynccommit) = 'local' ORDER BY 1
 """  # noqa: S608
 _DATABASES = f"SELECT {PRINTABLE} FROM pg_database WHERE datallowconn ORDER BY 1"  # noqa: S608
 _TABLES = """
@@ -53,7 +58,8 @@ def outside(plan: PostgresPlan) -> UnprotectedCommits:
     """Inspect every database, read-only and one session at a time. Raises PostgresFailed."""
     try:
         with contextlib.closing(_connect(plan, "postgres")) as connection:
-            settings = tuple(str(row[0]) for q in (_IN_FILES, _OF_ROLES) for row in connection.execute(q))
+            queries = (_IN_FILES, _OF_ROLES, _OF_SUBSCRIPTIONS)
+            settings = tuple(str(row[0]) for query in queries for row in connection.execute(query))
             names = [str(row[0]) for row in connection.execute(_DATABASES)]
     except psycopg.Error as error:
         raise PostgresFailed(

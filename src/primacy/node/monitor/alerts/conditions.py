@@ -433,5 +433,16 @@ def _mine(seen: Seen, status: ClusterStatus) -> MemberStatus:
     return next(member for member in status["members"] if member["name"] == seen.me)
 
 
+def reported(error: str) -> Condition:
+    """Return a condition that holds while this node's agent reports the error."""
+
+    @needs("status")
+    def condition(seen: Seen, status: ClusterStatus, _: float) -> Findings:
+        found = (problem for problem in status["problems"] if problem["error"] == error)
+        return [Finding(seen.me, f"{p['object']}: {p['value']}", p["object"]) for p in found]
+
+    return condition
+
+
 def problems_named(status: ClusterStatus, *errors: str) -> list[Problem]:
     return [problem for problem in status["problems"] if problem["error"] in errors]

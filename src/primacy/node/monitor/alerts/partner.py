@@ -6,10 +6,9 @@ from collections.abc import Callable, Iterator
 
 from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily, Metric
 
-from primacy.common.cluster_status import ClusterStatus
 from primacy.common.units import duration, size
 from primacy.node.monitor.alerts.alert import Alert
-from primacy.node.monitor.alerts.conditions import Condition, Finding, Findings, Json, Seen, needs
+from primacy.node.monitor.alerts.conditions import Condition, Finding, Findings, Json, Seen, needs, reported
 
 PAIRED = ("writer", "standby", "taking over")
 GAUGES = (
@@ -94,17 +93,6 @@ def _writer_dns_failing(seen: Seen, problem: str, _: float) -> Findings:
     return [Finding(seen.me, problem)] if problem else []
 
 
-def _reported(error: str) -> Condition:
-    """Return a condition that holds while this node's agent reports the error."""
-
-    @needs("status")
-    def condition(seen: Seen, status: ClusterStatus, _: float) -> Findings:
-        found = (problem for problem in status["problems"] if problem["error"] == error)
-        return [Finding(seen.me, f"{p['object']}: {p['value']}", p["object"]) for p in found]
-
-    return condition
-
-
 ALERTS = (
     Alert(
         "source-promoted",
@@ -112,7 +100,7 @@ ALERTS = (
         "The source of a physical migration has a primary again, so both sides may accept writes",
         "Keep the clients from the source at once. Then run `primacy explain SourcePromoted`.",
         "a-migration-is-stalled",
-        _reported("SourcePromoted"),
+        reported("SourcePromoted"),
         for_s=5,  # one look may span a `back` and the source's promotion
     ),
     Alert(
@@ -121,7 +109,7 @@ ALERTS = (
         "A detach from a lost partner was interrupted, and neither cluster accepts writes",
         "Run `primacy region detach --partner-is-gone` again.",
         "the-partner-or-the-witness-is-unreachable",
-        _reported("DetachIncomplete"),
+        reported("DetachIncomplete"),
         for_s=60,  # longer than the command takes
     ),
     Alert(
@@ -130,7 +118,7 @@ ALERTS = (
         "A replication slot was given up to protect the volume, and its consumer may have to start over",
         "Run `primacy status --node NODE`. Bring the consumer back, or grow the volumes.",
         "the-standby-cluster-lags",
-        _reported("SlotGivenUp"),
+        reported("SlotGivenUp"),
     ),
     Alert(
         "writer-dns-failing",

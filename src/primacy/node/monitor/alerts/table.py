@@ -220,6 +220,14 @@ _TABLE = (
         unit="bytes",
     ),
     Alert(
+        "subscription-disabled",
+        "critical",
+        "A subscription was disabled, because a failover may have lost changes that it had confirmed",
+        "Drop the subscription, empty its tables, and subscribe again.",
+        "a-subscription-was-disabled",
+        conditions.reported("SubscriptionDisabled"),
+    ),
+    Alert(
         "slot-stale",
         "warning",
         "An inactive replication slot retains WAL",

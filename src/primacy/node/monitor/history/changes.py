@@ -138,6 +138,7 @@ def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) ->
         **_outage(timed, left, records),
         **_versions(claim),
         "lost": lost_commits.of_change(kind, old, new, claim, {**records, old: left}),
+        "lost_slots": claim["lost_slots"].split(",") if "lost_slots" in claim else [],
         "phases": phases,
         "snapshots": [
             {"node": node, "rule": name.removeprefix("snapshot_"), "file": file}
@@ -204,6 +205,7 @@ def _turns(began: Change, note: Note) -> Iterator[Change]:
             "kind": "blue-green",
             "cause": cause,
             "lost": lost,
+            "lost_slots": [],
             "phases": [],
             "snapshots": [],
         }

@@ -113,6 +113,8 @@ class Records:
             self.seen_at = at
         elif event == "revoked":
             self._set(following, {"revoked": True})
+        elif event == "slots-lost":
+            self._set(epoch, {"lost_slots": values["slots"]})
         elif event == "snapshot-saved":
             self._set(following, {f"snapshot_{values['rule']}": values["file"]})
         elif event in EVENTS_AS_PHASES:

@@ -39,6 +39,8 @@ def _lines(change: Change) -> Iterator[str]:
     yield _row("lost", change["lost"]["text"])
     for label, text in lost_commits.details(change["lost"]):
         yield _row(label, text)
+    if slots := change.get("lost_slots"):  # an older monitor may have answered
+        yield _row("lost slots", f"{', '.join(slots)}; their consumers need a new copy of the data")
     for node in dict.fromkeys(phase["node"] for phase in change["phases"]):
         label = f"on {node}"
         for phase in (phase for phase in change["phases"] if phase["node"] == node):

@@ -1,0 +1,10 @@
+from tests.sim.logical_postgres import LogicalPostgres
+from tests.sim.mutants import Mutant
+
+MUTANT = Mutant(
+    rule="C2",
+    wrong="the lease names a new sync set before consumers wait for it",
+    function=LogicalPostgres._write,
+    text="self.held = tuple(s.slot_name(member) for member in wait.members)",
+    instead="pass",
+)
