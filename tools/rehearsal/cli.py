@@ -1,4 +1,4 @@
-"""The commands behind `./run`: demo, cluster, ctl, primacy, play, clean, measure."""
+"""The commands behind `./run`: demo, cluster, ctl, primacy, play, clean, faults, measure."""
 
 from __future__ import annotations
 
@@ -217,6 +217,56 @@ def primacy(words: tuple[str, ...]) -> None:
 def clean() -> None:
     """Remove the running cluster without asking for confirmation."""
     Lab(CLUSTER_LAB).down()
+
+
+@main.command()
+@click.option("--seed", type=int, default=1, show_default=True, help="Selects the rounds of faults.")
+@click.option("--minutes", type=click.FloatRange(0), default=5.0, show_default=True, help="Of new rounds.")
+@click.option("--round", "first_round", type=click.IntRange(1), default=1, help="Begin with this round.")
+@click.option("--play", "steps", metavar="'STEP; …'", help="Instead of a seed's faults, perform these steps.")
+@click.option("--scenario", metavar="NAME", help="Instead of a seed's faults, run this directed scenario.")
+@click.option("--nodes", type=click.IntRange(2, 3), help="Database nodes. Default: 3, or the scenario's.")
+@click.option(
+    "--pooler", type=click.Choice(["none", "pgpool", "pgbouncer"]), default="none", show_default=True
+)
+@click.option("--last-release", is_flag=True, help="Let the last release build the cluster.")
+@click.option("--keep", is_flag=True, help="Reuse the running cluster, if any, and leave it running.")
+@click.option("--out", type=click.Path(path_type=Path, file_okay=False), help="Keep the history here.")
+def faults(
+    seed: int,
+    minutes: float,
+    first_round: int,
+    steps: str | None,
+    scenario: str | None,
+    nodes: int | None,
+    pooler: str,
+    last_release: bool,
+    keep: bool,
+    out: Path | None,
+) -> None:
+    """Inject overlapping faults under real clients, and check their history."""
+    from rehearsal.list_append import scenarios
+    from rehearsal.list_append.clusters import InitCluster
+    from rehearsal.list_append.command import run_faults
+    from rehearsal.release import LAST
+
+    of_any_run = ("nodes", "pooler", "last_release", "keep", "out")
+    if scenario is not None:
+        _refuse_other_options("--scenario has its own faults", "scenario", *of_any_run)
+        if scenario not in scenarios.SCENARIOS:
+            raise click.BadParameter(f"unknown: {scenario}; choose from {', '.join(scenarios.SCENARIOS)}")
+        chosen = scenarios.SCENARIOS[scenario]
+    elif steps is not None:
+        _refuse_other_options("--play names the faults", "steps", *of_any_run)
+        chosen = scenarios.by_hand(steps)
+    else:
+        chosen = scenarios.seeded(seed, minutes, first_round)
+    if nodes and chosen.nodes not in (0, nodes):
+        raise click.UsageError(f"{scenario} needs {chosen.nodes} nodes: omit --nodes")
+
+    wanted = InitCluster(nodes or chosen.nodes or 3, pooler, LAST if last_release else "")
+    lab = Lab(CLUSTER_LAB if keep else os.environ.get("EC2_LAB", "faults"))
+    sys.exit(0 if run_faults(lab, wanted, chosen, keep, out) else 1)
 
 
 @main.command()

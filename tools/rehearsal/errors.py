@@ -44,3 +44,7 @@ class DeadEnd(RehearsalError):
 
 class LabGone(BuildFailed, DeadEnd):
     """The lab's daemon is not running."""
+
+
+class UnusableHistory(RehearsalError):
+    """A history lacks what a verdict needs."""

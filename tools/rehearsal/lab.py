@@ -12,6 +12,7 @@ from typing import IO, Any
 
 from ec2_lab import control, daemon, enter
 from ec2_lab.errors import LabError
+from ec2_lab.hosts.cgroups import HostCgroup
 from ec2_lab.image.recipe import POSTGRES
 from ec2_lab.model import REGIONS, LabPaths, host_name
 from rehearsal.errors import BuildFailed, CommandFailed, LabGone
@@ -129,6 +130,10 @@ class Lab:
     def instance_id(self, host: str) -> str:
         return next(h["id"] for h in self.hosts() if h["name"] == host)
 
+    def network_of(self, host: str) -> str:
+        """Return the path of the host's network namespace, in which this machine's programs can run."""
+        return f"/proc/{HostCgroup(LabPaths(self.name), self.instance_id(host)).init_pid()}/ns/net"
+
     def execute(self, host: str, *argv: str, timeout_s: float = 30, check: bool = True) -> str:
         """Run a command on `host` like `ec2-lab exec`, whose startup would cost a poller half a core."""
         host = self.named(host)
@@ -148,10 +153,11 @@ class Lab:
 
     def fault(self, verb: str, *words: str) -> None:
         """Inject a fault, as in `fault("crash", "db1")` or `fault("api", "slow", "2")`."""
-        if verb == "cut" and "--from" in words:
-            host, option, other = words
-            self.call("fault", verb, self.named(host), option, self.named(other))
-        elif verb in (*control.HOST_VERBS, "cut"):
+        if verb == "cut":
+            peer = self.named(words[words.index("--from") + 1]) if "--from" in words else None
+            cut = {"host": self.named(words[0]), "peer": peer, "one_way": "--one-way" in words}
+            self._ask("/fault", {"verb": verb, **cut})
+        elif verb in control.HOST_VERBS:
             (host,) = words
             self._ask("/fault", {"verb": verb, "host": self.named(host)})
         elif verb == "loss":

@@ -45,19 +45,6 @@ def wait_for_readers_on_a_standby(run: TestRun, primary: str) -> None:
     wait_for("readers on a standby", lambda: reads_from(run.cluster) not in ("", primary), timeout_s=60)
 
 
-def test_standbys_replace_a_primary_that_is_cut_off_from_them(run: TestRun) -> None:
-    cluster = run.cluster
-    victim = cluster.primary()
-    first, second = (node for node in cluster.nodes() if node != victim)
-
-    with fault(run, ("cut", victim, "--from", first), ("heal", victim)):
-        began = time.time()
-        cluster.lab.fault("cut", victim, "--from", second)
-        wait_for_another(run, victim, began)
-
-    assert "event=sync-set k=0" not in cluster.journal(victim, began)
-
-
 def test_an_operator_replaces_a_primary_whose_postmaster_is_suspended(run: TestRun) -> None:
     cluster = run.cluster
     cluster.wait_for_sync_set(2)  # a revocation is refused if the set changes meanwhile

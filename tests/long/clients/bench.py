@@ -8,8 +8,6 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from ec2_lab.hosts.cgroups import HostCgroup
-from ec2_lab.model import LabPaths
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
@@ -34,12 +32,6 @@ REPLAYED = "select count(*) from pg_stat_replication where replay_lsn >= '{}'"
 END_SESSIONS = "select pg_terminate_backend(pid, 10000) from pg_stat_activity where usename ~ '^clients'"
 
 
-def network_of(cluster: Cluster) -> str:
-    """Return the application host's network namespace, in which this machine's drivers run."""
-    lab = cluster.lab
-    return f"/proc/{HostCgroup(LabPaths(lab.name), lab.instance_id(cluster.app)).init_pid()}/ns/net"
-
-
 class Bench:
     def __init__(self, cluster: Cluster, work: Path) -> None:
         self.cluster, self.work = cluster, work
@@ -47,7 +39,7 @@ class Bench:
         self.commands = install()
         self.clients = [*self.commands, "tools"]
         lab = cluster.lab
-        self.network = network_of(cluster)
+        self.network = lab.network_of(cluster.app)
         (work / "ca.crt").write_text(lab.execute(cluster.app, "cat", "/etc/primacy/ca.crt"))
 
     def create_roles(self) -> None:

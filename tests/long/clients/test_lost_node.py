@@ -11,7 +11,7 @@ from rehearsal.cluster import Cluster
 from tests.lab import clusters
 from tests.lab.labs import copy_of
 
-from .bench import PASSWORD, network_of
+from .bench import PASSWORD
 from .install import install_stranded
 
 pytestmark = pytest.mark.long
@@ -31,7 +31,8 @@ def test_idle_waiting_and_sending_sessions_fail_once_the_address_has_moved(clust
     (endpoint,) = (one for one in cluster.wait_until_healthy(3)["endpoints"] if one["name"] == name)
     given = {"HOST": endpoint["vip"], "PORT": endpoint["port"], "DATABASE": "app", "USER": "clients"}
     given |= {"PASSWORD": PASSWORD, "SSLMODE": "no-verify"}
-    prefix = ["nsenter", f"--net={network_of(cluster)}", "env", *(f"PG{k}={v}" for k, v in given.items())]
+    network = cluster.lab.network_of(cluster.app)
+    prefix = ["nsenter", f"--net={network}", "env", *(f"PG{k}={v}" for k, v in given.items())]
     others = {
         driver: lambda _, words=words: [*prefix, *words] for driver, words in install_stranded().items()
     }

@@ -5,12 +5,17 @@ Its source and that of `attempts` are passed to `python3 -c`. It exits when its 
 
 from __future__ import annotations
 
+import os
+import signal
 import subprocess
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from types import ModuleType
+from typing import Self
 
+from primacy.common import progress
 from primacy.node.drill import attempts
 from rehearsal.errors import DeadEnd
 from rehearsal.lab import Lab
@@ -36,27 +41,21 @@ def _source(module: ModuleType) -> str:
     return Path(module.__file__).read_text()
 
 
-class Program:
-    """A context manager that runs the program and passes each output line to `hear`, in a separate thread."""
+class Client:
+    """A context manager that runs a command and passes each output line to `hear`, in a separate thread.
 
-    def __init__(
-        self,
-        lab: Lab,
-        host: str,
-        module: ModuleType,
-        argument: str,
-        hear: Callable[[str], None],
-        python: Sequence[str] = ("python3",),
-    ) -> None:
-        text = text_of(module)
-        self._command = lab.command("exec", lab.named(host), "--", *python, "-uc", text, argument)
+    The command must exit when its standard input is closed.
+    """
+
+    def __init__(self, name: str, command: Sequence[str], hear: Callable[[str], None], hint: str) -> None:
+        self._name = name
+        self._command = command
         self._hear = hear
-        self._name = f"{module.__name__} on {host}"
-        self._try = f"./run lab --lab {lab.name} exec {lab.named(host)} -- psql service=writer"
+        self._hint = hint
         self._process: subprocess.Popen[str] | None = None
         self._reader: threading.Thread | None = None
 
-    def __enter__(self) -> Program:
+    def __enter__(self) -> Self:
         self._process = subprocess.Popen(
             self._command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         )
@@ -84,13 +83,41 @@ class Program:
         if self._process.stdin.closed or self._reader.is_alive():
             return
         if (status := self._process.poll()) is not None:
-            raise DeadEnd(
-                f"the client {self._name} exited with {status}",
-                hint=f"Read its standard error, and try {self._try}",
-            )
+            raise DeadEnd(f"the client {self._name} exited with {status}", hint=self._hint)
+
+    @contextmanager
+    def suspended(self) -> Iterator[None]:
+        """Suspend the command and its children during the block."""
+        assert self._process is not None, "entered"
+        pids = [self._process.pid, *progress.children(self._process.pid)]
+        try:
+            for pid in pids:
+                os.kill(pid, signal.SIGSTOP)
+            yield
+        finally:
+            for pid in pids:
+                os.kill(pid, signal.SIGCONT)
 
     def _read(self) -> None:
         assert self._process is not None, "started before the reader"
         assert self._process.stdout is not None, "opened as a pipe"
         for line in self._process.stdout:
             self._hear(line)
+
+
+class Program(Client):
+    """A client that runs `module` on a lab host."""
+
+    def __init__(
+        self,
+        lab: Lab,
+        host: str,
+        module: ModuleType,
+        argument: str,
+        hear: Callable[[str], None],
+        python: Sequence[str] = ("python3",),
+    ) -> None:
+        command = lab.command("exec", lab.named(host), "--", *python, "-uc", text_of(module), argument)
+        psql = f"./run lab --lab {lab.name} exec {lab.named(host)} -- psql service=writer"
+        hint = f"Read its standard error, and try {psql}"
+        super().__init__(f"{module.__name__} on {host}", command, hear, hint)
