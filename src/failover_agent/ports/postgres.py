@@ -288,7 +288,7 @@ class Postgres(Protocol):
         """Return the running server's slots and retained WAL."""
 
     def change_slots(self, changes: Sequence[Change]) -> None:
-        """Execute the changes of `core.replication.slots.plan`, in order.
+        """Execute the changes that `core.replication` has planned, in order.
 
         Raises PostgresFailed at the first that fails; those before it are done.
         """
@@ -315,6 +315,18 @@ class Postgres(Protocol):
         """Terminate the walsenders that bear one of these names but serve another address (L9).
 
         Return how many there were; they may not have exited yet. Raises PostgresFailed.
+        """
+
+    def learn_agents(self, is_newer: Mapping[str, bool]) -> None:
+        """Record which members' agents are newer than 0.4.0, and stream under a name that they know (C5).
+
+        Raises PostgresFailed.
+        """
+
+    def disable_pglogical(self) -> tuple[str, ...]:
+        """Disable this primary's subscriptions of pglogical, and return their names (C1).
+
+        Raises PostgresFailed.
         """
 
     def disable_subscriptions(self) -> int:

@@ -211,8 +211,8 @@ def test_a_subscription_that_did_not_wait_passes_a_switchover_but_is_stopped_by_
 
 def test_a_failover_stops_a_subscription_of_pglogical(
     pglogical: None,
-    world: World,
-    outside: Outside,  # noqa: F811
+    world: World,  # noqa: F811
+    outside: Outside,
 ) -> None:
     db1, db2 = start(world, settings="shared_preload_libraries=pglogical")
     for server, name, conninfo in ((outside, "there", outside.conninfo), (db1, "here", writer(world))):

@@ -27,13 +27,13 @@ from failover_agent.adapters.postgres.rebuild import (
 )
 from failover_agent.adapters.postgres.rebuild.backup_copy import BackupCopies
 from failover_agent.adapters.postgres.rebuild.in_place_restore import LocalRestore
-from failover_agent.adapters.postgres.replication import receiver
+from failover_agent.adapters.postgres.replication import receiver, subscriptions
 from failover_agent.adapters.postgres.replication.failed_start import FailedStart
 from failover_agent.adapters.postgres.replication.sealing import Sealing
 from failover_agent.adapters.postgres.replication.slots import Slots
 from failover_agent.adapters.postgres.replication.stalled_start import StalledStart
 from failover_agent.adapters.postgres.replication.synchronous import Synchronous
-from failover_agent.adapters.postgres.server import busy, process, switchover_load, unlogged_rows
+from failover_agent.adapters.postgres.server import busy, process, settings, switchover_load, unlogged_rows
 from failover_agent.adapters.postgres.server.control import COMMAND_TIMEOUT_S, ServerControl
 from failover_agent.adapters.postgres.server.crashes import CrashWatch
 from failover_agent.adapters.postgres.server.observe import ServerObserver
@@ -303,6 +303,13 @@ class LocalPostgres:
 
     def end_other_streams(self, addresses: Mapping[str, str]) -> int:
         return self._synchronous.end_other_streams(addresses)
+
+    def learn_agents(self, is_newer: Mapping[str, bool]) -> None:
+        if settings.learn_agents(self._plan, is_newer):
+            self._control.renew_conninfo()
+
+    def disable_pglogical(self) -> tuple[str, ...]:
+        return subscriptions.disable_pglogical(self._plan)
 
     def disable_subscriptions(self) -> int:
         row = self._sql.do(_DISABLE_SUBSCRIPTIONS, COMMAND_TIMEOUT_S)

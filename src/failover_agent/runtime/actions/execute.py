@@ -110,6 +110,8 @@ class Executor:
             if is_early and not self._context.sealer.renounce(action.seen):
                 return
             self._record_claim(action.seen.item)
+            if self._seen is not None:
+                self._context.slots.losses.before_claim(self._seen, action.seen)
             self._context.journal.phase("detected", action.seen.item.epoch)
             self._numbers.record_claim(action.seen.item)
             self._replaces_a_failed_holder = action.seen.item.holder is not None

@@ -20,6 +20,7 @@ from failover_agent.adapters.postgres.data_dir import (
 )
 from failover_agent.adapters.postgres.data_dir.interrupted import refuse_half_rewound
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.replication import left_over_slots
 from failover_agent.adapters.postgres.server import (
     hot_standby_settings,
     long_work,
@@ -111,6 +112,7 @@ class ServerControl:
 
     def start_standby(self, upstream: str) -> None:
         refuse_half_rewound(self._plan)
+        left_over_slots.mark(self._plan)
         settings.write_passfile(self._plan)
         settings.write_slots_config(self._plan, settings.slots_config(self._plan))
         self._write_upstream(upstream)

@@ -188,13 +188,14 @@ def _values(path: Path, name: str) -> list[str]:
     return [one.value for one in assignments(path.read_text()) if one.name == name]
 
 
-def learn_agents(plan: PostgresPlan, is_newer: Mapping[str, bool]) -> None:
-    """Record which members' agents are newer than 0.4.0. Raises PostgresFailed."""
+def learn_agents(plan: PostgresPlan, is_newer: Mapping[str, bool]) -> bool:
+    """Record which members' agents are newer than 0.4.0. True if that changed. Raises PostgresFailed."""
     before = newer_agents(plan)
     after = {name for name in (*before, *is_newer) if is_newer.get(name, True)}
     if after != before:
         with changing(newer_agents_file(plan)):
             files.write_durably(newer_agents_file(plan), "".join(f"{name}\n" for name in sorted(after)))
+    return after != before
 
 
 def renew_conninfo(plan: PostgresPlan) -> bool:
