@@ -11,7 +11,7 @@ from pathlib import Path
 
 from ec2_lab.image import conda_forge
 from primacy.hosts import install_library
-from tests.support.postgres_versions import CACHE, major_version
+from tests.support.postgres_versions import CACHE, create_cache, major_version
 
 SOURCE = Path(__file__).parents[2] / "roles/postgresql/files/primacy_commit.c"
 
@@ -23,7 +23,7 @@ def built_for(bin_dir: Path) -> Path:
     digest = hashlib.sha256(f"{bin_dir}{source}".encode()).hexdigest()[:16]
     library = CACHE / f"primacy_commit-{digest}.so"
 
-    CACHE.mkdir(parents=True, exist_ok=True)
+    create_cache()
     with (CACHE / "library.lock").open("w") as lock, tempfile.TemporaryDirectory() as directory:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not library.exists():

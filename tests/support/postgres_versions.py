@@ -18,13 +18,20 @@ from tests.runner import machine
 CACHE = Path("/var/cache/primacy-tests/postgresql")
 
 
+def create_cache() -> None:
+    """Create it so that postgres can enter, also in an agent's process, whose umask is 077."""
+    for directory in (CACHE.parent, CACHE):
+        directory.mkdir(exist_ok=True)
+        directory.chmod(0o755)
+
+
 def bin_dir(version: int | str) -> Path:
     """Return the directory of a major or minor version's programs, after downloading them once."""
     installed = Path(f"/usr/lib/postgresql/{version}/bin")
     if (installed / "pg_upgrade").exists():
         return installed
     prefix, is_preview = CACHE / str(version), str(version) == str(preview.POSTGRES)
-    CACHE.mkdir(parents=True, exist_ok=True)
+    create_cache()
     with (CACHE / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (prefix / "complete").exists():
