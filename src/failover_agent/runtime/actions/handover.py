@@ -55,8 +55,7 @@ def switch_over(context: AgentContext, request: SwitchoverRequest) -> None:
             if (may_lose := context.pending.may_lose(request.number)) is not None:
                 require_consent(context, target, assessment.slots[target], may_lose)
             lost = lost_by_promotion(context.slots.retained_wal, assessment.slots[target])
-            _leave_clients(context, target)
-            done = hand_over(context, target, stops_cleanly=context.pending.keeps_unlogged)
+            done = _hand_over_on_request(context, target)
             result = replace(done, lost_slots=lost)
     except AgentError as error:
         context.journal.event("switchover-failed", to=request.to, why=str(error.args[0]))
@@ -66,15 +65,21 @@ def switch_over(context: AgentContext, request: SwitchoverRequest) -> None:
     context.ports.postgres.await_exit()
 
 
-def _leave_clients(context: AgentContext, target: str) -> None:
-    """Do the last steps that may still be refused. Once Pacemaker has moved the primary, none can be."""
-    if context.pending.unlogged_must_stay_empty:
+def _hand_over_on_request(context: AgentContext, target: str) -> HandedOver:
+    """Search for unlogged rows as late as a refusal is possible: under Pacemaker, before it is asked."""
+    stops_cleanly = context.pending.keeps_unlogged
+    if not context.pacemaker.decides():
         pause_poolers(context)
-        require_still_empty(context)
-        context.pacemaker.ask_to_move(target)
-    else:
-        context.pacemaker.ask_to_move(target)
+        return hand_over(context, target, stops_cleanly=stops_cleanly, searches_unlogged=True)
+
+    if context.pending.has_empty_unlogged:
         pause_poolers(context)
+        context.keeper.shut_and_disconnect()
+    require_still_empty(context)
+    context.pacemaker.ask_to_move(target)
+    if not context.pending.has_empty_unlogged:
+        pause_poolers(context)
+    return hand_over(context, target, stops_cleanly=stops_cleanly)
 
 
 def _hand_over_leading(context: AgentContext, target: str, epoch: int) -> HandedOver:
@@ -111,7 +116,9 @@ def pause_poolers(context: AgentContext, hold_s: float = 0.0) -> None:
         context.journal.event("poolers-paused", took_ms=took_ms, cut_off=left)
 
 
-def hand_over(context: AgentContext, target: str, *, stops_cleanly: bool = False) -> HandedOver:
+def hand_over(
+    context: AgentContext, target: str, *, stops_cleanly: bool = False, searches_unlogged: bool = False
+) -> HandedOver:
     """Close the gate, stop PostgreSQL, release to `target` once it has all WAL. Raises AgentError.
 
     Call `postgres.await_exit` afterwards.
@@ -128,6 +135,8 @@ def hand_over(context: AgentContext, target: str, *, stops_cleanly: bool = False
     since = context.ports.clock.now()
     context.journal.phase("detected", held_lease.epoch)
     context.keeper.shut_and_disconnect()
+    if searches_unlogged:
+        require_still_empty(context)
     context.unbind_vips()  # first, so that no more replies leave from the virtual IP (G8)
     context.forwarder.expect(target, held_lease.epoch + 1)
     send_confirmed(context, [target], held_lease.epoch)

@@ -136,8 +136,8 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
 
     pause_poolers(context)
     since = context.ports.clock.now()
-    require_still_empty(context)
     context.keeper.shut_and_disconnect()
+    require_still_empty(context)
     context.unbind_vips()
 
     end, answer = _stop(context, timeline)

@@ -19,17 +19,17 @@ def require_consent(context: AgentContext, request: OperatorRequest) -> Unlogged
     must_be_empty = not has_consent(context, request)
     if must_be_empty:
         rows.require_none()
-    context.pending.unlogged_must_stay_empty = must_be_empty and rows.has_relations
+    context.pending.unlogged_must_stay_empty = must_be_empty
+    context.pending.has_empty_unlogged = must_be_empty and rows.has_relations
     is_expendable = context.settings.lose_unlogged_rows  # then no switchover waits for them to be written
     context.pending.keeps_unlogged = bool(rows.tables or rows.unknown) and not is_expendable
     return rows
 
 
 def require_still_empty(context: AgentContext) -> None:
-    """Search again behind the closed gate, where no row is acknowledged any more. Raises UnloggedRowsLost.
+    """Search again, also for tables that were created since. Raises UnloggedRowsLost.
 
-    After a refusal, the next round opens the gate again.
+    Behind the closed gate, no row is acknowledged any more. After a refusal, the next round opens it again.
     """
     if context.pending.unlogged_must_stay_empty:
-        context.keeper.shut_and_disconnect()
         context.ports.postgres.unlogged_rows().require_none()

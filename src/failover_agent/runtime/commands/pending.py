@@ -60,7 +60,8 @@ class Pending:
         self.accepted_loss = 0  # during a forced failover: the epoch that the operator abandoned
         self.checkpoint: CheckpointRun | None = None  # until a handover has used it
         self.slot_wait: SlotWait | None = None  # of the last switchover
-        self.unlogged_must_stay_empty = False  # in the last switchover: there are some, and it has no consent
+        self.unlogged_must_stay_empty = False  # the last switchover has no consent
+        self.has_empty_unlogged = False  # and it has found such relations
         self.keeps_unlogged = False  # likewise: should it fail, their rows must still be there
         self.confirmed_slots: ConfirmedSlots | None = None  # until this node's promotion has used them
 

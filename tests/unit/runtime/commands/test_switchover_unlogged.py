@@ -76,11 +76,12 @@ def test_empty_tables_need_none(monkeypatch: pytest.MonkeyPatch) -> None:
     assert Operator(world).switch_over()["unlogged_tables"] == []
 
 
+@pytest.mark.parametrize("table_existed", [True, False])
 def test_a_row_that_is_acknowledged_just_before_the_gate_closes_counts(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, table_existed: bool
 ) -> None:
     world = running(monkeypatch)
-    world.postgres("db1").has_empty_unlogged = True
+    world.postgres("db1").has_empty_unlogged = table_existed
     search = MemoryPostgres.unlogged_rows
 
     def search_before_a_commit(postgres: MemoryPostgres):
