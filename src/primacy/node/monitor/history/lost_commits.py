@@ -12,7 +12,10 @@ DIVERGED = "commits that only this cluster had are kept in diverged/ on its node
 NOT_ARRIVED = "whatever had not arrived from the partner, whose history has the count once it has rejoined"
 NOT_SERVED = "the node has not served, and the partner may have taken over"
 RUNBOOK = "docs/how-to/runbook.md#commits-are-missing-after-a-failover"
-UNPROTECTED = "Only a session with synchronous_commit off or local can have seen one of them succeed"
+UNPROTECTED = (
+    "A client can have seen one of them succeed only with synchronous_commit off or local, or by canceling"
+    " it on a server without the library primacy_commit"
+)
 MORE = "and more in diverged.json"
 MOST_LISTED = 10
 
