@@ -19,6 +19,7 @@ from tests.sim.seeds import (
     FIRST_PARTIAL_SEED,
     FIRST_REPLACEMENT_SEED,
     FIRST_SLOW_SEED,
+    FIRST_UNLOGGED_SEED,
 )
 from tests.sim.values import unlock_values
 
@@ -34,6 +35,7 @@ FIRST_SEEDS["s13_sick_primary_takes_the_readers"] = FIRST_SEEDS["n5_lost_primary
     FIRST_DISCARDING_SEED
 )
 FIRST_SEEDS |= dict.fromkeys(("C1", "C2", "C3", "C4"), FIRST_LOGICAL_SEED)
+FIRST_SEEDS["N10"] = FIRST_UNLOGGED_SEED
 # These are met once in thousands of seeds, so their search begins near a known one.
 FIRST_SEEDS |= {"n5_leader_takes_no_turn": 3_002_660, "x4_timeline_not_reserved": 3_001_820}
 FIRST_SEEDS |= {"d4_stopped_server_still_follows": 22_050, "d4_candidate_while_connecting": 88_420}

@@ -337,13 +337,17 @@ class SimPostgres(Cutting):
             self.host.after(0.3, lambda: self._promoted(process, above))
             return
         self.work.end("promotion")
-        self.wal.written = self.wal.flushed  # what the receiver had not flushed is read from disk no more
-        self.wal.crash(writer=False)
-        self.wal.fork(self.world.lines.begin(max(self.wal.known_timeline, above) + 1, self.host.full_name))
+        self.begin_timeline(above)
         self.state, self.upstream, self.streaming = ServerState.PRIMARY, "", False
         self.end_senders()
         self.world.promoted(self.host)
         self.host.reassess()
+
+    def begin_timeline(self, above: int) -> None:
+        assert self.wal is not None
+        self.wal.written = self.wal.flushed  # what the receiver had not flushed is read from disk no more
+        self.wal.crash(writer=False)
+        self.wal.fork(self.world.lines.begin(max(self.wal.known_timeline, above) + 1, self.host.full_name))
 
     def stop(self, timeout_s: float, *, while_advancing: bool = False, **_archive: object) -> None:
         host = self.host

@@ -36,8 +36,10 @@ from tests.sim.seeds import (
     FIRST_REPLACEMENT_SEED,
     FIRST_SLOW_SEED,
     FIRST_STOPPED_CLOCKS_SEED,
+    FIRST_UNLOGGED_SEED,
 )
 from tests.sim.stopped_clocks import StoppedClocks, judge_with_stopped_clocks
+from tests.sim.unlogged import StopAndStart
 from tests.sim.upgrades import Upgrades
 from tests.sim.world import World
 
@@ -77,6 +79,8 @@ def _run_cluster(seed: int) -> tuple[World, list[Anomaly]]:
     with threading_of(world.scheduler, threaded_modules()):
         if world.has_slow_work:
             _slow_phases(world)
+        elif seed >= FIRST_UNLOGGED_SEED:
+            _story_phases(world, StopAndStart)
         elif seed >= FIRST_LOGICAL_SEED:
             _story_phases(world, LogicalReplication)
         elif seed >= FIRST_DISCARDING_SEED:
@@ -226,7 +230,7 @@ def _slow_phases(world: World) -> None:
 
 
 def _story_phases(
-    world: World, kind: type[StoppedClocks | LogicalReplication | PartialFaults | Discarding]
+    world: World, kind: type[StoppedClocks | LogicalReplication | PartialFaults | Discarding | StopAndStart]
 ) -> None:
     bound_s = 40 + 6 * world.slowest.ttl_s
     _phase(world, "liveness", lambda: until_healthy(world, bound_s))

@@ -6,3 +6,4 @@ FIRST_REPLACEMENT_SEED = 6_000_000  # from here on, a node gets a new instance i
 FIRST_PARTIAL_SEED = 7_000_000  # from here on, faults are partial and last (`partial`)
 FIRST_DISCARDING_SEED = 8_000_000  # from here on, a node has commits that a failover discards (`discarding`)
 FIRST_LOGICAL_SEED = 9_000_000  # from here on, there is a subscription and a logical slot (`logical`)
+FIRST_UNLOGGED_SEED = 10_000_000  # from here on, there are unlogged rows instead (`unlogged`)

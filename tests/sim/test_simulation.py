@@ -14,7 +14,13 @@ from tests.sim.docs import PAGE, with_table
 from tests.sim.hunt import begin_worker, catches, run_all
 from tests.sim.mutants import DoesNotFit, Mutant, caught, load, mutated, names
 from tests.sim.run import run_seed
-from tests.sim.seeds import FIRST_DISCARDING_SEED, FIRST_PARTIAL_SEED, FIRST_REPLACEMENT_SEED, FIRST_SLOW_SEED
+from tests.sim.seeds import (
+    FIRST_DISCARDING_SEED,
+    FIRST_PARTIAL_SEED,
+    FIRST_REPLACEMENT_SEED,
+    FIRST_SLOW_SEED,
+    FIRST_UNLOGGED_SEED,
+)
 from tests.sim.upgrades import FIRST_SEED
 
 SEEDS = 300
@@ -23,6 +29,7 @@ SLOW_SEEDS = 50
 REPLACEMENT_SEEDS = 50
 PARTIAL_SEEDS = 100
 DISCARDING_SEEDS = 40
+UNLOGGED_SEEDS = 40
 ONCE_WRONG = (1013, 1191, 4205, 5485, 5742, 5785, 6646, 7107, 7805)  # each showed a bug of the agent
 PARTIAL_ONCE_WRONG = (7000247, 7000299)
 
@@ -60,6 +67,11 @@ def test_partial_faults_show_no_anomaly() -> None:
 @pytest.mark.slow
 def test_discarded_commits_show_no_anomaly() -> None:
     assert_clean(range(FIRST_DISCARDING_SEED, FIRST_DISCARDING_SEED + DISCARDING_SEEDS))
+
+
+@pytest.mark.slow
+def test_stops_with_unlogged_rows_show_no_anomaly() -> None:
+    assert_clean(range(FIRST_UNLOGGED_SEED, FIRST_UNLOGGED_SEED + UNLOGGED_SEEDS))
 
 
 @pytest.mark.slow

@@ -53,8 +53,10 @@ from tests.sim.seeds import (
     FIRST_REPLACEMENT_SEED,
     FIRST_SLOW_SEED,
     FIRST_STOPPED_CLOCKS_SEED,
+    FIRST_UNLOGGED_SEED,
 )
 from tests.sim.sightings import Sightings
+from tests.sim.unlogged_postgres import UnloggedPostgres
 from tests.sim.windows import Windows
 from tests.support.memory import MemoryLeaseStore
 
@@ -87,6 +89,8 @@ def _deaf_node(dice: random.Random, names: list[str]) -> str:
 
 def _sizes(seed: int) -> tuple[int, ...]:
     """Return the numbers of nodes that a single cluster of this seed may have."""
+    if seed >= FIRST_UNLOGGED_SEED:
+        return (1, *_FEW_NODES)
     if seed >= FIRST_LOGICAL_SEED:
         return (2, 3, 3, 4)
     if seed >= FIRST_DISCARDING_SEED:
@@ -186,6 +190,8 @@ class World:
         return host
 
     def _kind_of_server(self) -> type[SimPostgres]:
+        if self.seed >= FIRST_UNLOGGED_SEED:
+            return UnloggedPostgres
         if self.seed >= FIRST_LOGICAL_SEED:
             return LogicalPostgres
         return replicas.PostgresWithSlots if self.history.replicas else SimPostgres
