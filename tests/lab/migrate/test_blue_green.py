@@ -309,6 +309,7 @@ def test_finish_leaves_an_ordinary_cluster(both: BlueGreen, tmp_path: Path) -> N
     assert "ChangeRefused: " in refusal(both, "site.yml", log)
     (Path(green.inventory) / "group_vars/all/version.yml").write_text(f"postgresql_version: {NEW}\n")
     assert green.play("site.yml", SPEC, str, log)["changed"] == 0
+    green.query(green.primary(), "truncate scratch", "app")  # or the switchover would need consent
     green.switch_over(green.successor())
     green.wait_until_healthy(SPEC.nodes)
     primacy(green, "ctl", "backup", "create", "after-the-upgrade", "--hurry", timeout_s=600)

@@ -45,24 +45,13 @@ def assert_kept(writers: Writers, writing: Cluster, but_from: Cluster | None = N
 
 @contextmanager
 def failed_over(cluster: Cluster) -> Iterator[str]:
-    """Cut the power of the primary or standby leader, yield its successor, and restore the power.
-
-    The clusters have two nodes and so are `async`. Clients of the tests write so slowly that a commit which
-    has not reached the other node is rare, but possible: see `assert_kept_but_for`.
-    """
+    """Cut the power of the primary or standby leader, yield its successor, and restore the power."""
     victim = holder(cluster)
     cluster.lab.fault("crash", victim)
     try:
         yield wait_for(f"a successor of {victim}", lambda: {holder(cluster)} - {victim}, SETTLE_S).pop()
     finally:
         give_power_back(cluster.lab, victim)
-
-
-def assert_kept_but_for(writers: Writers, writing: Cluster, crashed_at: float) -> None:
-    """Like `assert_kept`, but mode `async` may lose the last commits before a primary's power loss."""
-    assert_one_writer(writers)
-    if gone := [ack for ack in writers.lost(writing) if abs(ack.received - crashed_at) > 3.0]:
-        raise Unsafe(gone)
 
 
 def copied_at(cluster: Cluster) -> dict[str, str]:

@@ -12,7 +12,6 @@ from .promises import (
     NODES,
     PERMISSION_S,
     assert_kept,
-    assert_kept_but_for,
     assert_replicates,
     copied_at,
     failed_over,
@@ -64,7 +63,6 @@ def test_writes_continue_and_both_clusters_fail_over_with_one_other_region(pair,
     ] == []
     assert_kept(writers, writing)
 
-    crashed_at = time.time()
     with failed_over(writing):
         writers.wait_for_write(writing)
     if standby.lab.running("db"):
@@ -75,7 +73,7 @@ def test_writes_continue_and_both_clusters_fail_over_with_one_other_region(pair,
     pair.wait_until_healthy(NODES, writing)
     assert_replicates(writing, standby)
     assert writers.acks(standby) == []
-    assert_kept_but_for(writers, writing, crashed_at)
+    assert_kept(writers, writing)
 
 
 def test_a_writer_that_reaches_neither_stops_until_one_answers(pair, writers):

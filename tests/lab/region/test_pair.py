@@ -13,7 +13,6 @@ from rehearsal.waiting import wait_for
 from .promises import (
     NODES,
     assert_kept,
-    assert_kept_but_for,
     assert_replicates,
     copied_at,
     failed_over,
@@ -86,7 +85,7 @@ def test_a_node_of_the_partner_never_confirms_a_commit(pair, writers):
     finally:
         give_power_back(writing.lab, local)
     writers.wait_for_write(writing)
-    writing.switch_mode("async")
+    writing.switch_mode("quorum")
     assert_kept(writers, writing)
 
 
@@ -105,7 +104,7 @@ def test_the_standby_cluster_replaces_its_leader_and_serves_reads_again(pair, wr
 
 def test_the_standby_cluster_follows_a_failover_of_the_writer(pair, writers):
     writing, standby = pair.wait_until_healthy(NODES)
-    before, crashed_at = copied_at(standby), time.time()
+    before = copied_at(standby)
 
     with failed_over(writing):
         writers.wait_for_write(writing)
@@ -113,9 +112,18 @@ def test_the_standby_cluster_follows_a_failover_of_the_writer(pair, writers):
 
     pair.wait_until_healthy(NODES, writing)
     assert copied_at(standby) == before
-    assert_kept_but_for(writers, writing, crashed_at)
+    assert_kept(writers, writing)
 
 
+@pytest.fixture
+def in_async_mode(pair):
+    writing, _ = pair.wait_until_healthy(NODES)
+    writing.switch_mode("async")
+    yield
+    writing.switch_mode("quorum")
+
+
+@pytest.mark.usefixtures("in_async_mode")
 def test_a_standby_cluster_that_is_ahead_of_the_new_primary_rewinds(pair, writers):
     """Patroni's issue 1522: the partner received WAL that the writer's own standby did not."""
     writing, standby = pair.wait_until_healthy(NODES)

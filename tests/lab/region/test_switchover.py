@@ -11,7 +11,7 @@ from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
 from tests.lab.backups import back_up_what_is_due
 
-from .promises import NODES, assert_kept, assert_kept_but_for, assert_replicates, copied_at, rewound_since
+from .promises import NODES, assert_kept, assert_replicates, copied_at, rewound_since
 
 pytestmark = pytest.mark.lab
 
@@ -71,7 +71,6 @@ def test_a_power_loss_during_a_switchover_leaves_one_writer(pair, writers, victi
             SETTLE_S,
             every_s=0.02,
         )
-        crashed_at = time.time()
         hit.lab.fault("crash", node)
         now = time.time()
         wait_for("a write in either region", lambda: writers.acks()[-1].sent > now, SETTLE_S)
@@ -79,7 +78,4 @@ def test_a_power_loss_during_a_switchover_leaves_one_writer(pair, writers, victi
 
     writing, standby = pair.wait_until_healthy(NODES)
     assert_replicates(writing, standby)
-    if victim == "primary":
-        assert_kept_but_for(writers, writing, crashed_at)
-    else:
-        assert_kept(writers, writing)
+    assert_kept(writers, writing)

@@ -28,7 +28,7 @@ def test_two_nodes_in_quorum_mode_reboot_with_one_switchover() -> None:
         with Recorder(cluster.lab, cluster.app, cluster.nodes(), connect_s=CONNECT_S) as recorder:
             began = time.time()
             update(cluster, spec, update_skip_hosts=OTHERS)
-            assert_nothing_lost(TestRun(cluster, recorder, 2, print), began)
+            assert_nothing_lost(TestRun(cluster, recorder, 2, print, mode=spec.mode), began)
 
         assert changed(old, versions(cluster)) == changed(booted, boots(cluster, nodes)) == {*nodes}
         assert cluster.wait_until_healthy(2)["epoch"] == epoch + 1

@@ -27,7 +27,7 @@ from .dump import Dump, differences, dump
 
 pytestmark = pytest.mark.long
 
-SPEC = ClusterSpec(nodes=3, settings={"max_prepared_transactions": "10"})  # so the mode is quorum
+SPEC = ClusterSpec(nodes=3, settings={"max_prepared_transactions": "10"})
 PREPARE = "begin; insert into public.promised values ({0}); prepare transaction 'step {0}'"
 
 
