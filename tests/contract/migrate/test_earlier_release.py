@@ -1,4 +1,4 @@
-"""A move that release 0.1.2 has begun, and that compared dumps, can be finished."""
+"""A move that an earlier release has begun can be finished. Release 0.1.2 compared dumps."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ROOT = Path(__file__).parents[3]
 BEGIN = """
 import sys, threading, time
 from pathlib import Path
-from failover_agent.migration import commands, service, state, work
+from PACKAGE import commands, service, state, work
 local, programs, data, address, source = sys.argv[1:]
 node = work.Node(local, Path(programs), Path(data), Path(data), Path(data), lambda _: address, None)
 assert commands.start(node, state.Options(source, freeze_schema=True))["ok"]
@@ -30,14 +30,20 @@ for verb in ("verify", "switch"):
 """
 
 
-def test_a_migration_switched_by_the_earlier_release_can_switch_back_and_finish(move_of, tmp_path):
-    archive = subprocess.run(("git", "archive", "345bc99b:src"), cwd=ROOT, check=True, capture_output=True)
+@pytest.mark.parametrize(
+    ("commit", "package"), [("345bc99b", "failover_agent.migration"), ("96dd655c", "primacy.node.migrate")]
+)
+def test_a_migration_switched_by_an_earlier_release_can_switch_back_and_finish(
+    move_of, tmp_path, commit, package
+):
+    archive = subprocess.run(("git", "archive", f"{commit}:src"), cwd=ROOT, check=True, capture_output=True)
     subprocess.run(("tar", "-x"), cwd=tmp_path, input=archive.stdout, check=True)
     move = move_of("CREATE EXTENSION pg_trgm; CREATE VIEW ids AS SELECT l.id FROM ledger l", old=14)
     move.source.sql("COMMENT ON ROLE app IS 'the shop'; ALTER ROLE mover SUPERUSER")
     node = move.node
     args = (node.local, node.bin_dir, node.data_dir, node.address(None), move.options().source)
-    subprocess.run((sys.executable, "-c", BEGIN, *args), cwd=tmp_path, check=True, timeout=300)
+    begin = BEGIN.replace("PACKAGE", package)
+    subprocess.run((sys.executable, "-c", begin, *args), cwd=tmp_path, check=True, timeout=300)
 
     move.serve()
 

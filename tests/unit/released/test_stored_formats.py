@@ -1,6 +1,6 @@
 """This version reads what the releases from 0.2.0 on stored and sent, and writes it under the same names.
 
-Each release's own code wrote `COMMIT.json`, mostly in simulated runs. A renamed field needs an alias.
+These are the agent's formats. A renamed field needs an alias.
 """
 
 from __future__ import annotations
@@ -8,70 +8,37 @@ from __future__ import annotations
 import json
 from dataclasses import asdict
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from tests.support.machine import Pages
+from tests.support.machine import HandClock, Pages
 from tests.support.memory import MemoryLeaseStore
 from tests.support.world import World
+from tests.unit.released.stored import each, lost, store_with, unpacked
 
 from failover_agent import config
 from failover_agent.adapters import saved_decisions
 from failover_agent.adapters.aws.lease_item import from_attributes, to_attributes
+from failover_agent.adapters.migration_source import read_handover
+from failover_agent.adapters.postgres.data_dir import interrupted
+from failover_agent.adapters.postgres.data_dir.seen_timeline import SeenTimeline
+from failover_agent.adapters.postgres.upgrade.preparation import read_prepared
+from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.core.failover.promotion import OwnPromotion, from_records, to_record
 from failover_agent.core.failover.seals import Seal
 from failover_agent.core.model import Holder, NodeReport, PacemakerRequest
+from failover_agent.core.regions.partner import Witness
+from failover_agent.core.regions.source import Handover
 from failover_agent.core.rules import decide
 from failover_agent.journal import Journal
 from failover_agent.json_values import decode, encode
+from failover_agent.ports import Prepared, witness
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.egress.records import RepairRecords
 from failover_agent.runtime.fencing.records import FenceRecord, FenceRecords
 from failover_agent.runtime.lease.saved import Identity, SavedLease
-from primacy.common.records import from_json
-from primacy.controller import copy_routes
-from primacy.node import maintenance
-from primacy.node.backup.checks import MeasuredRestore
-from primacy.node.backup.record import BackupState
-from primacy.node.monitor.alerts.checksums import Noticed
-from primacy.node.verify.suspicion import Suspicion
-
-WRITTEN: dict[str, dict[str, Any]] = {
-    commit: json.loads(Path(__file__).with_name(f"{commit}.json").read_text())
-    for commit in ("c2989b77", "e56486f0")
-}
-RECORDS = {
-    "suspect-pages.json": Suspicion,
-    "checksum-failures.json": Noticed,
-    "backup state": BackupState,
-    "measured restore": MeasuredRestore,
-}
-
-
-def each(kind: str, name: str = "") -> pytest.MarkDecorator:
-    """Pass as `written` each entry of this kind, or only the named one, from every release that has it."""
-    entries = {
-        f"{commit} {key}": entry
-        for commit, kinds in WRITTEN.items()
-        for key, entry in kinds.get(kind, {}).items()
-        if name in ("", key)
-    }
-    assert entries, f"no release wrote {kind} {name}"
-    return pytest.mark.parametrize("written", entries.values(), ids=list(entries))
-
-
-def leaves(value: object, path: str = "") -> dict[str, object]:
-    """Flatten a JSON value, so that a later release may add fields at any depth."""
-    if not isinstance(value, dict | list) or not value:
-        return {path: value}
-    parts = value.items() if isinstance(value, dict) else enumerate(value)
-    return {at: leaf for key, part in parts for at, leaf in leaves(part, f"{path}/{key}").items()}
-
-
-def lost(written: object, again: object) -> dict[str, object]:
-    """Return the values of `written` that `again` lacks or has changed."""
-    kept = leaves(json.loads(json.dumps(again)))
-    return {path: leaf for path, leaf in leaves(written).items() if kept.get(path, ...) != leaf}
+from failover_agent.runtime.regions.contact import Partner, Regions
 
 
 def as_stored(attributes: object) -> object:
@@ -90,12 +57,6 @@ def started_with(name: str, written: dict[str, Any]) -> AgentContext:
 
     world.start_agent(node_name)
     return node.agent.context
-
-
-def store_with(key: str, written: dict[str, str]) -> MemoryLeaseStore:
-    store = MemoryLeaseStore()
-    store.put_record(key, written)
-    return store
 
 
 @each("leases")
@@ -254,25 +215,79 @@ def test_a_repaired_nat_route_is_written_again_as_it_was(written: Any) -> None:
     assert store.records("") == {"nat#rtb-a": written}
 
 
-@each("items", "maintenance")
-def test_the_record_of_maintenance_keeps_every_field(written: Any) -> None:
-    record = maintenance.read(store_with("maintenance", written))
+@each("state_files", "claim")
+def test_the_last_claim_is_still_known(written: Any) -> None:
+    claim = started_with("claim", written).last_claim
 
-    assert lost(json.loads(written["json"]), asdict(record)) == {}
-
-
-@pytest.mark.parametrize("name", RECORDS)
-def test_a_file_of_the_nodes_other_programs_keeps_every_field(name: str) -> None:
-    written = WRITTEN["e56486f0"]["files"][name]
-
-    assert lost(written, asdict(from_json(RECORDS[name], written))) == {}
+    assert {"epoch": claim.epoch, "token": claim._token} == written
 
 
-@each("files", "added-routes.json")
-def test_the_routes_that_an_interrupted_refresh_remembered_are_kept(written: Any, tmp_path: Path) -> None:
-    file = tmp_path / "added-routes.json"
-    file.write_text(json.dumps(written))
+@each("state_files", "nat-instances")
+def test_the_nat_instances_are_remembered(written: Any) -> None:
+    nats = started_with("nat-instances", written).egress_watch._recall()
 
-    copy_routes.remember(tmp_path, [copy_routes.Route("another table", {})])
+    assert {nat.interface_id: nat.name for nat in nats} == written
 
-    assert json.loads(file.read_text())[1:] == written
+
+@each("state_files", "permission")
+def test_a_pairs_permission_to_write_is_resumed(written: Any) -> None:
+    state_files = Pages()
+    state_files.save("permission", written)
+    partner = Partner(written["partner"], "eu-west-1", (), None, MemoryLeaseStore())
+    unused: Any = dict.fromkeys(("members", "keeper", "workers", "journal", "wake"))
+    regions = Regions(
+        "z",
+        partner,
+        clock=HandClock(),
+        state_files=state_files,
+        margin_s=1,
+        boot_id=written["boot_id"],
+        **unused,
+    )
+
+    regions.begin()
+
+    assert (regions._view.highest_term, regions._view.permitted_until) == (written["term"], written["until"])
+
+
+@each("items", "move-in")
+def test_the_handover_of_a_physical_migration_is_written_again_as_it_was(written: Any) -> None:
+    handover = read_handover(store_with("move-in", written))
+
+    assert isinstance(handover, Handover)
+    assert handover.to_record() == written  # the next write's condition
+
+
+@each("items", "term")
+def test_the_witness_can_be_replaced_on_the_condition_that_was_read(written: Any) -> None:
+    store = store_with("term", written)
+
+    before = witness.read(store)
+
+    assert before == Witness(int(written["term"]), written["ended"] == "yes")
+    assert witness.replace(store, Witness(9, False), before) is True
+
+
+@each("directories", "node")
+def test_the_files_that_describe_the_data_directory_are_found(written: Any, tmp_path: Path) -> None:
+    plan: Any = SimpleNamespace(state_dir=unpacked(written, tmp_path) / "state", data_dir=tmp_path / "main")
+    seen = json.loads(written["state/seen-timeline"])
+
+    assert SeenTimeline(plan).of(seen["system"]) == seen["timeline"]
+    assert lost(json.loads(written["main.upgrade/state.json"]), asdict(Workspace(plan).load())) == {}
+
+
+@each("directories", "prepared upgrade")
+def test_a_prepared_major_upgrade_is_still_permitted(written: Any, tmp_path: Path) -> None:
+    plan: Any = SimpleNamespace(state_dir=unpacked(written, tmp_path) / "var/lib/failover-agent", version=17)
+
+    assert read_prepared(plan) == Prepared(17, 18, Path("/bin/18"), Path("/srv/18/main"), False)
+
+
+@pytest.mark.parametrize("marker", ["state/rewind-begun.json", ".main.inconsistent"])
+@each("directories", "node")
+def test_either_marker_of_an_interrupted_rewind_is_found(written: Any, marker: str, tmp_path: Path) -> None:
+    unpacked({marker: written[marker]}, tmp_path)
+    plan: Any = SimpleNamespace(state_dir=tmp_path / "state", data_dir=tmp_path / "main")
+
+    assert interrupted.is_half_rewound(plan)
