@@ -97,6 +97,8 @@ def _item_for_older_agents(source: Any, handler: GetCoreSchemaHandler) -> schema
             plain.pop("retired", None)
         if not item.revoked_by:
             plain.pop("revoked_by", None)
+        if item.have_all_wal is None:
+            plain.pop("have_all_wal", None)
         if not item.has_turns:
             for name in ("clients", "turn", "given_to"):
                 plain.pop(name, None)

@@ -224,7 +224,7 @@ def no_stale_claim(h: History) -> list[str]:
     """Nobody claims beyond the lag that is allowed, or where a better node could be heard (S9)."""
     found = []
     for claim in h.claims:
-        if claim.seals_count:
+        if claim.seals_count or claim.is_forced:
             continue
         if claim.lag > h.lag_limit_bytes:
             found.append(f"{claim}: {h.lag_limit_bytes} bytes are allowed")

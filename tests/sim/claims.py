@@ -29,6 +29,7 @@ def note(world: World, host: Host, item: LeaseItem, only_if: Absent | Version) -
             better,
             stands.holder is None and stands.offered_to == host.name,
             stands.mode != "async",
+            world.accepts_loss(host, stands.epoch),
         )
     )
 

@@ -61,6 +61,7 @@ class ClaimSent:
     better: tuple[str, ...]
     offered: bool  # the last holder named this node
     seals_count: bool = False  # seals decide, not the lag (S1)
+    is_forced: bool = False  # an operator has accepted the loss
 
 
 @dataclass(frozen=True, slots=True)

@@ -125,8 +125,11 @@ class LogicalPostgres(SimPostgres):
         self.logical = None
 
     def _write(self, wait: CommitQuorum) -> None:
-        self.held = tuple(s.slot_name(member) for member in wait.members)
+        self.hold_consumers_with(wait)
         super()._write(wait)
+
+    def hold_consumers_with(self, wait: CommitQuorum) -> None:
+        self.held = tuple(s.slot_name(member) for member in wait.members)
 
     def slots(self) -> s.SlotsSeen | Unknown:
         try:

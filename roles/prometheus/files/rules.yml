@@ -768,7 +768,7 @@ groups:
       source: monitor
     annotations:
       summary: A migration's replication slot has little of max_slot_wal_keep_size left
-      description: Raise max_slot_wal_keep_size on the side that serves the clients.
+      description: 'Give the side that serves the clients more room: a larger volume, or a higher limit if you set one.'
       runbook: docs/how-to/runbook.md#a-migration-is-stalled
   - alert: PrimacySourcePromoted
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="source-promoted"}[5m])) == 1

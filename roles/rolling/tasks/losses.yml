@@ -25,8 +25,8 @@
       ansible.builtin.fail:
         msg: >-
           LogicalSlotsLost: the switchover would lose the logical replication slots {{ rolling__loss.slots | join(', ') }}, whose consumers
-          would have to resynchronize. Nothing was installed or restarted. HINT: from PostgreSQL 17 on, create them with failover = true,
-          and let their consumers advance. Or accept the loss with -e update_lose_logical_slots=true.
+          would have to resynchronize. Nothing was installed or restarted. HINT: from PostgreSQL 17 on, see
+          `primacy explain LogicalSlotsAtRisk`. Or accept the loss with -e update_lose_logical_slots=true.
       when: rolling_keeps_slots | bool and rolling__loss.slots | length > 0
 
     - name: Refuse to lose the rows of unlogged tables

@@ -171,6 +171,8 @@ class LeaseItem:
     pairing: Pairing | None = None  # None: it never had a partner
     retired: tuple[Retired, ...] = ()  # only ever grows (L9)
     revoked_by: str = ""  # the standby that wrote this token, so that the holder can no longer renew (S13)
+    # the standbys known to have all WAL of the node that released it (C1); None: held, or an older agent's
+    have_all_wal: tuple[str, ...] | None = None
 
     def __post_init__(self) -> None:
         if self.retired and self.schema_version < RETIRED_SCHEMA_VERSION:  # an older agent would claim

@@ -94,8 +94,8 @@ class FailoverLosses:
     def settle(self, found: SlotsSeen, epoch: int) -> None:
         """Do what is due on this primary. Every step can be repeated. Raises AgentError."""
         lacks = self._saved.lacks
-        copies = [slot.name for slot in found.kept.slots if slot.synced and not slot.name.startswith(PREFIX)]
-        ahead = copies if lacks is Lacks.CONSUMED else []
+        inherited = (slot.name for slot in found.kept.slots if slot.synced or slot.left_over)
+        ahead = [name for name in inherited if lacks is Lacks.CONSUMED and not name.startswith(PREFIX)]
         if lost := {*ahead, *lost_by_promotion(self._predecessors, found.kept)}:
             self._journal.event("slots-lost", epoch=epoch, slots=",".join(sorted(lost)))
         self._predecessors = NOTHING_RETAINED

@@ -42,6 +42,7 @@ FULL = LeaseItem(
     offered_to="db2",
     mode="quorum",
     released_by="db2",
+    have_all_wal=("db3",),
     unfenced=(Holder("db3", "i-3", "nonce-3"), Holder("db4", "i-4", "nonce-4")),
     paused="2026-11-29T14:52:29Z",
     suspect_after_s=2.5,

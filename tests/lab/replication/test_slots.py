@@ -20,7 +20,7 @@ from tests.lab.judgement import assert_safe
 pytestmark = pytest.mark.lab
 
 DATABASE = "app"  # the recorder's clients write here
-READ_ON, LEFT = "read_on", "left_behind"  # made with failover = true, and without
+READ_ON, IDLE = "read_on", "never_read"  # made with failover = true, and without
 SOON_S = 240.0  # a failover slot needs several rounds of a snapshot and its consumer's word
 PEEK = "select lsn, data from pg_logical_slot_peek_changes('read_on', null, null, 'skip-empty-xacts', '1')"
 ADVANCE = "select pg_replication_slot_advance('read_on', '{}')"
@@ -51,7 +51,7 @@ class Consumer:
 def consumer(run: TestRun) -> Iterator[Consumer]:
     """Of two logical slots; they are gone everywhere afterwards."""
     cluster, primary = run.cluster, run.cluster.primary()
-    for name, failover in ((READ_ON, "true"), (LEFT, "false")):
+    for name, failover in ((READ_ON, "true"), (IDLE, "false")):
         make = f"pg_create_logical_replication_slot('{name}', 'test_decoding', false, false, {failover})"
         cluster.query(primary, f"select {make}", DATABASE)
     yield Consumer(cluster)
@@ -63,8 +63,8 @@ def consumer(run: TestRun) -> Iterator[Consumer]:
         cluster.query(node, drop, DATABASE)
 
 
-def brought_over(run: TestRun, consumer: Consumer, primary: str, would_lose: list[str]) -> bool:
-    """Every standby has all slots but these ready. A failover slot gets there as its consumer moves on."""
+def brought_over(run: TestRun, consumer: Consumer, primary: str) -> bool:
+    """Every standby has all slots ready. A failover slot gets there as its consumer moves on."""
     cluster = run.cluster
     cluster.try_query(primary, "select pg_log_standby_snapshot()")  # a slot advances from one to the next
     consumer.read(primary)
@@ -74,13 +74,13 @@ def brought_over(run: TestRun, consumer: Consumer, primary: str, would_lose: lis
     status = cluster.status_of(primary)  # who names what a switchover would lose
     members = status["members"] if status else []
     lost = [member["lost_logical_slots"] for member in members if member["state"] == "streaming"]
-    return len(lost) == run.nodes - 1 and all(names == would_lose for names in lost)
+    return len(lost) == run.nodes - 1 and not any(lost)
 
 
-def wait_until_brought_over(run: TestRun, consumer: Consumer, would_lose: list[str]) -> None:
-    """Until the primary says of every standby that these logical slots, and no others, are not on it."""
+def wait_until_brought_over(run: TestRun, consumer: Consumer) -> None:
+    """Until the primary says of every standby that it has the logical slots."""
     primary = run.cluster.primary()
-    ready = partial(brought_over, run, consumer, primary, would_lose)
+    ready = partial(brought_over, run, consumer, primary)
     wait_for("the slot on every standby", ready, SOON_S, every_s=1)
 
 
@@ -109,23 +109,23 @@ def has_slots(cluster: Cluster, node: str, wanted: list[str]) -> bool:
 def test_a_logical_slot_and_its_consumer_go_on_after_a_switchover_and_a_power_loss(
     run: TestRun, consumer: Consumer
 ) -> None:
-    """The slot that asks for it is brought to the standbys; one that does not is named before it is lost."""
+    """Both slots are brought to the standbys, although one has not asked for it and is never read."""
     cluster, old = run.cluster, run.cluster.primary()
     began = max(ack.received for ack in run.recorder.acks())
-    wait_until_brought_over(run, consumer, would_lose=[LEFT])
+    wait_until_brought_over(run, consumer)
     consumer.read(old)
     confirmed = cluster.query(old, CONFIRMED)
     successor = cluster.successor()
 
     told = json.loads(cluster.switch_over(successor))
 
-    assert told["lost_logical_slots"] == [LEFT]
+    assert told["lost_logical_slots"] == []
     assert cluster.query(successor, CONFIRMED) == confirmed, "nothing is delivered again"
     wait_for_another(run, old, began)
     assert_safe(result("switchover", run, began, began, 0, may_lose_since=None))
     assert_without_a_gap(run, consumer, began)
     cluster.wait_until_healthy(SPEC.nodes)
-    wait_until_brought_over(run, consumer, would_lose=[])
+    wait_until_brought_over(run, consumer)
 
     step = power_loss(run)
 

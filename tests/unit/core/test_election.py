@@ -61,6 +61,13 @@ def test_the_only_candidate_is_elected_unless_it_is_unfit(change, is_elected):
     assert elect([only], ITEM, LAG_LIMIT).winner == (only.name if is_elected else "")
 
 
+def test_the_last_holder_does_not_lose_a_tie_to_the_copies_of_its_own_slots():
+    last_holder = candidate(**BEST | {"name": "db1", "ready_slots": 0})
+    standby = candidate(**BEST | {"az": "other"})
+
+    assert elect([last_holder, standby], ITEM, LAG_LIMIT, "preferred").winner == "db1"
+
+
 def test_slots_do_not_count_beside_an_agent_that_ignores_them():
     """Otherwise each would wait for the other."""
     older = candidate(**BEST | {"ready_slots": None})

@@ -64,7 +64,8 @@ def can_take(rule: Rule, action: str) -> bool:
 
 def test_no_rule_that_releases_or_takes_the_lease_is_unknown_to_the_history() -> None:
     sources = Path(failover_agent.__file__).parent.rglob("*.py")
-    assert {path.stem for path in sources if "keeper.release(" in path.read_text()} == set(RELEASING)
+    releases = re.compile(r"keeper\.release\(|release_with_wal\(")
+    assert {path.stem for path in sources if releases.search(path.read_text())} == set(RELEASING)
     actions = {"Claim", *(action for some in RELEASING.values() for action in some)}
 
     changing = {rule.name for rule in RULES if any(can_take(rule, action) for action in actions)}

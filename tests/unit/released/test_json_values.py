@@ -39,7 +39,7 @@ ITEM = decode_item(WRITTEN["item"])
 def test_a_released_value_is_read_and_written_again_with_every_field(name: str, kind: type) -> None:
     again, written = encode(decode(kind, WRITTEN[name])), dict(WRITTEN[name])
 
-    for part in ("server", "health"):
+    for part in ("server", "health", "kept"):
         assert again.pop(part, {}).items() >= written.pop(part, {}).items()
     assert again.items() >= written.items()
 
@@ -74,6 +74,11 @@ def test_an_item_that_is_not_known_whole_is_refused_and_never_trimmed(change: di
         decode_item({**WRITTEN["item"], **change})
     with pytest.raises(NotUnderstood):
         relay_json.decode_write({**WRITTEN["write"], "item": {**WRITTEN["item"], **change}})
+
+
+def test_a_held_lease_has_no_field_that_the_last_release_would_refuse() -> None:
+    assert "have_all_wal" not in encode(ITEM)
+    assert decode_item(encode(replace(ITEM, holder=None, have_all_wal=()))).have_all_wal == ()
 
 
 def test_a_released_or_paused_lease_survives_its_note() -> None:

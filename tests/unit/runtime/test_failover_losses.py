@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from tests.support.requests import place
+from tests.support.memory_postgres import MemoryPostgres
+from tests.support.requests import let_decide, place
 from tests.support.world import World
 
 from failover_agent.core.model import Mode
@@ -20,9 +21,9 @@ LOCAL = Subscription(2, "local", "shop", True, "local")
 CDC = Slot("cdc", 50, logical=True, failover=True)
 
 
-def cluster(mode: Mode) -> World:
+def cluster(mode: Mode, *more: str) -> World:
     """db1 is the primary. db2 has a copy of one of its two slots."""
-    world = World("db1", "db2", mode=mode)
+    world = World("db1", "db2", *more, mode=mode)
     assert world.bring_up() == "db1"
     for name in world.nodes:
         world.postgres(name).subscriptions = (WAITS, LOCAL)
@@ -60,6 +61,73 @@ def test_a_switchover_stops_nothing(mode: Mode) -> None:
     place(world.nodes["db1"].agent, "switchover", to="db2")
 
     assert left_on_db2(world) == ["waits", "local", "cdc"]
+
+
+@pytest.mark.parametrize(
+    ("is_behind", "left"), [(False, ["waits", "local", "cdc"]), (True, ["waits", "cdc"])]
+)
+def test_a_crashed_primarys_offer_counts_only_with_all_wal(is_behind: bool, left: list[str]) -> None:
+    world = cluster("quorum")
+    world.clients_write = False
+    world.run(10)
+    world.postgres("db2").replays = not is_behind
+    world.postgres("db1").disk.end += 1  # a commit that waited for no standby
+    world.replicate()
+
+    world.postmaster_dies("db1")
+
+    assert left_on_db2(world) == left
+    assert [said["to"] for _, said in world.said("handed-over")] == ["db2"]
+
+
+@pytest.mark.parametrize(("is_behind", "left"), [(False, ["waits", "local", "cdc"]), (True, [])])
+def test_a_demotion_by_pacemaker_counts_only_with_all_wal(
+    monkeypatch: pytest.MonkeyPatch, is_behind: bool, left: list[str]
+) -> None:
+    world = cluster("async")
+    let_decide(world, "pacemaker")
+    for node in world.nodes.values():
+        node.agent.ask_for_pacemaker("monitor", "")
+    stop = MemoryPostgres.stop
+
+    def commit_and_stop(postgres: MemoryPostgres, timeout_s: float) -> None:
+        postgres.disk.end += 1  # after the agent's last look at the running server
+        stop(postgres, timeout_s)
+
+    monkeypatch.setattr(MemoryPostgres, "stop", commit_and_stop)
+    world.clients_write = False
+    world.run(2 * EVERY_S)
+    world.postgres("db2").replays = not is_behind
+
+    world.nodes["db1"].agent.ask_for_pacemaker("demote", "")
+    world.power_off("db1")
+    world.nodes["db2"].agent.ask_for_pacemaker("promote", "")
+
+    assert left_on_db2(world) == left
+
+
+def test_a_claimant_that_gives_way_passes_on_what_the_failover_has_lost() -> None:
+    world = cluster("quorum", "db3")
+    world.postgres("db3").logical = (replace(CDC, synced=True), replace(CDC, name="new", synced=True))
+    world.postgres("db3").refuse_promotion = True
+    world.clients_write = False
+    world.run(10)
+
+    world.power_off("db1")
+
+    assert left_on_db2(world) == ["waits", "cdc"]
+    assert "give-way" in world.rules_of("db3")
+
+
+def test_a_former_primary_that_missed_its_successors_commits_drops_its_own_slots() -> None:
+    world = cluster("async")
+    world.power_off("db1")
+    world.power_off("db2")
+    world.postgres("db2").logical = (replace(CDC, left_over=True), replace(CDC, name="of_the_standby"))
+
+    world.power_on("db2")
+
+    assert left_on_db2(world) == ["of_the_standby"]
 
 
 @pytest.mark.parametrize("point", ["claimed-before-bind", "promoted-before-publish", "opened-before-record"])

@@ -74,6 +74,7 @@ def to_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
         **({"pairing": {"M": _pairing_attributes(item.pairing)}} if item.pairing else {}),
         **({"retired": _names(tuple(map(_retired_text, item.retired)))} if item.retired else {}),
         **({"revoked_by": {"S": item.revoked_by}} if item.revoked_by else {}),
+        **({} if item.have_all_wal is None else {"have_all_wal": _names(item.have_all_wal)}),
     }
 
 
@@ -129,6 +130,7 @@ def _item(found: Attributes, version: int) -> LeaseItem:
         pairing=_pairing(found["pairing"]["M"]) if has_pairing else None,
         retired=tuple(map(_retired, _later_tuple(found, "retired"))),
         revoked_by=_later_text(found, "revoked_by"),
+        have_all_wal=_tuple(found, "have_all_wal") if "have_all_wal" in found else None,
         **(_turn(found) if version == TURN_SCHEMA_VERSION or "turn" in found else {}),
     )
 

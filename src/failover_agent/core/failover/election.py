@@ -117,6 +117,8 @@ def elect(
         fit = [replace(c, unwritable=False) for c in fit]
     if any(c.ready_slots is None for c in fit):  # likewise
         fit = [replace(c, ready_slots=0) for c in fit]
+    most_slots = max((c.ready_slots or 0 for c in fit), default=0)  # the last holder has the originals
+    fit = [replace(c, ready_slots=most_slots) if c.name == lease.last_holder else c for c in fit]
     fit.sort(key=lambda c: _rank(c, lease, prefer_az))
     if not fit:
         return Verdict("", tuple(reasons.items()))

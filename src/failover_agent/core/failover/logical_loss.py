@@ -12,7 +12,7 @@ from enum import IntEnum
 
 from failover_agent.core.facts.peers import an_operator_accepted_the_loss, serving_holder
 from failover_agent.core.failover.election import lsn_on_lease_timeline
-from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
+from failover_agent.core.model import LeaseItem, LeaseSeen, NodeReport, Server, ServerState
 from failover_agent.core.replication.consumers import HOLD_S
 from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
 from failover_agent.core.snapshot import Snapshot
@@ -43,21 +43,24 @@ def claimant_lacks(s: Snapshot, lease: LeaseSeen, covered_at: float) -> Lacks:
         return Lacks.NOTHING  # no promotion follows
     if an_operator_accepted_the_loss(s):
         return Lacks.NOTHING if is_own and has_all else Lacks.CONSUMED
-    if is_own:
-        return Lacks.NOTHING
-
-    is_offered = item.offered_to == s.me.name
-    was_demoted = item.holder is None and item.stack == "pacemaker"  # which offers it to no node
-    if (is_offered or was_demoted) and has_all:
+    if is_own or _was_given_all_wal(s.me.name, item):
         return Lacks.NOTHING
     if item.mode != "async":
         return Lacks.UNAWAITED
-    if is_offered:
-        return Lacks.NOTHING  # in async, only a standby with all WAL gets an offer
 
     gate_closed_at = min(s.now, lease.token_seen_at + item.ttl_s)
     was_held_for = gate_closed_at < covered_at + HOLD_S - _REPORT_DELAY_S
     return Lacks.ACKNOWLEDGED if was_held_for else Lacks.CONSUMED
+
+
+def _was_given_all_wal(me: str, item: LeaseItem) -> bool:
+    """An offer is no proof: a claimant whose promotion keeps failing makes one too."""
+    if item.have_all_wal is not None:
+        return me in item.have_all_wal
+
+    # An agent of 0.4.0 does not tell, and its switchovers must keep working.
+    was_demoted = item.holder is None and item.stack == "pacemaker"  # which offers it to no node
+    return item.offered_to == me or was_demoted
 
 
 def logical_slots_at_risk(s: Snapshot) -> Lost:

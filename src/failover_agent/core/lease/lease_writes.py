@@ -101,6 +101,7 @@ def claim(
         offered_to="",
         released_by="",
         revoked_by="",
+        have_all_wal=None,
         early_claimants=(),
         unfenced=unfenced_after_claim(old, holder) if must_fence else (),
     )
@@ -143,12 +144,18 @@ def release(
         token=token,
         offered_to=offered_to,
         released_by=old.last_holder,
+        have_all_wal=(),
         early_claimants=(),
         may_claim=tuple(name for name in old.may_claim if name != gone),
         timeline=max(old.timeline, server.timeline),
         history=_history(old, server),
         lsn=server.received_lsn or old.lsn,
     )
+
+
+def wal_delivered(released: LeaseItem, to: tuple[str, ...]) -> LeaseItem:
+    """Name the standbys that have all WAL. `lsn` cannot tell: it may be from before the stop (C1)."""
+    return released.but(have_all_wal=to)
 
 
 def given_way(released: LeaseItem, to: str, lsn: int) -> LeaseItem:

@@ -48,7 +48,7 @@ class Slot:
     confirmed: int = 0  # logical: its consumer has confirmed the changes up to here
     catalog_xmin: int = 0  # logical: with its epoch; 0: none, or not reported (older agent)
     unreserved: bool = False  # the next checkpoint will invalidate it
-    left_over: bool = False  # logical, on a standby: it dates from this node's time as the primary
+    left_over: bool = False  # logical: it dates from an earlier time of this node as the primary
 
     @property
     def is_lasting_logical(self) -> bool:

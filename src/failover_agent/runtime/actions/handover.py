@@ -9,11 +9,13 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
+from functools import partial
 
 from failover_agent.core.facts.peers import candidate_of
 from failover_agent.core.failover.election import elect_successor
 from failover_agent.core.failover.foresight import LONG_REPLAY_S
 from failover_agent.core.failover.seals import have_every_commit
+from failover_agent.core.lease.lease_writes import wal_delivered
 from failover_agent.core.model import NodeReport, Server, ServerState, Unknown
 from failover_agent.core.monitoring.liveness import why_cannot_write
 from failover_agent.core.replication.lsn import show
@@ -164,7 +166,7 @@ def hand_over(
             f"cannot hand over to {target}: it has just left the sync set",
             hint="This node remains the primary. Run the command again in a few seconds.",
         )
-    if not context.keeper.release(target):
+    if not release_with_wal(context, target, complete):
         raise PeerRefused(
             f"DynamoDB did not confirm the release of epoch {held_lease.epoch} to {target}",
             hint="In a few seconds the lease expires and the best standby takes over. Then check why"
@@ -174,6 +176,15 @@ def hand_over(
     context.ports.peers.wake(target)
     context.journal.event("handed-over", to=target, epoch=held_lease.epoch)
     return HandedOver(target, held_lease.epoch, since)
+
+
+def release_with_wal(context: AgentContext, offered_to: str, complete: Iterable[NodeReport]) -> bool:
+    """Release the lease, and record that `complete` have all WAL: their promotion skips nothing (C1, C4).
+
+    That is not so while this node has yet to deal with what its own promotion has lost.
+    """
+    names = () if context.slots.losses.is_due() else tuple(report.name for report in complete)
+    return context.keeper.release(offered_to, change=partial(wal_delivered, to=names))
 
 
 def require_replayed(assessment: Assessment) -> str:
@@ -218,38 +229,39 @@ def recover_primary(
 
 
 def _offer_lease(context: AgentContext) -> None:
-    successor = _successor(context)
+    successor, complete = _successor(context)
     if not successor or context.keeper.resolve_write_and_check_barred(successor):
         return
 
     if held_lease := context.keeper.held_lease():
         context.forwarder.expect(successor, held_lease.epoch + 1)
-    if context.keeper.release(successor):
+    if release_with_wal(context, successor, complete):
         context.ports.peers.wake(successor)
         because = "PostgreSQL died; successor has all commits"
         context.journal.event("handed-over", to=successor, because=because)
 
 
-def _successor(context: AgentContext) -> str:
-    """Return the best standby that has received all WAL on this node's disk, or "" if there is none.
+def _successor(context: AgentContext) -> tuple[str, list[NodeReport]]:
+    """Return the best standby that may take over, or "", and those that have all WAL on this node's disk.
 
     A restart in place is better than a standby whose data differs (S12).
     """
     end = context.ports.postgres.wal_end()
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
-        return ""
+        return "", []
 
     reports = (peers.report for peers in context.peer_reports())
     names = [r.name for r in reports if _may_inherit(r, context.me) and not r.differs]
     held_lease = context.keeper.held_lease()
     if held_lease is None or not held_lease.item.sync.k:
-        return best_of(context, wait_for(context, names, end, LAST_BYTES_S, while_streaming=True))
+        complete = wait_for(context, names, end, LAST_BYTES_S, while_streaming=True)
+        return best_of(context, complete), complete
 
     # In strict, commits would wait for the rewind of a standby that gets more WAL than the successor.
     limit_s = LAST_BYTES_S if held_lease.item.mode == "strict" else LAST_ACKNOWLEDGED_S
     complete = wait_for(context, names, end, limit_s, while_streaming=True)
-    return best_of(context, complete) or _has_the_commits(context)
+    return best_of(context, complete) or _has_the_commits(context), complete
 
 
 def _has_the_commits(context: AgentContext) -> str:

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
-from failover_agent.core.model import ServerState, Unknown
+from failover_agent.core.model import NodeReport, ServerState, Unknown
 from failover_agent.killpoints import crash_point
-from failover_agent.runtime.actions.handover import CATCH_UP_S, STOP_S, pause_poolers, wait_for
+from failover_agent.runtime.actions.handover import (
+    CATCH_UP_S,
+    STOP_S,
+    pause_poolers,
+    release_with_wal,
+    wait_for,
+)
 from failover_agent.runtime.actions.logical_slots import send_confirmed
 from failover_agent.runtime.context import AgentContext
 
@@ -28,14 +34,15 @@ def step_down(context: AgentContext) -> None:
 
     end = context.ports.postgres.wal_end()
     clock = context.ports.clock
+    complete: list[NodeReport] = []
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
     else:
         until = clock.now() + CATCH_UP_S
         for name in _standbys(context):
-            wait_for(context, [name], end, until - clock.now())
+            complete += wait_for(context, [name], end, until - clock.now())
 
-    if context.keeper.release(""):
+    if release_with_wal(context, "", complete):
         for member in context.settings.others:
             context.ports.peers.wake(member.name)
         context.journal.event("stepped-down", epoch=held_lease.epoch)

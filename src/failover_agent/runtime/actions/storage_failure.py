@@ -14,6 +14,7 @@ from failover_agent.runtime.actions.handover import (
     LAST_BYTES_S,
     best_of,
     hand_over,
+    release_with_wal,
     require_replayed,
     wait_for,
 )
@@ -36,7 +37,8 @@ def leave_hung_storage(context: AgentContext) -> None:
 
     context.keeper.shut_and_disconnect()
     context.unbind_vips()
-    successor = _successor_of(context, context.ports.postgres.observe(fresh=True))
+    complete = _with_all_wal(context, context.ports.postgres.observe(fresh=True))
+    successor = best_of(context, complete)
 
     crash_point("shut-before-kill")
     try:
@@ -47,20 +49,20 @@ def leave_hung_storage(context: AgentContext) -> None:
 
     crash_point("killed-before-release")
     context.jobs.give_up()
-    if context.keeper.release(successor):
+    if release_with_wal(context, successor, complete):
         context.journal.event("handed-over", to=successor or "anybody", because="the storage is hung")
         to_wake = [successor] if successor else [member.name for member in context.settings.others]
         for name in to_wake:
             context.ports.peers.wake(name)
 
 
-def _successor_of(context: AgentContext, server: object) -> str:
-    """Return the best standby that has all WAL that PostgreSQL had flushed when the gate closed."""
+def _with_all_wal(context: AgentContext, server: object) -> list[NodeReport]:
+    """Return the standbys that have all WAL that PostgreSQL had flushed when the gate closed."""
     if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
         context.journal.problem("querying the end of the WAL", "no result, so no successor is named")
-        return ""
+        return []
     names = [h.report.name for h in context.peer_reports()]
-    return best_of(context, wait_for(context, names, server.received_lsn, LAST_BYTES_S))
+    return wait_for(context, names, server.received_lsn, LAST_BYTES_S)
 
 
 def leave_full_disk(context: AgentContext) -> None:

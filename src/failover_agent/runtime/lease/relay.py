@@ -72,9 +72,11 @@ class RelayedStore:
     def _through_peers(self, item: LeaseItem, only_if: Version, own: Unknown) -> WriteOutcome | None:
         """Send the same write through all peers in parallel, as time is short. None: outcome unknown."""
         answers: dict[str, WriteOutcome] = {}
+        older = _who(self._peers, lambda report: report.ready_slots is None)
 
         def ask(name: str) -> None:
-            answers[name] = self._peers.relay_write(name, item, only_if)
+            known = item.but(have_all_wal=None) if name in older else item  # 0.4.0 refuses an unknown field
+            answers[name] = self._peers.relay_write(name, known, only_if)
 
         names = _who(self._peers, lambda report: report.reads_store)
         self._workers.all([partial(ask, name) for name in names])

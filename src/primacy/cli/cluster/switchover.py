@@ -18,7 +18,7 @@ UNLOGGED_REFUSED = "UnloggedRowsLost"
 UNLOGGED_CONSENT = "primacy_lose_unlogged_rows"
 CHECK_S = 60.0
 HINT = (
-    "From PostgreSQL 17 on, create the slots with failover = true. To accept that their consumers must"
+    "From PostgreSQL 17 on, see `primacy explain LogicalSlotsAtRisk`. To accept that their consumers must"
     f" resynchronize, run `primacy switchover`, or give `primacy maintain` -e {CONSENT}=true."
 )
 UNLOGGED_HINT = (

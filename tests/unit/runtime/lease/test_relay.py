@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
@@ -9,6 +11,7 @@ from tests.support.world import World
 from failover_agent.core.lease.relay import RouteChange, why_not_point, why_not_relay
 from failover_agent.core.model import Holder, LeaseItem, ServerState, Unknown, Version, WriteAccepted
 from failover_agent.errors import PeerRefused, RenewedThroughPeer
+from failover_agent.runtime.agent import Agent
 from failover_agent.runtime.lease.relay import Relay
 
 VIP = "172.16.52.1"
@@ -99,6 +102,22 @@ def test_a_peer_that_does_not_read_the_store_is_not_asked() -> None:
     assert world.primary() == "db1"
     assert writes_of(world, "db2") == []
     assert writes_of(world, "db3") != []
+
+
+@pytest.mark.parametrize(("ready_slots", "named"), [(0, ()), (None, None)], ids=["today", "0.4.0"])
+def test_a_relayed_release_has_only_the_fields_that_the_peer_knows(
+    monkeypatch: pytest.MonkeyPatch, ready_slots: int | None, named: tuple[str, ...] | None
+) -> None:
+    report = Agent.report
+    monkeypatch.setattr(
+        Agent, "report", lambda agent, **how: replace(report(agent, **how), ready_slots=ready_slots)
+    )
+    world = cluster()
+    world.no_api.add("db1")
+
+    assert world.nodes["db1"].agent.keeper.release("db2")
+
+    assert world.lease().have_all_wal == named
 
 
 def test_a_relayed_write_is_the_requesters_own_unchanged() -> None:

@@ -42,4 +42,9 @@ def is_left_over(plan: PostgresPlan, slot: Slot) -> bool:
         or plan.version < _DECODES_ON_STANDBYS_SINCE
     ):
         return not slot.synced
-    return os.path.lexists(plan.data_dir / "pg_replslot" / slot.name / _MARK)
+    return is_marked(plan, slot)
+
+
+def is_marked(plan: PostgresPlan, slot: Slot) -> bool:
+    """True if a slot is logical, and this node has started as a standby since it had it as the primary."""
+    return slot.logical and os.path.lexists(plan.data_dir / "pg_replslot" / slot.name / _MARK)

@@ -140,8 +140,8 @@ class Slots:
     def _seen(self, row: _Row) -> SlotsSeen:
         plan = self._plan
         slots = [_slot(shown, int(row.xmax)) for shown in row.slots]
-        if row.in_recovery:
-            slots = [replace(slot, left_over=left_over_slots.is_left_over(plan, slot)) for slot in slots]
+        is_left_over = left_over_slots.is_left_over if row.in_recovery else left_over_slots.is_marked
+        slots = [replace(slot, left_over=is_left_over(plan, slot)) for slot in slots]
 
         wait = settings.written_waits(plan)
         is_of_members = isinstance(wait, CommitQuorum) and plan.members.keys() >= set(wait.members)

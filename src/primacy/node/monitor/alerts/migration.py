@@ -56,7 +56,7 @@ ALERTS = (
         "migration-slot-at-risk",
         "warning",
         "A migration's replication slot has little of max_slot_wal_keep_size left",
-        "Raise max_slot_wal_keep_size on the side that serves the clients.",
+        "Give the side that serves the clients more room: a larger volume, or a higher limit if you set one.",
         "a-migration-is-stalled",
         slot_at_risk,
         for_s=10,
