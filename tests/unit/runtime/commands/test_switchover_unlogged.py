@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 from tests.support.memory_postgres import MemoryPostgres
 from tests.support.operator import Operator, run_while_commands_wait
+from tests.support.requests import let_decide
 from tests.support.world import World
 
 from primacy.node.control_client import Refused
@@ -76,11 +77,14 @@ def test_empty_tables_need_none(monkeypatch: pytest.MonkeyPatch) -> None:
     assert Operator(world).switch_over()["unlogged_tables"] == []
 
 
+@pytest.mark.parametrize("has_pacemaker", [False, True])
 @pytest.mark.parametrize("table_existed", [True, False])
 def test_a_row_that_is_acknowledged_just_before_the_gate_closes_counts(
-    monkeypatch: pytest.MonkeyPatch, table_existed: bool
+    monkeypatch: pytest.MonkeyPatch, table_existed: bool, has_pacemaker: bool
 ) -> None:
     world = running(monkeypatch)
+    if has_pacemaker:
+        let_decide(world, "pacemaker")
     world.postgres("db1").has_empty_unlogged = table_existed
     search = MemoryPostgres.unlogged_rows
 
