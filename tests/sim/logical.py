@@ -95,7 +95,7 @@ class LogicalReplication:
 
     def run(self) -> None:
         stories = (self._at_once, self._behind, self._cut_off, self._switchover, self._one_has_the_slot)
-        story = self._dice.choice((*stories, self._rejoined, self._forced, self._any_faults))
+        story = self._dice.choice((*stories, self._rejoined, self._rewound, self._forced, self._any_faults))
         self._world.trace("", "story", {"what": f"logical replication: {story.__name__.lstrip('_')}"})
         self._begin()
         keeps_subscription, keeps_slot = story()
@@ -178,6 +178,29 @@ class LogicalReplication:
         self._stall(0.3)
         self._fail(primary_of(self._world) or self._primary)
         return False, False
+
+    def _rewound(self) -> tuple[bool, bool]:
+        """The standbys return without the slot, and the primary fails as soon as one of them is a member."""
+        self._world.run(PROTECTED_S)
+        self._lose_standbys(3 * self._world.slowest.ttl_s + self._world.leave_after_s)
+        for host in self._standbys:
+            of(host).logical = None
+            of(host).sync_fails = True
+
+        def is_member() -> bool:
+            return (item := self._world.item()) is not None and item.sync.k > 0
+
+        self._world.run(30, lambda: is_member() or bool(of(self._primary).senders))
+        self._world.run(self._dice.uniform(1.0, 4.0), is_member)
+        for host in self._standbys:
+            of(host).sync_fails = is_member()
+
+        self._world.run(30, is_member)
+        self._fail(self._primary)
+        self._world.run(2.5 * self._world.slowest.ttl_s)
+        for host in self._standbys:
+            of(host).sync_fails = False
+        return False, self._world.mode == "quorum"
 
     def _forced(self) -> tuple[bool, bool]:
         self._world.run(PROTECTED_S)

@@ -10,6 +10,7 @@ from failover_agent.core.replication import consumers
 from failover_agent.core.replication.slots import (
     ANCHOR,
     Change,
+    CopySlots,
     DropSlot,
     EnableFailover,
     RetainedWal,
@@ -17,7 +18,7 @@ from failover_agent.core.replication.slots import (
 )
 from failover_agent.core.snapshot import Snapshot
 
-ANCHORED_S = 20.0  # PostgreSQL restarts its slot sync worker at most every 10 s
+ANCHORED_S = 20.0  # outlasts the 10 s after which PostgreSQL restarts its slot sync worker
 ANCHOR_AGAIN_S = 300.0
 
 
@@ -67,8 +68,8 @@ class Consumers:
         if is_new or (names and now - self._anchored_at >= ANCHOR_AGAIN_S):
             self._anchored_at = now
             yield consumers.anchor_for(awaited)
-            return
 
-        is_over = not names or now - self._anchored_at >= ANCHORED_S
-        if is_over and any(slot.name == ANCHOR for slot in found.kept.slots):
+        if names and now - self._anchored_at < ANCHORED_S:
+            yield CopySlots()
+        elif any(slot.name == ANCHOR for slot in found.kept.slots):
             yield DropSlot(ANCHOR)

@@ -267,6 +267,21 @@ def test_ordinary_slots_survive_a_failover_and_deliver_nothing_that_it_loses(
     assert db2.sql(CHANGES.format("never_read")) == [(11,)]
 
 
+def test_a_former_primary_has_the_slot_again_when_it_joins_the_sync_set(
+    at_least_17: None,
+    world: World,  # noqa: F811
+) -> None:
+    db1, db2 = start(world)
+    db1.sql("SELECT pg_create_logical_replication_slot('never_read', 'test_decoding')")
+    db1.sql("INSERT INTO t VALUES (1)")
+    until(lambda: db2.sql(READY_SLOTS) == [("never_read",)])
+
+    switch_over(world, "db1", "db2")
+    fail_over(world, "db2", "db1")
+
+    assert db1.sql(CHANGES.format("never_read")) == [(1,)]
+
+
 def test_marking_a_slot_leaves_its_exported_snapshot_valid(at_least_17: None, world: World) -> None:  # noqa: F811
     db1, _ = start(world)
     with psycopg.connect(writer(world), replication="database", autocommit=True) as sender:

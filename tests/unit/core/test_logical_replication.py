@@ -191,6 +191,12 @@ def test_the_limit_follows_the_free_space_only_while_there_is_a_users_slot() -> 
     assert list(follow_free_space(on_a_volume(CDC, free_bytes=-1))) == []
 
 
+def test_a_volume_that_data_has_filled_up_to_the_reserve_leaves_the_slots_half_of_the_rest() -> None:
+    crowded = replace(on_a_volume(CDC, free_bytes=4 * GIB), end=1)
+
+    assert list(follow_free_space(crowded)) == [LimitRetention(2 << 10)]
+
+
 @pytest.mark.parametrize(("volume_gib", "reserve_gib"), [(4, 1), (20, 2), (100, 5)])
 def test_the_reserve_outlasts_a_checkpoint(volume_gib: int, reserve_gib: int) -> None:
     assert reserve_bytes(on_a_volume(volume_bytes=volume_gib * GIB)) == reserve_gib * GIB

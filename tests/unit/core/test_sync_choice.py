@@ -144,3 +144,15 @@ def test_at_most_two_standbys_acknowledge_so_that_none_counts_twice_and_members_
         gone = [standby("b", silent_s=99), *standbys[1:]]
         found = sync_choice.choose(mode, "az-a", gone, waits("bc", 1), LEAVE_AFTER_S)
         assert found.wanted == waits("cd", 1), "a spare takes its place"
+
+
+@pytest.mark.parametrize(
+    ("mode", "others", "members"),
+    [("quorum", ["b"], ("b",)), ("quorum", [], ()), ("strict", [], ("c",))],
+)
+def test_a_standby_that_copies_slots_joins_only_if_strict_mode_needs_it(
+    mode: Mode, others: list[str], members: tuple[str, ...]
+) -> None:
+    newcomer = Standby("c", "az-c", fit=True, copies_slots=True)
+
+    assert chosen(newcomer, *map(standby, others), mode=mode).wanted.members == members

@@ -27,6 +27,7 @@ from failover_agent.core.replication.slots import (
 )
 
 HOLD_S = 40.0  # outlasts a failover in every profile
+COPY_S = 10.0  # a standby that takes longer to copy the slots joins the sync set without them
 MOST_INTERRUPTIONS = 3  # of a consumer that answers each with a new slot, and so with a new copy of the data
 _COPIES_A_TABLE = re.compile(r"pg_\d+_sync_\d+_\d+")
 
@@ -107,6 +108,12 @@ def enable_failover(seen: SlotsSeen, interruptions: Mapping[str, int]) -> Iterat
             yield EnableFailover(slot.name)
         elif not gives_up and not _COPIES_A_TABLE.fullmatch(slot.name):
             yield EnableFailover(slot.name, senders[slot.name])
+
+
+def lacks_copies(primary: RetainedWal, standby: RetainedWal) -> bool:
+    """True if the standby cannot yet serve the consumers of all failover slots."""
+    ready = standby.ready()
+    return any(slot.is_lasting_logical and slot.failover and slot.name not in ready for slot in primary.slots)
 
 
 def awaited_copies(seen: SlotsSeen, theirs: RetainedWal | None) -> list[Slot]:

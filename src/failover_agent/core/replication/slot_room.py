@@ -2,8 +2,10 @@
 
 A standby whose slot is invalidated is cloned, and nothing is lost. A user's consumer loses its position. So
 while a server has a user's slot, `max_slot_wal_keep_size` is all the space that WAL can get, less a reserve.
+If the data has left hardly more than that reserve, it is half of that space.
 
-Invariant: under that limit, PostgreSQL invalidates a slot only if hardly more than the reserve is free.
+Invariant: under that limit, PostgreSQL invalidates a slot only if hardly more than the reserve is free, and
+the slot retains about as much as is free.
 """
 
 from __future__ import annotations
@@ -40,7 +42,8 @@ def follow_free_space(seen: SlotsSeen) -> Iterator[Change]:
         return
 
     reserve = reserve_bytes(seen)
-    wanted = max(0, seen.end - seen.kept.oldest_wal + seen.free_bytes - reserve)
+    room = max(0, seen.end - seen.kept.oldest_wal) + seen.free_bytes
+    wanted = max(room - reserve, room // 2)
     step = max(1 << 20, reserve // _STEPS_PER_RESERVE)
     if seen.limit_mib is None or abs(wanted - (seen.limit_mib << 20)) > step:
         yield LimitRetention(wanted >> 20)

@@ -186,6 +186,11 @@ class AnchorCopies:
 
 
 @dataclass(frozen=True, slots=True)
+class CopySlots:
+    """Have a standby copy the primary's failover slots now."""
+
+
+@dataclass(frozen=True, slots=True)
 class AwaitStandbys:
     """Set synchronous_commit = on for these subscriptions."""
 
@@ -228,6 +233,7 @@ Change = (
     | SynchronizeSlots
     | EnableFailover
     | AnchorCopies
+    | CopySlots
     | AwaitStandbys
     | DisableSubscriptions
     | EndStream

@@ -47,6 +47,7 @@ class Standby:
     drained: bool = False  # about to stop (S10)
     differs: bool = False  # its data is marked as differing (S12)
     unwritable: bool = False  # a volume keeps refusing writes, so it may be unable to save a seal (S12)
+    copies_slots: bool = False  # a newcomer that is about to have the primary's logical slots (C3)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,16 +74,17 @@ def choose(
 
     An unreachable member stays for `leave_after_s`, so that a standby's restart does not change S. It then
     leaves even if k is still met (S6), because the next failover would otherwise need its seal. A drained
-    standby leaves at once (S10), unless strict mode could not commit without it.
+    standby leaves at once (S10), and one that is copying slots does not join yet (C3), unless strict mode
+    could not commit without it.
     """
     all_standbys = sorted(standbys, key=lambda s: s.name)
     if mode == "async":
         return Choice(NO_QUORUM, enough=True, waiting_for=())
 
     usable = [s for s in all_standbys if _is_usable(s, present, leave_after_s)]
-    undrained = [s for s in usable if not s.drained]
+    ready = [s for s in usable if not s.drained and not s.copies_slots]
     needed = least_acknowledgements(len(all_standbys), most) if mode == "strict" else 1
-    writable = _without(lambda s: s.unwritable, az, undrained, needed)
+    writable = _without(lambda s: s.unwritable, az, ready, needed)
     intact = _without(lambda s: s.differs, az, writable, needed)
     chosen = _spread(az, intact, present, most)
     if mode == "quorum":

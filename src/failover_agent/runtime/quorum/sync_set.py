@@ -15,7 +15,7 @@ from failover_agent.core.failover.seals import sealed_members
 from failover_agent.core.lease.lease_writes import may_claim_after
 from failover_agent.core.model import NodeReport, Server, SyncProgress, SyncSet, Unknown
 from failover_agent.core.monitoring.liveness import WRITE_FAULT_S
-from failover_agent.core.replication import blocked_commits
+from failover_agent.core.replication import blocked_commits, consumers
 from failover_agent.core.replication.quorum import (
     AwaitBarrier,
     Barrier,
@@ -80,6 +80,7 @@ class SyncSetManager:
         self._most_members = most_members
         self.progress = NOT_OBSERVED
         self._silent_since: dict[str, float] = {}
+        self._fit_since: dict[str, float] = {}  # of the standbys that stream and could join
         self._last_contact_at: dict[str, float] = {}  # from each standby's agent, or the first check
         self._blocked: blocked_commits.Blocked | None = None
         self._leaving: set[str] = set()  # another thread may add to it at any time
@@ -286,8 +287,20 @@ class SyncSetManager:
             drained = bool(report and report.drained)
             differs = bool(report and report.differs)
             unwritable = bool(report and report.health.write_fault_s >= WRITE_FAULT_S)
-            found.append(Standby(member.name, member.az, fit, silent_s, drained, differs, unwritable))
+            could_join = fit and silent_s == 0 and member.name not in observed.shown.members
+            copies = self._copies_slots(seen, member.name, now, could_join=could_join)
+            found.append(Standby(member.name, member.az, fit, silent_s, drained, differs, unwritable, copies))
         return found
+
+    def _copies_slots(self, seen: Snapshot, name: str, now: float, *, could_join: bool) -> bool:
+        """True for up to COPY_S while a newcomer lacks logical slots: as a member it could take over (C3)."""
+        report = seen.report_of(name)
+        if not could_join or report is None:
+            self._fit_since.pop(name, None)
+            return False
+
+        waited_s = now - self._fit_since.setdefault(name, now)
+        return waited_s < consumers.COPY_S and consumers.lacks_copies(seen.kept, report.kept)
 
     def _has_failed(self, seen: Snapshot, name: str, observed: SyncSeen, silent_s: float, now: float) -> bool:
         """True if commits wait for the standby in vain, or would if it joined: its walsender may remain."""

@@ -30,11 +30,14 @@ SELECT pg_create_physical_replication_slot('{ANCHOR}')
  WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{ANCHOR}')
 """  # noqa: S608  # no external input
 # A copy that is not ready keeps its starting point until its worker exits. A reload wakes a sleeping worker.
-_COPY_AGAIN = """
-SELECT count(pg_terminate_backend(pid)), pg_reload_conf() FROM pg_stat_activity
+_END_WORKER = """
+SELECT count(pg_terminate_backend(pid, 1000)), pg_reload_conf() FROM pg_stat_activity
  WHERE backend_type = 'slotsync worker'
    AND EXISTS (SELECT FROM pg_replication_slots WHERE synced AND temporary)
 """
+# The postmaster starts a worker at most every 10 s. A promotion terminates a session that runs this.
+COPY_NOW = "SELECT pg_sync_replication_slots()"
+_NO_WORKER = "NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'slotsync worker')"
 
 
 def enable_failover(plan: PostgresPlan, ask: Ask, change: EnableFailover) -> None:
@@ -72,7 +75,16 @@ def anchor_copies(plan: PostgresPlan, ask: Ask, change: AnchorCopies) -> None:
         libpq.put_copy_end()
         while libpq.get_copy_data(0)[0] > 0:  # the sender ends the stream once it has read both
             pass
-    ask(_COPY_AGAIN)
+    ask(_END_WORKER)
+
+
+def copy_slots(ask: Ask) -> None:
+    """Do a cycle of the slot sync worker, unless one runs. The next pass repeats one that has failed."""
+    ask("SELECT pg_stat_clear_snapshot()")
+    ask(f"SET LOCAL statement_timeout = {int(WAIT_S * 1000)}")
+    with contextlib.suppress(psycopg.DatabaseError):
+        ask(f"{COPY_NOW} WHERE {_NO_WORKER}")
+    ask("ROLLBACK")
 
 
 @contextlib.contextmanager

@@ -233,6 +233,8 @@ class Slots:
                 failover_slots.enable_failover(self._plan, ask, change)
             case changes_of.AnchorCopies():
                 failover_slots.anchor_copies(self._plan, ask, change)
+            case changes_of.CopySlots():
+                failover_slots.copy_slots(ask)
             case changes_of.AwaitStandbys(due):
                 subscriptions.await_standbys(ask, due)
             case changes_of.DisableSubscriptions(due):

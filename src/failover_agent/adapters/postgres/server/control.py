@@ -20,7 +20,7 @@ from failover_agent.adapters.postgres.data_dir import (
 )
 from failover_agent.adapters.postgres.data_dir.interrupted import refuse_half_rewound
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.adapters.postgres.replication import left_over_slots
+from failover_agent.adapters.postgres.replication import failover_slots, left_over_slots
 from failover_agent.adapters.postgres.server import (
     hot_standby_settings,
     long_work,
@@ -46,7 +46,10 @@ ASK_FOR_S = 1.0  # on one connection, between two looks at the signs of progress
 COMMAND_TIMEOUT_S = 5.0
 POLL_S = 0.01
 UNBLOCK_AFTER_S = 0.1  # until a promotion ends the processes that hold it up
-_END_SLOT_SYNC = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ '^slotsync'"
+_END_SLOT_SYNC = f"""
+SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+ WHERE backend_type ~ '^slotsync' OR (state = 'active' AND starts_with(query, '{failover_slots.COPY_NOW}'))
+"""  # noqa: S608  # no external input
 END_BLOCKING_SESSIONS = f"""
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity
  WHERE backend_type = 'client backend' AND {REPLAY_IS_BLOCKED}
