@@ -76,7 +76,7 @@ ALLOWED: dict[str, dict[str, str]] = {
     "isolation": {f"{PRIMACY}/common/isolation.py": "implements it"},
     "quote_doubling": {
         f"{PRIMACY}/common/quoting.py": "implements it",
-        f"{PRIMACY}/cli/commands/bundle/secrets.py": "lists the spellings in which a secret may appear",
+        f"{PRIMACY}/common/redaction/secrets.py": "lists the spellings in which a secret may appear",
         f"{PRIMACY}/cli/commands/plan/secrecy.py": "lists the spellings in which a secret may appear",
     },
     "wal_senders": {},  # common/wal_senders.py has the numbers

@@ -12,11 +12,12 @@ from click.testing import CliRunner
 from primacy.cli.cluster.inventory import Host
 from primacy.cli.commands.bundle import archive
 from primacy.cli.commands.bundle.collect import Item, Limits, filtered, items
-from primacy.cli.commands.bundle.secrets import Secrets, in_directory
-from primacy.cli.commands.bundle.server_log import allowed_part
+from primacy.cli.commands.bundle.secrets import in_directory
 from primacy.cli.commands.bundle.settings import allowed_rules, allowed_settings
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.main import main
+from primacy.common.redaction.secrets import Secrets
+from primacy.common.redaction.server_log import allowed_part
 
 SESSION = "[71] app@shop 10.0.0.9 psql "
 KEY = "-----BEGIN PRIVATE KEY-----\nPLANTEDPLANTEDPLANTEDPLANTEDPLANTED\n-----END PRIVATE KEY-----\n"

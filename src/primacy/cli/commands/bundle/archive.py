@@ -9,9 +9,9 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from primacy.cli.commands.bundle.secrets import Secrets
 from primacy.cli.console.errors import Failure, not_written
 from primacy.common.files import sync_file
+from primacy.common.redaction.secrets import Secrets
 
 TOP = "primacy-bundle"
 

@@ -14,12 +14,13 @@ from typing import Any
 
 from primacy.cli.cluster.connection import Cluster, Host, none_answers
 from primacy.cli.commands.bundle import secrets as secret
-from primacy.cli.commands.bundle import server_log, settings
-from primacy.cli.commands.bundle.secrets import REMOVED, Secrets
+from primacy.cli.commands.bundle import settings
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import escaped
 from primacy.cli.playbook import vault
 from primacy.common import session_options
+from primacy.common.redaction import server_log
+from primacy.common.redaction.secrets import REMOVED, Secrets
 
 AT_ONCE = 4  # commands on one host, so that one that hangs on a volume does not hold up the others
 OWN_LOGS = ("failover-agent", "failover-gate", "failover-monitor", "failover-backup", "primacy-pool-watch")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-from primacy.cli.commands.bundle.secrets import REMOVED, SHORTEST, WORD_BELOW, named_in
 from primacy.common import postgres_conf
+from primacy.common.redaction.secrets import REMOVED, SHORTEST, WORD_BELOW, named_in
 
 _ASSIGNED = re.compile(r"""^( *[\w.]+(?: =|:) )['"]?(.*?)['"]?$""", re.MULTILINE)
 _NUMBER = re.compile(r"-?[\d.]+(e[+-]\d+)? ?([kMGT]?B|[um]?s|min|h|d)?|on|off|true|false", re.IGNORECASE)

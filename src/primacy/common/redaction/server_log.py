@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from primacy.cli.commands.bundle.secrets import REMOVED
+from primacy.common.redaction.secrets import REMOVED
 from primacy.common.sql_text import without_literals
 
 STATEMENT_CHARACTERS = 2000

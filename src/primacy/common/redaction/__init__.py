@@ -1,0 +1,1 @@
+"""Removes rows, literals and secrets from the logs and messages that leave a node."""
