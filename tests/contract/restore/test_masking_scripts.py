@@ -261,20 +261,6 @@ def test_a_database_that_does_not_exist_is_not_skipped(server):
         masking.mask(server, {"postgers": UPDATE}, ["postgres"], (), lambda: 0)
 
 
-@pytest.mark.guard
-def test_a_trigger_that_computes_a_column_is_named_unless_the_script_lets_it_fire(server):
-    searched = """ALTER TABLE cards ADD words tsvector; UPDATE cards SET words = to_tsvector(holder);
-        CREATE TRIGGER words BEFORE UPDATE ON cards FOR EACH ROW
-          EXECUTE FUNCTION tsvector_update_trigger(words, 'pg_catalog.simple', holder)"""
-    real = f"SELECT count(*) FROM public.cards WHERE words::text ~* '{MARKER}'"
-
-    (warning,) = mask(server, UPDATE, searched)["postgres"].warnings
-    assert (warning.endswith("words on public.cards"), server.row(real)) == (True, (5,))
-
-    masked = mask(server, f"ALTER TABLE cards ENABLE ALWAYS TRIGGER words; {UPDATE}", searched)
-    assert (masked["postgres"].warnings, server.row(real)) == ([], (0,))
-
-
 @pytest.mark.parametrize(
     "script", ["INSERT INTO cards VALUES (6, 'tester')", "ALTER TABLE cards RENAME TO old"]
 )
@@ -297,17 +283,6 @@ def test_a_table_that_keeps_some_real_rows_is_only_partly_masked(server, more):
     assert masked["postgres"].untouched == {"public.bills": 4}
     whole, partly = list(masking.report(masked, ["postgres"]))[:2]
     assert ("bills" in whole, partly.endswith("4 rows untouched)")) == (False, True)
-
-
-@pytest.mark.guard
-@pytest.mark.parametrize("event", ["BEFORE INSERT", "AFTER UPDATE"])
-def test_any_trigger_that_may_have_copied_a_value_is_named(server, event):
-    copying = f"""CREATE FUNCTION copy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
-        CREATE TRIGGER copy {event} ON cards FOR EACH ROW EXECUTE FUNCTION copy(); {BILLS}"""
-
-    (warning,) = mask(server, f"{UPDATE} DELETE FROM bills", copying)["postgres"].warnings
-
-    assert warning.endswith(": copy on public.cards")
 
 
 @pytest.mark.guard

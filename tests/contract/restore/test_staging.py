@@ -186,7 +186,6 @@ def test_the_result_says_what_was_masked_and_what_was_not(result):
     }
     assert {"public.audit", "public.rows"} <= set(masked["unchanged"])
     assert [warning.split()[0] for warning in masked["warnings"]] == [
-        "columns",
         "public.ratio",
         "public.bills",
     ]

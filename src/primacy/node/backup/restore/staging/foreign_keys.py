@@ -1,7 +1,6 @@
 """Lets foreign keys act during a masking script, and checks them after it.
 
-No other trigger fires: an audit trigger would keep the old values, and a check after each statement would
-refuse a script that changes both sides of a key.
+A check after each statement would refuse a script that changes both sides of a key.
 """
 
 from __future__ import annotations

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import shutil
+import tempfile
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import NamedTuple
 
 import psycopg
@@ -13,7 +16,7 @@ import psycopg
 from primacy.common import progress
 from primacy.common.units import quantity
 from primacy.node.backup.restore.private_server import Connection, PrivateServer
-from primacy.node.backup.restore.staging import foreign_keys, script, triggers
+from primacy.node.backup.restore.staging import derived, foreign_keys, script, triggers
 from primacy.node.backup.restore.staging.errors import described, masking_failed
 
 # The functions of views and indexes expect the database's own settings. They run as the relation's owner.
@@ -74,12 +77,38 @@ def mask(
         return {}
     _refuse_unknown_databases(scripts, databases)
 
-    before = {database: _tables(server, database) for database in databases}
-    (first_xid,) = server.row("SELECT txid_current()")
     with_actions = {name for name, text in scripts.items() if "session_replication_role" not in text.lower()}
     with_actions -= set(without_actions)
+    with _derived_values(server, databases) as computed:
+        before = {database: _tables(server, database) for database in databases}
+        computing = {
+            name: [trigger.can_fire for trigger in one.triggers if trigger.can_fire]
+            for name, one in computed.items()
+        }
+        with triggers.firing(server, computing):
+            (first_xid,) = server.row("SELECT txid_current()")
+            visited, aborted = _run(server, scripts, with_actions, activity)
 
-    visited: set[str] = set()  # a script may connect to other databases
+        if server.row("SELECT current_setting('server_version_num')::int < 150000") == (True,):
+            time.sleep(COLLECTOR_S)
+        accepted = derived.accepted(scripts.values())
+        masked = {}
+        for name in sorted(visited):
+            earlier = before.get(name, {})
+            masked[name] = _complete(
+                server, name, earlier, first_xid, aborted, have_keys_acted=name in with_actions
+            )
+            if name in computed:
+                found = _real_values(server, name, computed[name], earlier, first_xid)
+                masked[name].warnings.extend(_refuse_real_values(name, found, accepted))
+        return masked
+
+
+def _run(
+    server: PrivateServer, scripts: Mapping[str, str], with_actions: Collection[str], activity: progress.Sign
+) -> tuple[set[str], list[int]]:
+    """Return the databases that the scripts have entered, and their aborted subtransactions."""
+    visited: set[str] = set()
     aborted: list[int] = []
     for database, text in scripts.items():
         print(f"masking {database}", flush=True)
@@ -87,15 +116,54 @@ def mask(
             run = script.run(server, database, text, activity)
         visited |= run.databases
         aborted += run.aborted
+    return visited, aborted
 
-    if server.row("SELECT current_setting('server_version_num')::int < 150000") == (True,):
-        time.sleep(COLLECTOR_S)
-    return {
-        name: _complete(
-            server, name, before.get(name, {}), first_xid, aborted, have_keys_acted=name in with_actions
+
+@contextlib.contextmanager
+def _derived_values(server: PrivateServer, databases: Sequence[str]) -> Iterator[dict[str, derived.Derived]]:
+    """Of every database, because a script may connect to others. Their files go with the unmasked data."""
+    with contextlib.ExitStack() as stack:
+        found = {}
+        for database in databases:
+            print(f"reading the triggers of {database}", flush=True)
+            place = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=server.data_dir)))
+            shutil.chown(place, server.user)
+            with server.connect(database) as connection:
+                found[database] = derived.Derived(connection, place)
+        yield found
+
+
+def _real_values(
+    server: PrivateServer,
+    database: str,
+    computed: derived.Derived,
+    before: Mapping[int, Table],
+    first_xid: int,
+) -> dict[str, str]:
+    after = _tables(server, database)
+    both = [(oid, table, after[oid]) for oid, table in before.items() if oid in after]
+    unchanged = {oid for oid, earlier, table in both if table.keeps_all_rows_of(earlier)}
+    with server.connect(database) as connection:
+        work = derived.Work(
+            names={oid: table.name for oid, table in after.items()},
+            masked=before.keys() - unchanged,
+            grown={oid for oid, earlier, table in both if table.inserted > earlier.inserted},
+            count_real_rows=lambda table: _untouched(connection, table, first_xid),
         )
-        for name in sorted(visited)
-    }
+        return computed.real_values(connection, work)
+
+
+def _refuse_real_values(database: str, found: Mapping[str, str], accepted: Collection[str]) -> list[str]:
+    """Raise RestoreFailed, unless the script accepts all these triggers. Returns a warning for each."""
+    refused = sorted(found.keys() - set(accepted))
+    if refused:
+        why = "; ".join(f"{name} {found[name]}" for name in refused[:SHOWN])
+        remedy = (
+            "Let the script update those columns, and mask or empty those tables. If a trigger keeps nothing"
+            f" that you mask, add a line such as `{derived.ACCEPT} {refused[0]}` to the script."
+        )
+        raise masking_failed(database, f"triggers or rules may have kept real values: {why}", remedy)
+    return [f"{name}, which the script accepts, {why}" for name, why in sorted(found.items())]
 
 
 def _refuse_unknown_databases(scripts: Mapping[str, str], databases: Sequence[str]) -> None:
@@ -121,7 +189,6 @@ def _complete(
     """Check a script's work, and renew what was derived from the old rows."""
     after = _tables(server, database)
     changed = {oid: table for oid, table in after.items() if table != before.get(oid)}
-    updated = [oid for oid, table in changed.items() if table.updated > before.get(oid, table).updated]
 
     print(f"checking the foreign keys of {database}", flush=True)
     with server.connect(database) as connection:
@@ -129,8 +196,6 @@ def _complete(
             for table in changed.values():
                 _refuse_abandoned_rows(connection, table.name, aborted)
         warnings = list(foreign_keys.check(connection, changed, have_acted=have_keys_acted))
-        if names := triggers.of_writes(connection, updated):
-            warnings.append(f"columns that these triggers compute may keep real values: {_listed(names)}")
         views = [name for (name,) in connection.execute(_VIEWS)]
         keys = connection.execute(_DEFERRABLE_KEYS, (list(changed),)).fetchall()
         masked = [

@@ -7,10 +7,11 @@ view's INSTEAD OF trigger would not, so an UPDATE of that view would succeed wit
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import NamedTuple
 
-from primacy.node.backup.restore.private_server import Connection, PrivateServer
+from primacy.node.backup.restore.private_server import PrivateServer
 
 
 class Change(NamedTuple):
@@ -23,7 +24,7 @@ class Change(NamedTuple):
 
 _DO = "UPDATE {catalog} SET {column} = '{new}' WHERE {column} = '{old}' AND {condition} RETURNING oid"
 _UNDO = "UPDATE {catalog} SET {column} = '{old}' WHERE {column} = '{new}' AND oid = ANY (%s::oid[])"
-# In tgtype, 4 is INSERT, 16 is UPDATE, and 64 is INSTEAD OF.
+# In tgtype, 64 is INSTEAD OF.
 _CHANGES = (
     Change("pg_trigger", "tgenabled", "A", "O"),
     Change("pg_trigger", "tgenabled", "R", "D"),
@@ -33,23 +34,31 @@ _CHANGES = (
     Change("pg_event_trigger", "evtenabled", "A", "O"),
     Change("pg_event_trigger", "evtenabled", "R", "D"),
 )
-# Before PostgreSQL 15, a partition's copy of a trigger is internal too.
-_OF_WRITES = """
-SELECT format('%%I on %%s', tgname, tgrelid::regclass) FROM pg_trigger
- WHERE tgtype & 20 <> 0 AND tgenabled = 'O' AND (NOT tgisinternal OR tgconstraint = 0)
-   AND tgrelid = ANY (%s::oid[]) ORDER BY 1
-"""
+
+
+def suspended(server: PrivateServer, databases: Collection[str]) -> AbstractContextManager[None]:
+    """Let only INSTEAD OF triggers fire. After an error, the data must be discarded."""
+    return _changed(server, dict.fromkeys(databases, _CHANGES))
+
+
+def firing(server: PrivateServer, triggers: Mapping[str, Collection[int]]) -> AbstractContextManager[None]:
+    """Let these triggers of each database fire too. After an error, the data must be discarded."""
+    changes = {
+        database: [Change("pg_trigger", "tgenabled", "O", "A", f"oid IN ({', '.join(map(str, oids))})")]
+        for database, oids in triggers.items()
+        if oids
+    }
+    return _changed(server, changes)
 
 
 @contextlib.contextmanager
-def suspended(server: PrivateServer, databases: Collection[str]) -> Iterator[None]:
-    """Let only INSTEAD OF triggers fire. After an error, the data must be discarded."""
+def _changed(server: PrivateServer, changes: Mapping[str, Sequence[Change]]) -> Iterator[None]:
     applied = []
     for database, database_oid in _databases(server):
-        if database not in databases:
+        if database not in changes:
             continue
         with server.connect(database) as connection:
-            for change in _CHANGES:
+            for change in changes[database]:
                 oids = [oid for (oid,) in connection.execute(_DO.format_map(change._asdict()))]
                 if oids:
                     applied.append((database_oid, change, oids))
@@ -61,11 +70,6 @@ def suspended(server: PrivateServer, databases: Collection[str]) -> Iterator[Non
         if database_oid in names:
             with server.connect(names[database_oid]) as connection:
                 connection.execute(_UNDO.format_map(change._asdict()), (oids,))
-
-
-def of_writes(connection: Connection, tables: list[int]) -> list[str]:
-    """Name the suspended triggers that may have derived other values from the rows of these tables."""
-    return [name for (name,) in connection.execute(_OF_WRITES, (tables,))]
 
 
 def _databases(server: PrivateServer) -> list[tuple[str, int]]:
