@@ -184,7 +184,7 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
-- name: Require certificates for replication, if primacy_replication_auth asks for it
+- name: Complete the settings that need running servers
   hosts: db:&up
   any_errors_fatal: true
   become: true
@@ -203,6 +203,11 @@
         msg: "pg_hba.conf: method for replication: scram-sha-256 -> cert"
       changed_when: true
       when: ansible_check_mode and primacy_replication_auth == 'certificate' and primacy_certificates_marker is not file
+
+    - name: Reset pg_stat_statements once, if it has kept statements with their passwords
+      primacy.primacy.host_program:
+        name: reset_statements
+        arguments: {socket: /run/postgresql, port: "{{ postgresql_port | int }}"}
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml

@@ -34,7 +34,8 @@
     away: >-
       {{ groups['db'] | default([]) | difference(groups['apply_reached'] | default(groups['up'] | default(groups['db'] | default([])))) }}
   environment:
-    PGOPTIONS: "{{ {'TimeZone': none} | primacy.primacy.session_options }}" # VALID UNTIL is in the server's time zone
+    # VALID UNTIL is in the server's time zone. The statistics views would show the verifiers.
+    PGOPTIONS: "{{ {'TimeZone': none, 'track_activities': 'off', 'pg_stat_statements.track': 'none'} | primacy.primacy.session_options }}"
   register: postgresql__declared
 
 - name: Create the declared extensions

@@ -35,6 +35,24 @@ _SINCE = {14: {"idle_session_timeout": "0"}, 17: {"transaction_timeout": "0", "e
 NO_TRIGGERS = {
     "session_replication_role": "replica"
 }  # for any version, but it turns off tables' triggers too
+# For a superuser's statements that have a password or a verifier. pgaudit removes those of roles itself.
+UNRECORDED = {
+    "log_statement": "none",
+    "log_min_error_statement": "panic",
+    "log_min_duration_statement": "-1",
+    "log_transaction_sample_rate": "0",
+    "log_min_duration_sample": "-1",
+    "pg_stat_statements.track": "none",
+    "track_activities": "off",
+}
+
+
+def unrecorded(scope: str = "SESSION") -> str:
+    """Return the statements that set UNRECORDED, for the SESSION or a transaction (LOCAL).
+
+    Send them by themselves: pg_stat_activity shows a whole query string from its start.
+    """
+    return "; ".join(f"SET {scope} {name} = '{value}'" for name, value in UNRECORDED.items())
 
 
 def settings(more: Mapping[str, object] | None = None, version: int = OLDEST) -> dict[str, str]:

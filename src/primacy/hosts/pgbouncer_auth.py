@@ -52,6 +52,7 @@ def apply(connection: Any, password: str, dry: bool) -> bool:
         connection.execute(f"CREATE ROLE {ROLE}")
     if not scram.is_of(before[0] or "", password):
         secret = connection.pgconn.encrypt_password(password.encode(), ROLE.encode(), b"scram-sha-256")
+        connection.execute(session_options.unrecorded("LOCAL"))
         connection.execute(f"ALTER ROLE {ROLE} PASSWORD '{secret.decode()}'")
     connection.execute(DEFINITIONS)
     changed = bool(connection.execute(STATE).fetchone() != before)

@@ -47,6 +47,7 @@ REASONS = {
         "pgbouncer: Reload or restart PgBouncer",
         "pgpool: Reload or restart pgpool",
         "playbooks: Record and publish its name",
+        "playbooks: Reset pg_stat_statements once, if it has kept statements with their passwords",
         "postgresql: Load primacy_commit in the new sessions of a server that was started without it",
         "postgresql: Reload PostgreSQL if it is running",
         "postgresql: Remove unused LDAP bind passwords",

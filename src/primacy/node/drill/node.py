@@ -17,7 +17,7 @@ from failover_agent.adapters.aws.lease_store import open_store
 from failover_agent.config import Config
 from failover_agent.errors import DrillFailed, NoAgent
 from failover_agent.plans import postgres_plan
-from primacy.common import programs, progress
+from primacy.common import programs, progress, session_options
 from primacy.common.cluster_status import ClusterStatus
 from primacy.common.wait import poll
 from primacy.hosts import healthy
@@ -115,6 +115,7 @@ class Node:
         create = sql.SQL(f"CREATE ROLE {LOGIN} LOGIN CONNECTION LIMIT 20 PASSWORD {{}} VALID UNTIL {{}}")
         with superuser_session(self.postgres) as connection:
             _drop(connection)
+            connection.execute(session_options.unrecorded("LOCAL"))
             connection.execute(create.format(drill.verifier, expires))
             connection.execute(f"GRANT CONNECT ON DATABASE postgres TO {LOGIN}")
             connection.execute(f"CREATE SCHEMA {LOGIN}")

@@ -334,7 +334,8 @@ def _prepare_reverse(work: Work) -> None:
 
 def _create_reverse_login(target: Session, password: str) -> None:
     verb = "ALTER" if target.value("SELECT to_regrole($1)", NAME) else "CREATE"
-    target.run(f"{verb} ROLE {NAME} LOGIN REPLICATION PASSWORD {literal(scram_verifier(password))}")
+    with target.secret_transaction():
+        target.run(f"{verb} ROLE {NAME} LOGIN REPLICATION PASSWORD {literal(scram_verifier(password))}")
     if target.version >= login_triggers.SINCE:
         target.run(login_triggers.exempting(NAME))
 

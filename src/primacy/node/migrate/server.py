@@ -63,14 +63,6 @@ _PINNED_IN_PLAIN = (
     *("search_path", "standard_conforming_strings", "default_transaction_isolation"),
     *("array_nulls", "row_security"),
 )
-_UNLOGGED = {
-    "log_statement": "none",
-    "log_min_duration_statement": "-1",
-    "log_transaction_sample_rate": "0",
-    "log_min_error_statement": "panic",
-    "pgaudit.log": "none",
-    "pg_stat_statements.track": "none",
-}
 _HINTS = {
     "source": "Remove the cause on the source. `primacy migrate check` tests the connection and privileges.",
     "target": "Remove the cause; `{program} logs` shows the server's log.",
@@ -168,7 +160,7 @@ class Session:
         """A transaction whose statements hold passwords. Only a superuser can keep them out of the log."""
         with self.transaction():
             if self.is_superuser:
-                self.run("; ".join(f"SET LOCAL {key} = {literal(value)}" for key, value in _UNLOGGED.items()))
+                self.run(f"{session_options.unrecorded('LOCAL')}; SET LOCAL pgaudit.log = none")
             yield
 
     def run_gently(self, statement: str, wait_ms: int = LOCK_WAIT_MS) -> None:

@@ -42,7 +42,7 @@ _LISTS = ("search_path", "temp_tablespaces", "local_preload_libraries", "session
 def connect(settings: Settings) -> psycopg.Connection[Any]:
     """Open a superuser's session on this node. Raises psycopg.Error."""
     more = {"synchronous_commit": "local", "statement_timeout": "30s", "session_preload_libraries": ""}
-    more |= {"log_statement": "none", "log_min_error_statement": "panic", "log_min_duration_statement": "-1"}
+    more |= session_options.UNRECORDED
     return psycopg.connect(
         host=settings.postgres_socket,
         port=settings.postgres_port,

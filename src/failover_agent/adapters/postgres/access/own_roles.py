@@ -19,6 +19,7 @@ from failover_agent.adapters.postgres.plan import (
     PostgresPlan,
 )
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
+from primacy.common import session_options
 from primacy.common.scram import date_of, dated_verifier, is_of
 
 TIMEOUT_S = 5.0
@@ -63,6 +64,7 @@ class OwnRoles:
         needed = dict(self._needed(roles, int(limit), compared))
 
         def execute(ask: Ask) -> None:
+            ask(session_options.unrecorded())
             for statement in needed:
                 ask(statement)
 

@@ -106,6 +106,7 @@ def role_script(password: str) -> str:
     """Return the psql script that creates the role with which the next generation logs in."""
     return (
         f"SELECT 'CREATE ROLE {ROLE}' WHERE to_regrole('{ROLE}') IS NULL \\gexec\n"
+        f"{session_options.unrecorded()};\n"
         f"ALTER ROLE {ROLE} LOGIN SUPERUSER REPLICATION PASSWORD '{scram_verifier(password)}';\n"
         # From PostgreSQL 17 on, a login event trigger could write to the generation that only subscribes.
         f"SELECT 'ALTER ROLE {ROLE} SET event_triggers = off'"

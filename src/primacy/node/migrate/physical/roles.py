@@ -7,7 +7,7 @@ from psycopg.sql import SQL, Identifier, Literal
 from failover_agent.adapters.postgres.access import foreign
 from failover_agent.adapters.postgres.plan import MOVER, REPLICATOR, REWINDER, SUPERUSER
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
-from primacy.common import scram
+from primacy.common import scram, session_options
 from primacy.hosts import pgbouncer_auth
 from primacy.node.migrate.physical.survey import Connection, Request, Source, Survey
 
@@ -26,6 +26,7 @@ def prepare(request: Request, source: Source, survey: Survey) -> list[str]:
     with source.as_superuser(survey.primary) as connection:
         connection.autocommit = False
         connection.execute("SET session_replication_role = replica")  # no event trigger of a user's runs
+        connection.execute(session_options.unrecorded())
         for role in wanted:
             if role not in before:
                 connection.execute(SQL("CREATE ROLE {} LOGIN").format(Identifier(role)))
