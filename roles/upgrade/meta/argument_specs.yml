@@ -16,8 +16,8 @@ argument_specs:
       upgrade_restore_roles:
         type: bool
         description: >-
-          With `upgrade_go_back`, roll roles and passwords back too. Run `primacy upgrade-agent` before the
-          upgrade.
+          With `upgrade_go_back`, roll roles and passwords back too. Required if no upgraded server answers. Run `primacy upgrade-agent`
+          before the upgrade.
       upgrade_remove_old: {type: bool, description: "After an upgrade, delete the old data directories and packages from the nodes."}
       upgrade_verify_max_rate: {type: int, description: "MiB per second at which each node reads its data for `verify`; 0 is no limit."}
       upgrade_discard_standby: {type: bool, description: "Let a standby cluster's node delete its data if it has no room for a new copy."}

@@ -45,13 +45,15 @@ class RestoreRefused(AgentError):
 
 
 class RestoreFailed(AgentError):
-    """A restore did not reach its target, or the restored data failed verification. It was not promoted."""
+    """A restore did not reach its target, or the restored data failed verification. It serves no clients."""
 
     remedy = (
         "The message says what recovery reached. After an in-place restore, a standby that has the old data"
         " takes over automatically. Without one, run `failoverctl restore` again on the same node: with"
         " another target, or with the one that the failed command printed, which restores the old data. If"
-        " the backup is damaged, choose an earlier one with --base-backup."
+        " the backup is damaged, choose an earlier one with --base-backup. If the current roles cannot be"
+        " applied, no client is admitted until you remove the cause, or accept the old ones with"
+        " `failoverctl restore --restore-roles`."
     )
 
 

@@ -55,7 +55,8 @@ class InPlaceRestore(Protocol):
     ) -> None:
         """Give the promoted server the roles of `before`, disable its subscriptions, drop its logical slots.
 
-        `save` gets the findings for the operator before the roles change. Raises AgentError.
+        `save` gets the findings for the operator before the roles change. Raises AgentError, and
+        `with_roles` also if an old password, login or membership would remain.
         """
 
     def replayed(self) -> Replayed:

@@ -15,7 +15,7 @@ from failover_agent.runtime.saved_roles import SavedRoles
 
 STATE_FILE = "restoring"
 RESUMING = "resuming failover after the restore"
-# The roles are skipped after this many failures, once they have lasted this long: clients are locked out.
+# The roles count as blocked after this many failures, once they have lasted this long.
 ROLES_ATTEMPTS = 3
 ROLES_PATIENCE_S = 60.0
 
@@ -99,6 +99,8 @@ class Restores:
         self._state_files.save(STATE_FILE, request.plain())
         self.request = request
         self.roles.is_applied = False
+        self.roles.blocked = ""
+        self.roles.accepts_old = False
         self._roles_failed_at = []
         if request.is_over:
             self.roles.end()
@@ -110,13 +112,17 @@ class Restores:
         return self.roles.is_due(self.request, self._system_identifier())
 
     def reapply_roles(self, progress: Progress) -> None:
-        """Give a promoted server the current roles, or skip them if that keeps failing. Raises AgentError."""
+        """Give a promoted server the current roles. Only the operator can waive them. Raises AgentError."""
         try:
             self.roles.apply(self.request, self._system_identifier(), progress)
         except AgentError as error:
             failed_at = self._roles_failed_at
             failed_at.append(self._clock.now())
+            del failed_at[1:-ROLES_ATTEMPTS]
             if len(failed_at) < ROLES_ATTEMPTS or failed_at[-1] - failed_at[0] < ROLES_PATIENCE_S:
+                raise
+            if not self.roles.may_be_old(self.request):
+                self.roles.blocked = str(error.args[0])
                 raise
             self.roles.skip(self.request, str(error.args[0]))
         self._roles_failed_at = []

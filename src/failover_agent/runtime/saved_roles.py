@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from failover_agent.core.backup.restoring import ROLES_STATE_FILE, Restoring
-from failover_agent.errors import AgentError
+from failover_agent.errors import AgentError, RestoreRefused
 from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import InPlaceRestore, Progress, StateFiles
@@ -31,12 +31,20 @@ class SavedRoles:
         self._journal = journal
         self.saved: Mapping[str, Any] = state_files.load(ROLES_STATE_FILE) or {}
         self.is_applied = False  # to the server that runs now
+        self.blocked = ""  # why they keep failing, and no client is admitted
+        self.accepts_old = False  # the operator has since said that the restored ones will do
 
-    def read(self, key: str) -> None:
-        """Save this server's roles. Damaged catalogs must not prevent a restore. Raises AgentError."""
+    def read(self, key: str, *, restores_roles: bool = False) -> None:
+        """Save this server's roles. Raises AgentError, but not for damaged catalogs if `restores_roles`."""
         try:
             before = self._server.current_roles()
         except AgentError as error:
+            if not restores_roles:
+                raise RestoreRefused(
+                    f"the current roles cannot be read ({error.args[0]}), so old passwords would work again."
+                    " To accept that, add --restore-roles",
+                    hint="Nothing was changed.",
+                ) from error
             before = {"why": str(error.args[0])}
         self.save({"key": key, "before": before})
 
@@ -51,6 +59,12 @@ class SavedRoles:
             return not self.is_applied
         return "before" in self.saved and self.saved.get("key") == system_identifier
 
+    def may_be_old(self, request: Restoring | None) -> bool:
+        """True if the operator lets the roles return to those of the restored data."""
+        if request is not None and request.step == "ready":
+            return request.restores_roles or self.accepts_old
+        return bool(self.saved.get("restores_roles")) or self.accepts_old
+
     def apply(
         self, request: Restoring | None, system_identifier: str, progress: Progress = lambda _: None
     ) -> None:
@@ -58,14 +72,11 @@ class SavedRoles:
         if not self.is_due(request, system_identifier):
             return
 
-        restores_roles = bool(self.saved.get("restores_roles"))
-        if request is not None and request.step == "ready":
-            restores_roles = request.restores_roles
-            if self.saved.get("key") != request.left:  # an earlier release began this restore
-                self.saved = {"key": request.left}
+        if request is not None and request.step == "ready" and self.saved.get("key") != request.left:
+            self.saved = {"key": request.left}  # the file was lost
 
         before = self.saved.get("before", {})
-        self._server.reapply_roles(before, not restores_roles, self._save_findings, progress)
+        self._server.reapply_roles(before, not self.may_be_old(request), self._save_findings, progress)
         crash_point("carried-before-done")
         self._finish(request)
 
@@ -75,6 +86,8 @@ class SavedRoles:
         self._finish(request)
 
     def _finish(self, request: Restoring | None) -> None:
+        self.blocked = ""
+        self.accepts_old = False
         for finding in self.saved["findings"]:
             self._journal.event("after-restore", finding=finding)
         if request is not None and request.step == "ready":
@@ -88,5 +101,7 @@ class SavedRoles:
             self.save({name: value for name, value in self.saved.items() if name != "before"})
 
     def _save_findings(self, findings: Sequence[str]) -> None:
-        if "findings" not in self.saved:  # a repetition would find nothing left to do
-            self.save({**self.saved, "findings": findings})
+        """Keep the earlier ones: a repetition does not find what is done."""
+        every = list(dict.fromkeys([*self.saved.get("findings", ()), *findings]))
+        if every != self.saved.get("findings"):
+            self.save({**self.saved, "findings": every})

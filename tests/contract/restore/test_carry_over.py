@@ -12,6 +12,7 @@ import pytest
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.rebuild import after_restore
+from failover_agent.errors import PostgresFailed
 from failover_agent.journal import Journal
 from failover_agent.runtime.saved_roles import SavedRoles
 from primacy.node.backup.restore import in_place
@@ -174,7 +175,7 @@ def test_going_back_with_restore_roles_keeps_the_old_roles_and_names_the_differe
 
 
 @pytest.mark.slow
-def test_a_standby_with_older_data_gets_the_roles_and_what_cannot_be_done_is_named():
+def test_a_standby_with_older_data_gets_all_the_roles_or_stays_closed():
     with empty_nodes() as (db1, db2):
         for node in (db1, db2):
             prepare(node)
@@ -196,16 +197,19 @@ def test_a_standby_with_older_data_gets_the_roles_and_what_cannot_be_done_is_nam
         going_back.store(db2.plan, upgraded, b"")  # a repeated run, after the servers were stopped
         db2.postgres.start_standby("")
         db2.postgres.promote(60, SystemClock().now() + 60, above=1)
+        with pytest.raises(PostgresFailed, match=r"same \(CREATEDB\)"):
+            agent(db2).apply(None, identifier)
+        assert agent(db2).is_due(None, identifier)
+
+        db2.sql("ROLLBACK PREPARED 'holds the role'")
         agent(db2).apply(None, identifier)
 
         assert (admitted(db2, CURRENT), admitted(db2, ENDED)) == (set(CURRENT), set())
-        assert named(agent(db2).saved["findings"], "failed").startswith("same (CREATEDB): ")
         going_back.store(db2.plan, ITEM.but(system_identifier=identifier), b"")
         assert "before" not in agent(db2).saved
 
-        db2.sql("ROLLBACK PREPARED 'holds the role'")
         db2.sql("SELECT pg_create_logical_replication_slot('copied', 'pgoutput')")
-        going_back.store(db2.plan, upgraded, b"")
+        going_back.store(db2.plan, upgraded, b"", restores_roles=True)
         agent(db2).apply(None, identifier)
         unread, slots = agent(db2).saved["findings"]
         assert "(no upgraded server answered)" in unread

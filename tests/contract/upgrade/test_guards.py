@@ -207,7 +207,9 @@ def test_saved_roles_are_replaced_only_by_newer_ones_and_only_before_going_back(
         carry_over.store(plan, lease, roles)
         return JsonStateFiles(plan.state_dir).load(ROLES_STATE_FILE)["before"]
 
-    assert list(saved_after(ITEM, b"")) == ["why"]
+    carry_over.store(plan, ITEM, b"", restores_roles=True)
+    with pytest.raises(UpgradeRefused):
+        saved_after(ITEM, b"")
     assert saved_after(ITEM, b'{"run": 1}') == {"run": 1}
     assert saved_after(ITEM, b"") == {"run": 1}
     assert saved_after(gone_back, b'{"run": 2}') == {"run": 1}

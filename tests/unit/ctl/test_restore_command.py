@@ -97,6 +97,44 @@ def test_restore_waits_until_clients_are_admitted_and_prints_the_undo_command(ag
 
 
 @pytest.fixture
+def blocked(agent: OneAgent) -> OneAgent:
+    """The restored primary cannot apply the current roles, until it is told to do without."""
+
+    def has_accepted() -> bool:
+        return any(body.get("accepts_old_roles") for path, body in agent.requests if path == "/go-back")
+
+    def status(_: object) -> dict[str, Any]:
+        if has_accepted() or "/restore" not in [path for path, _ in agent.requests]:
+            return cluster("running", None)
+        return cluster("not serving", ORDER | {"step": "ready"})
+
+    agent.answers["/cluster"] = status
+    agent.answers["/restore"] = lambda _: {"ok": True, "begun": True}
+    agent.answers["/go-back"] = lambda _: {"ok": True, "findings": [], "blocked": "billing is locked"}
+    return agent
+
+
+@pytest.mark.guard
+def test_blocked_roles_fail_the_command_and_only_a_confirmed_option_accepts_the_old_ones(
+    blocked: OneAgent,
+) -> None:
+    assert blocked.run("restore", "--restore-roles", "--yes").exit_code == 2
+    failed = blocked.run(*TO, "--yes")
+    assert (failed.exit_code, "billing is locked" in failed.stderr) == (1, True)
+
+    for words in (
+        (*TO, "--yes"),
+        ("restore", "--restore-roles"),
+        ("restore", "--restore-roles", "--dry-run"),
+    ):
+        blocked.run(*words)
+    assert not any("accepts_old_roles" in body for path, body in blocked.requests if path == "/go-back")
+
+    accepted = blocked.run("restore", "--restore-roles", "--yes")
+    assert accepted.exit_code == 0, accepted.stderr
+
+
+@pytest.fixture
 def late(agent: OneAgent) -> OneAgent:
     """Adds the delayed standby db3, which has replayed the second commit."""
     members = [{"name": "db1", "state": "running"}, {"name": "db3", "state": "streaming"}]

@@ -30,11 +30,11 @@ def world(request: pytest.FixtureRequest) -> World:
     return made
 
 
-def order(world: World, node: str = "db1", until: str = EARLIER) -> dict[str, Any]:
+def order(world: World, node: str = "db1", until: str = EARLIER, **more: object) -> dict[str, Any]:
     """As the command does; pausing is a matter of its own tests, and needs rounds that go on meanwhile."""
     pause(world)
     words = {"stanza": "c", "config": "/c", "backup": "F", "until": until, "timeline": 1}
-    return give(world.nodes[node].agent, "restore", **words)
+    return give(world.nodes[node].agent, "restore", **words, **more)
 
 
 def pause(world: World, on: bool = True) -> None:
@@ -190,18 +190,44 @@ def test_no_client_is_admitted_until_the_roles_are_carried_over(world, monkeypat
     assert has_the_roles_of_db1(world, "db1")
 
 
-def test_roles_that_keep_failing_are_skipped_with_a_finding(world, monkeypatch):
+@pytest.mark.guard
+def test_roles_that_keep_failing_admit_no_client_until_the_operator_accepts_the_old_ones(world, monkeypatch):
     def refuse(*_):
         raise PostgresFailed("the session was lost", hint="It is a test.")
 
-    context = world.nodes["db1"].agent.context
-    monkeypatch.setattr(context.ports.in_place_restore, "reapply_roles", refuse)
+    def ask(**words):
+        return give(agent, "go-back", by="db1", carry_over=True, **words)
+
+    agent = world.nodes["db1"].agent
+    monkeypatch.setattr(agent.context.ports.in_place_restore, "reapply_roles", refuse)
     order(world)
+    world.run(20)
+    ask(accepts_old_roles=True)  # too early to be an answer to this failure
+    world.run(120)
+    assert not any(world.acknowledges(name) for name in world.nodes)
+    assert ask()["blocked"] == "the session was lost"
+
+    ask(accepts_old_roles=True)
     world.run_until(lambda: is_back(world), 120)
 
-    (finding,) = context.restores.roles.saved["findings"]
+    (finding,) = ask()["findings"]
     assert "the session was lost" in finding
-    assert "before" not in context.restores.roles.saved
+    assert not ask().keys() & {"blocked", "before"}
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(("restores_roles", "step"), [(False, "refused"), (True, "done")])
+def test_roles_that_cannot_be_read_refuse_a_restore_that_is_to_keep_them(
+    world, monkeypatch, restores_roles, step
+):
+    def refuse():
+        raise PostgresFailed("pg_authid is damaged", hint="It is a test.")
+
+    monkeypatch.setattr(world.nodes["db1"].agent.context.ports.in_place_restore, "current_roles", refuse)
+    order(world, restores_roles=restores_roles)
+    world.run_until(lambda: noted(world).is_over and world.acknowledges("db1"), 120)
+
+    assert (noted(world).step, "restore" in world.postgres("db1").starts) == (step, restores_roles)
 
 
 @pytest.mark.parametrize("is_for_this_data", [True, False])

@@ -184,7 +184,7 @@ def _leave(context: AgentContext, request: Restoring) -> Restoring:
         context.keeper.shut_and_disconnect()
         context.unbind_vips()
         left, left_lsn = context.ports.in_place_restore.archive_all(ARCHIVE_S)
-        context.restores.roles.read(left)
+        context.restores.roles.read(left, restores_roles=request.restores_roles)
     except AgentError as error:
         context.restores.save(request.but(step="refused", why=str(error.args[0])))
         raise

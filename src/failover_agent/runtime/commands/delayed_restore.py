@@ -1,7 +1,8 @@
 """Start point-in-time recovery on a delayed standby, or report its replay position (B1).
 
 The primary repeats the request until the standby is ready; the standby's own rules drive the recovery. With
-`carry_over`, any node returns the roles that it saved, or what became of them.
+`carry_over`, any node returns the roles that it saved, or what became of them. If they are blocked,
+`accepts_old_roles` lets it admit clients without them.
 """
 
 from __future__ import annotations
@@ -43,7 +44,12 @@ class DelayedRestore(Command):
         context = call.context
         request = call.request
         if request.words.get("carry_over") is True:
-            return {"ok": True, **context.restores.roles.saved}
+            roles = context.restores.roles
+            if roles.blocked and request.words.get("accepts_old_roles") is True:
+                roles.accepts_old = True
+                context.journal.event("restore", step="old roles accepted", why=roles.blocked)
+            blocked = {"blocked": roles.blocked} if roles.blocked else {}
+            return {"ok": True, **roles.saved, **blocked}
         if request.words.get("look") is True:
             replayed = context.ports.in_place_restore.replayed()
             left = max(replayed.left_bytes, _behind_the_primary(context))

@@ -54,7 +54,7 @@ def restore(cluster: Cluster, /, in_place: bool, into: str | None, **given: Any)
             raise click.UsageError(f"{option} applies only to {'--in-place' if into else '--into'}.")
 
     typed = {name.removeprefix("to_"): value for name, value in given.items() if name.startswith("to_")}
-    if not any(typed.values()):
+    if not any(typed.values()) and not given["restore_roles"]:
         raise click.UsageError("Name a target with --to, --to-name, --to-xid, --to-lsn or --to-backup.")
 
     if into:

@@ -21,7 +21,7 @@ from primacy.common import programs
 from primacy.common.cluster_status import ClusterStatus
 from primacy.common.typed_commands import for_operator, operators_program
 from primacy.common.units import quantity
-from primacy.common.wait import call_with_retry
+from primacy.common.wait import call_with_retry, poll
 from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
@@ -68,7 +68,10 @@ UNDECLARED_PRIVILEGES = "privileges are those of that time: repeat later GRANTs 
     "--allow-invalid-databases", is_flag=True, help="Accept databases that were being dropped at the target."
 )
 @click.option(
-    "--restore-roles", is_flag=True, help="Roll roles and passwords back too. By default they stay current."
+    "--restore-roles",
+    is_flag=True,
+    help="Roll roles and passwords back too. By default they stay current. Without a target, it completes a"
+    " restore that cannot apply the current ones.",
 )
 @click.option("--dry-run", is_flag=True, help="Only show what would be done and discarded.")
 @yes_option
@@ -84,6 +87,9 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     from primacy.node.backup.restore import in_place
 
     typed = {name.removeprefix("to_"): value for name, value in options.items() if name.startswith("to_")}
+    if not any(typed.values()) and options["restore_roles"]:
+        _accept_old_roles(control_client(path), dry_run=dry_run, yes=yes, as_json=as_json)
+        return
     if not any(typed.values()):
         raise click.UsageError("Missing option '--to', '--to-name', '--to-xid', '--to-lsn' or '--to-backup'.")
     now_us = times.from_seconds(time.time())
@@ -91,6 +97,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     control = control_client(path)
     cluster = control.cluster()
     settings = _settings(path, cluster, target)
+    _refuse_blocked_roles(control, cluster)
     standbys: list[DelayedStandby] = []
     if not (unfinished := _unfinished(cluster)):
         # Under Pacemaker the primary must stay where it is.
@@ -126,6 +133,53 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     summary["warnings"] += in_place.prepared_transactions(settings)
     summary["warnings"] += in_place.outdated_collations(settings)
     _finish(ended, summary, as_json)
+
+
+def _blocked_roles(control: ControlClient, cluster: ClusterStatus) -> str:
+    """Return why the primary keeps failing to apply the current roles; empty if it does not."""
+    holder = cluster.get("holder")
+    if not holder or any(member["state"] == "running" for member in cluster["members"]):
+        return ""
+    with suppress(AgentError):
+        return str(control.order("go-back", by=holder, carry_over=True).get("blocked", ""))
+    return ""
+
+
+def _refuse_blocked_roles(control: ControlClient, cluster: ClusterStatus) -> None:
+    if why := _blocked_roles(control, cluster):
+        raise RestoreFailed.about(
+            f"the restored data on {cluster['holder']}",
+            value=f"it admits no clients ({why})",
+            expected="the current roles and passwords",
+            hint="Remove the cause, and the agent admits clients. Or let old passwords work again with"
+            " `failoverctl restore --restore-roles`, without a target. Afterwards, run `primacy apply`.",
+        )
+
+
+def _accept_old_roles(control: ControlClient, *, dry_run: bool, yes: bool, as_json: bool) -> None:
+    """Let a primary that cannot apply the current roles admit clients with those of the restored data."""
+    cluster = control.cluster()
+    why = _blocked_roles(control, cluster)
+    if not why:
+        raise click.UsageError("Name a target: no restore is blocked by its roles.")
+    click.echo(f"{why}\n  {ROLES_RETURN}", err=True)
+    if dry_run:
+        return
+    if not yes:
+        confirm("Admit clients with the roles and passwords of the restored data?", "accept the old roles")
+
+    node = cluster["holder"]
+    control.order("go-back", by=node, carry_over=True, accepts_old_roles=True)
+    if not any(not _blocked_roles(control, control.cluster()) for _ in poll(UNREACHABLE_S, POLL_S)):
+        _refuse_blocked_roles(control, control.cluster())
+
+    summary = {"warnings": _carried_over(control, {}, node) + _unreached(control)}
+    _back_up_now()
+    if as_json:
+        print_json(summary)
+        return
+    _warn(summary)
+    click.echo("the cluster serves clients, with the roles of the restored data")
 
 
 def _of_the_partner(cluster: ClusterStatus, summary: Mapping[str, Any]) -> list[str]:
@@ -326,6 +380,8 @@ def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
             raise _ended(order, f"{order['by']} did not take over" if step == "handed" else RESUMED)
         if (step == "done" and cluster["holder"] in running) or (step == "handed" and order["by"] in running):
             return dict(order)
+        if step in ("ready", "handed"):
+            _refuse_blocked_roles(control, cluster)
         node = order.get("by") or cluster["holder"]
         state = states.get(node, "")
         if state == "not streaming":  # the restored server has no upstream, so that is no fault

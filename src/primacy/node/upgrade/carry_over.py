@@ -11,6 +11,8 @@ import argparse
 import base64
 import json
 import sys
+from collections.abc import Mapping
+from typing import Any
 
 from failover_agent import config, plans
 from failover_agent.adapters.linux.state_files import JsonStateFiles
@@ -38,8 +40,14 @@ def store(
         return
 
     state_files = JsonStateFiles(plan.state_dir)
-    saved = state_files.load(ROLES_STATE_FILE) or {}
-    has_earlier_run = saved.get("key") == identifier and "before" in saved
+    saved: Mapping[str, Any] = state_files.load(ROLES_STATE_FILE) or {}
+    has_earlier_run = saved.get("key") == identifier and "before" in saved and "why" not in saved["before"]
+    if not (read or has_earlier_run or restores_roles):
+        raise UpgradeRefused(
+            "no upgraded server has told its roles, so replaced passwords would work again",
+            hint="The data is unchanged. To accept that, repeat the command with"
+            " `-e upgrade_restore_roles=true`.",
+        )
     if read or not has_earlier_run:
         before = json.loads(read) if read else {"why": "no upgraded server answered"}
         saved = {"key": identifier, "before": before}

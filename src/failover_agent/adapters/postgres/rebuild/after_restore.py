@@ -1,7 +1,8 @@
 """Reapplies the current roles to restored data, and ends the logical replication that would skip rows.
 
 `current` reads the server that is about to be replaced. `reapply_roles` runs on the promoted one, behind its
-closed gate (B1). It can be repeated. A statement that PostgreSQL refuses becomes a finding, not an outage.
+closed gate (B1). It can be repeated. It fails while an old password, login or membership would remain. Any
+other statement that PostgreSQL refuses becomes a finding.
 """
 
 from __future__ import annotations
@@ -21,11 +22,12 @@ from failover_agent.adapters.postgres.plan import MIGRATOR, RESERVED_FOR, Postgr
 from failover_agent.adapters.postgres.replication.subscriptions import disable_pglogical
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
-from primacy.common import migration_remains
+from primacy.common import migration_remains, session_options
 from primacy.common.progress import Activity
 
 STALL_S = 30.0  # clients are locked out meanwhile
 MEMBERS_AT_ONCE = 1000  # from PostgreSQL 16, each GRANT reads all members that the role already has
+SHOWN = 5  # reasons in an error
 T = TypeVar("T")
 State = Mapping[str, Any]  # the result of _STATE. It contains password verifiers.
 
@@ -67,12 +69,11 @@ _DROP_SLOTS = """
 SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
  WHERE slot_type = 'logical' AND NOT temporary
 """
-# Verifiers must not be logged, and a prepared transaction may hold a role's lock.
-_BEGIN = """
-BEGIN; SET LOCAL log_statement = none; SET LOCAL log_min_error_statement = panic;
-SET LOCAL log_min_duration_statement = -1; SET LOCAL log_min_duration_sample = -1;
-SET LOCAL pgaudit.log = none; SET LOCAL lock_timeout = '200ms'
-"""
+# A prepared transaction may hold a role's lock.
+_BEGIN = (
+    f"BEGIN; {session_options.unrecorded('LOCAL')};"
+    " SET LOCAL pgaudit.log = none; SET LOCAL lock_timeout = '200ms'"
+)
 # ALTER ROLE would need each setting's own way of quoting.
 _SET = """
 INSERT INTO pg_db_role_setting SELECT d.oid, r.oid, {settings}::text[]
@@ -132,10 +133,16 @@ def reapply_roles(
         if "roles" not in before:
             work.found["unread"].append(before.get("why", "no record of them was found"))
         elif restored:
-            work.roles(before["roles"], restored["roles"])
-            work.memberships(before)
+            work.roles(before, restored)
+
         if not with_roles:
             work.revert()
+        elif reasons := [*work.found["unread"], *work.found["skipped"], *work.not_withdrawn]:
+            save(of_migration)
+            raise PostgresFailed(
+                f"the restored data keeps its old roles: {'; '.join(reasons[:SHOWN])}",
+                hint="Remove the cause, or accept them with `failoverctl restore --restore-roles`.",
+            )
 
         save([*of_migration, *work.findings()])
         ask("COMMIT" if with_roles else "ROLLBACK")
@@ -181,6 +188,7 @@ class _Work:
         self._ask = ask
         self._progress = progress
         self.found: dict[str, list[str]] = {kind: [] for kind in _FINDINGS}
+        self.not_withdrawn: list[str] = []  # the failed steps that leave an old access
 
     def read(self) -> State:
         """Return the state that the transaction sees. Empty, and a finding, if it cannot be read."""
@@ -190,13 +198,18 @@ class _Work:
             self.found["skipped"] = [refusal]
         return row[0] if row else {}
 
-    def attempt(self, what: str, statement: str, kind: str = "") -> None:
-        """Run a statement, and record `what` as a finding of this kind, or as failed."""
+    def attempt(self, what: str, statement: str, kind: str = "") -> str:
+        """Run a statement, and record `what` as a finding of this kind, or as failed. Returns any refusal."""
         _, refusal = self._try(statement)
         if refusal:
             self.found["failed"].append(f"{what}: {refusal}")
         elif kind:
             self.found[kind].append(what)
+        return refusal
+
+    def _withdraw(self, what: str, statement: str, kind: str) -> None:
+        if refusal := self.attempt(what, statement, kind):
+            self.not_withdrawn.append(f"{what}: {refusal}")
 
     def _try(self, statement: str) -> tuple[tuple[Any, ...] | None, str]:
         """Return the first row, and why it was refused. Raises psycopg.Error only if the session is lost."""
@@ -219,34 +232,40 @@ class _Work:
         self.found["gone"] = sorted({*before.get("subscriptions", ())} - {*self.found["disabled"]})
         self.found["slots"] = sorted({*before.get("slots", ()), *restored.get("slots", ())})
 
-    def roles(self, wanted: State, restored: State) -> None:
-        for name, role in self._counted("attributes", sorted(wanted.items())):
-            if name not in restored:
-                self.attempt(name, "; ".join(_creation(name, role)), "created")
-            elif options := [one for one in role["options"] if one not in restored[name]["options"]]:
-                shown = ", ".join("password" if one.startswith("PASSWORD") else one for one in options)
-                self.attempt(f"{name} ({shown})", f"ALTER ROLE {_name(name)} {' '.join(options)}", "changed")
-        for name in self._counted("dropped roles", sorted(restored.keys() - wanted.keys())):
-            self.attempt(name, f"ALTER ROLE {_name(name)} NOLOGIN", "closed")
-
-    def memberships(self, before: State) -> None:
-        """Revoke, then grant: a revocation can cascade. Those of a role that was dropped return with it."""
+    def roles(self, before: State, restored: State) -> None:
+        """Withdraw first: a revocation can cascade, and new roles can fill the lock table."""
         wanted = {tuple(one[:3]) for one in before["memberships"]}
-        restored = self.read()
-        if not restored:
-            return
+        self._alter(before["roles"], restored["roles"])
+        self._revoke(before["roles"], wanted)
 
-        for group, member, options, grantors in self._counted("revoking", restored["memberships"]):
-            both_exist = all(name in before["roles"] or name.startswith("pg_") for name in (group, member))
-            if both_exist and (group, member, options) not in wanted:
-                revoke = f"REVOKE {_name(group)} FROM {_name(member)} GRANTED BY "
-                statements = "; ".join(f"{revoke}{_name(grantor)} CASCADE" for grantor in grantors)
-                self.attempt(f"{member} not in {group}", statements, "members")
-
-        if self.found["members"]:
-            restored = self.read()
-        if restored:
+        for name in self._counted("new roles", sorted(before["roles"].keys() - restored["roles"].keys())):
+            self.attempt(name, "; ".join(_creation(name, before["roles"][name])), "created")
+        if restored := self.read():
             self._grant(wanted - {tuple(one[:3]) for one in restored["memberships"]})
+
+    def _alter(self, wanted: State, restored: State) -> None:
+        for name in self._counted("attributes", sorted(restored)):
+            if name not in wanted:
+                self._withdraw(name, f"ALTER ROLE {_name(name)} NOLOGIN", "closed")
+            elif options := [one for one in wanted[name]["options"] if one not in restored[name]["options"]]:
+                shown = ", ".join("password" if one.startswith("PASSWORD") else one for one in options)
+                statement = f"ALTER ROLE {_name(name)} {' '.join(options)}"
+                self._withdraw(f"{name} ({shown})", statement, "changed")
+
+    def _revoke(self, roles: State, wanted: set[tuple[str, ...]]) -> None:
+        """Those of a role that was dropped return with it. Before PostgreSQL 16, a grantor may be gone."""
+        restored = self.read()
+        for group, member, options, grantors in self._counted("revoking", restored.get("memberships", [])):
+            both_exist = all(name in roles or name.startswith("pg_") for name in (group, member))
+            if both_exist and (group, member, options) not in wanted:
+                revoke = f"REVOKE {_name(group)} FROM {_name(member)}"
+                statements = (
+                    f"{revoke} GRANTED BY {_name(grantor)} CASCADE"
+                    if grantor in restored["roles"] or grantor.startswith("pg_")
+                    else revoke
+                    for grantor in grantors
+                )
+                self._withdraw(f"{member} not in {group}", "; ".join(statements), "members")
 
     def _grant(self, missing: set[tuple[str, ...]]) -> None:
         regranted = {f"{member} not in {group}" for group, member, _ in missing}  # with other options
