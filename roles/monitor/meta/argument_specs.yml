@@ -9,3 +9,8 @@ argument_specs:
         type: int
         choices: [1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922, 3288, 3653]
         description: How long CloudWatch keeps the logs. Lowering it deletes older events.
+      monitor_unfiltered_logs:
+        type: bool
+        description:
+          - Send the logs to CloudWatch as they are, with the rows, literals and passwords that they quote.
+          - Restarts the monitors.

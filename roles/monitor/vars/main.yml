@@ -35,9 +35,10 @@ monitor__events:
   webhook_url: "{{ primacy_webhook_url | default('', true) }}"
   slack_url: "{{ primacy_slack_url | default('', true) }}"
 monitor__cloudwatch_config:
-  cloudwatch:
-    monitoring_endpoint_url: "{{ primacy_endpoint_urls.monitoring | default('') }}"
-    logs_endpoint_url: "{{ primacy_endpoint_urls.logs | default('') }}"
+  cloudwatch: "{{ monitor__cloudwatch_urls | combine({'unfiltered_logs': true} if monitor_unfiltered_logs | bool else {}) }}"
+monitor__cloudwatch_urls:
+  monitoring_endpoint_url: "{{ primacy_endpoint_urls.monitoring | default('') }}"
+  logs_endpoint_url: "{{ primacy_endpoint_urls.logs | default('') }}"
 monitor__cloudwatch_request:
   region: "{{ primacy_region }}"
   cluster: "{{ primacy_cluster }}"

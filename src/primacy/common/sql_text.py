@@ -35,10 +35,20 @@ _VALUES = rf" ?{_VALUE}(?: ?, ?{_VALUE})* ?"
 _LIST = re.compile(rf"\b(IN ?\(|ARRAY ?\[){_VALUES}(?=[)\]]|,? ?(?:\.\.\.)?$)", re.IGNORECASE)
 _ROWS = re.compile(rf"(\({_VALUES}\))(?: ?, ?\({_VALUES}\))+", re.IGNORECASE)
 # A password in double quotes, or in none, is a syntax error, but the server still shows and logs it.
+# The value of a setting needs none.
 _PASSWORD = re.compile(
-    r"(\b(?:ALTER|CREATE) (?:ROLE|USER|GROUP)\b.*?\b(?:PASSWORD|IDENTIFIED BY)\b)(?! ?(?:\?|NULL\b|$)).*",
+    r"(\b(?:ALTER|CREATE) (?:ROLE|USER|GROUP|SERVER|SUBSCRIPTION|FOREIGN)\b.{0,500}?"
+    r"\b(?:PASSWORD\b\"?|IDENTIFIED BY\b|CONNECTION\b(?! LIMIT))"
+    r"|\bSET (?:LOCAL |SESSION )?\"?\w+(?:\"?\.[\w.\"]+|_conninfo|_command)(?: ?=| TO\b))"
+    r"(?! ?(?:\?|NULL\b|DEFAULT\b|$)).*",
     re.IGNORECASE,
 )
+_COMMAND = re.compile(
+    r"(?:SELECT|INSERT|UPDATE|DELETE|MERGE|WITH|COPY|CALL|DO|SET|GRANT|REVOKE|EXPLAIN|PREPARE|EXECUTE"
+    r"|(?:CREATE|ALTER|DROP)(?: (?:ROLE|USER|GROUP|TABLE|INDEX|VIEW|FUNCTION|SERVER|SUBSCRIPTION))?)\b",
+    re.IGNORECASE,
+)
+_WORD_START = re.compile(rf"[{_LETTER}]")
 
 
 def without_literals(text: str) -> str:
@@ -53,6 +63,12 @@ def without_literals(text: str) -> str:
         parts.append(part)
     line = "".join(parts)
     return _tidy_cached(line) if len(line) <= CACHED_CHARS else _tidy(line)
+
+
+def command_of(text: str) -> str:
+    """Return only the command of a statement that has failed: its values may lack their quotes."""
+    command = _COMMAND.match(text.lstrip())
+    return f"{command[0]}{CUT}" if command else REMOVED + CUT
 
 
 def _tidy(line: str) -> str:
@@ -85,6 +101,8 @@ def _next_part(text: str, position: int) -> tuple[str, int | None]:
         return (REMOVED + CUT, None) if end < 0 else (REMOVED, end + len(found))
     # Whether \' ends a string depends on the session's standard_conforming_strings, which is unknown here.
     if kind == "string" and "\\'" in found:
+        return REMOVED + CUT, None
+    if kind == "string" and _WORD_START.match(text, token.end()):  # as in 'O'Brien'
         return REMOVED + CUT, None
     return REMOVED, token.end()
 

@@ -66,6 +66,6 @@ def test_no_password_is_logged(cluster, logged):
     cluster.change("create role audited password 'not-for-the-log'")
     cluster.change("alter role replicator password null")  # the agent sets it again
     wait_for_line(logged, "postgresql", "AUDIT", "CREATE ROLE", "audited")
-    wait_for_line(logged, "postgresql", "failover-agent", "AUDIT", "ALTER ROLE", "replicator")
+    wait_for_line(logged, "postgresql", "AUDIT", "ALTER ROLE", "replicator")
 
     assert [line for line in logged("postgresql") if "not-for-the-log" in line or "SHA-256$" in line] == []

@@ -94,12 +94,13 @@ class Account:
             asked["nextToken"] = page["nextForwardToken"]
         return found
 
-    def log(self, word: str, count: int) -> Callable[[], bool]:
-        """Let PostgreSQL log numbered lines, and return a test of whether all have arrived."""
-        node, loop = self.cluster.primary(), f"for n in 1..{count} loop raise log '{word} %', n; end loop"
+    def log(self, series: int, count: int) -> Callable[[], bool]:
+        """Let PostgreSQL log numbered lines that pass the filter, and return a test of their arrival."""
+        node, start = self.cluster.primary(), f"duration: {series}."
+        loop = f"for n in 1..{count} loop raise log '{start}% ms', n; end loop"
         self.cluster.change(f"set log_error_verbosity = terse; do $$ begin {loop}; end $$")
-        wanted = {str(n + 1) for n in range(count)}
-        return lambda: wanted <= {one.rpartition(f"{word} ")[2] for one in self.lines("postgresql", node)}
+        wanted = {f"{n + 1} ms" for n in range(count)}
+        return lambda: wanted <= {one.rpartition(start)[2] for one in self.lines("postgresql", node)}
 
 
 @pytest.fixture(scope="module")
@@ -138,7 +139,7 @@ def test_no_line_of_a_flood_is_lost_in_an_outage_with_a_restart(account: Account
     show_pid = ("systemctl", "show", "failover-monitor", "--value", "-pMainPID")
     began = time.time()
     lab.fault("api", "empty-bucket", "PutLogEvents", "on")
-    arrived = account.log("flood", 30_000)
+    arrived = account.log(1, 30_000)
     wait_for(
         "a refused batch",
         lambda: "PutLogEvents" in account.cluster.journal(node, began, "failover-monitor"),
@@ -167,7 +168,7 @@ def test_the_loss_of_all_nodes_is_reported_once_and_ends_when_they_return(accoun
     account.cluster.wait_until_healthy(len(NODES))
 
     wait_for("its end", lambda: account.alarms()["no-primary"] == "OK", SOON_S, every_s=2)
-    wait_for("lines of the new boot", account.log("rebooted", 3), SOON_S, every_s=5)
+    wait_for("lines of the new boot", account.log(2, 3), SOON_S, every_s=5)
     assert account.paged() == [f"primacy-{account.name}-all-nodes-silent"]
 
 

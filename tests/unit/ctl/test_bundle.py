@@ -16,11 +16,15 @@ from primacy.cli.commands.bundle.secrets import in_directory
 from primacy.cli.commands.bundle.settings import allowed_rules, allowed_settings
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.main import main
+from primacy.common.redaction import server_log
 from primacy.common.redaction.secrets import Secrets
-from primacy.common.redaction.server_log import allowed_part
 
 SESSION = "[71] app@shop 10.0.0.9 psql "
 KEY = "-----BEGIN PRIVATE KEY-----\nPLANTEDPLANTEDPLANTEDPLANTEDPLANTED\n-----END PRIVATE KEY-----\n"
+
+
+def allowed_part(line: str) -> str:
+    return server_log.allowed_part(line, {"app", "shop"}.__contains__)
 
 
 def journal(*messages: object, **more: str) -> str:
@@ -193,3 +197,20 @@ def test_the_logs_that_explain_a_refused_login_are_collected() -> None:
     names = {Path(item.name).stem for item in items(node, Limits(1, 1, 1))}
 
     assert names >= {"failover-rotation", "failover-iam-login", "primacy-ldap-sync"}
+
+
+@pytest.mark.guard
+def test_a_failed_login_keeps_only_a_name_that_some_node_knows() -> None:
+    log = journal(
+        *(f'FATAL:  password authentication failed for user "{name}"' for name in ("app", "PLANTED"))
+    )
+    outputs: list[tuple[str, Item, str | Failure]] = [
+        ("db1", Item("log", "server log"), log),
+        ("db1", Item("names", "names"), Unreachable("db1", "no answer")),
+        ("db2", Item("names", "names"), "app\nshop\n"),
+    ]
+
+    files, missing, _ = filtered(outputs, set())
+
+    assert (list(files), missing) == (["db1/log"], {})
+    assert [name for name in ('"app"', "PLANTED") if name in files["db1/log"]] == ['"app"']

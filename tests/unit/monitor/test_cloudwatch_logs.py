@@ -10,6 +10,7 @@ from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from primacy.common.errors import Failure
+from primacy.common.redaction.log_filter import LogFilter
 from primacy.node.monitor.cloudwatch import logs
 from primacy.node.monitor.cloudwatch.logs import Forwarder
 
@@ -39,22 +40,22 @@ class Node:
         self.journal, self.count, self.reports = place / "journal", 0, []
         self.restart()
 
-    def restart(self):
+    def restart(self, log_filter=None):
         command = (sys.executable, "-Sc", JOURNALCTL, str(self.journal))
         self.forwarder = Forwarder(
-            self.client, self.group, "db1", command, self.place / "cursor", self.report
+            self.client, self.group, "db1", command, self.place / "cursor", self.report, log_filter
         )
 
     def report(self, event, **_fields):
         self.reports.append(event)
 
-    def write(self, *messages, ago_s=0.0):
+    def write(self, *messages, ago_s=0.0, **more):
         at = str(int((time.time() - ago_s) * 1e6))
         with self.journal.open("a") as file:
             for message in messages:
                 self.count += 1
                 entry = {"__CURSOR": str(self.count), "__REALTIME_TIMESTAMP": at, "MESSAGE": message}
-                print(json.dumps(entry), file=file)
+                print(json.dumps(entry | more), file=file)
         self.forwarder.wake()
 
     def forward(self):
@@ -164,3 +165,34 @@ def test_a_cursor_that_cannot_be_saved_repeats_nothing(node):
     node.write("b")
 
     assert node.forward() == ["a", "b"]
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("between", ["nothing", "a restart", "a refusal"])
+def test_no_value_is_sent_although_a_batch_ends_within_its_line(node, between):
+    def refuse(**_more):
+        raise ClientError({"Error": {"Code": "ThrottlingException"}}, "PutLogEvents")
+
+    node.restart(LogFilter("server", bool))
+    node.write("DETAIL:  Failing row contains (PLANTED", _LINE_BREAK="line-max")
+    node.forward()
+    node.write("STATEMENT:  PLANTED", "LOG:  database system is shut down")
+    if between == "a restart":
+        node.restart(LogFilter("server", bool))
+    if between == "a refusal":
+        node.client.meta.events.register("before-call.*.PutLogEvents", refuse)
+        with pytest.raises(ClientError):
+            node.forward()
+        node.client.meta.events.unregister("before-call.*.PutLogEvents", refuse)
+
+    sent = node.forward()
+
+    assert "PLANTED" not in str(sent)
+    assert (sent[0], sent[-1]) == ("DETAIL:  [removed]", "LOG:  database system is shut down")
+
+
+def test_one_turn_gets_through_a_flood_of_long_statements(node):
+    node.restart(LogFilter("server", bool))
+    node.write("STATEMENT:  SELECT a", *["\t" + "x" * 100] * 30_000, "STATEMENT:  SELECT b")
+
+    assert node.forward() == ["STATEMENT:  SELECT a", "[removed]", "STATEMENT:  SELECT b"]

@@ -7,13 +7,15 @@ import re
 from collections.abc import Iterable
 from urllib.parse import quote, unquote
 
-REMOVED = "[removed]"
+from .messages import REMOVED, VERIFIER, without_quoted_values
+
 WORD_BELOW = 8  # a shorter secret is removed only as a whole word, or `app` would damage `application`
 SHORTEST = 4  # of a value in a setting that is searched for elsewhere, so that `sort_key=1` spares every 1
 
 _FORMS = re.compile(
     r"-----BEGIN [A-Z ]*PRIVATE KEY-----(?:[^\"]*?-----END [A-Z ]*PRIVATE KEY-----)?"
-    r"|SCRAM-SHA-256\$\d+:[\w+/=$:]+|\bmd5[0-9a-f]{32}\b|\b(?:AKIA|ASIA)[A-Z0-9]{16}\b"
+    rf"|{VERIFIER.pattern}"
+    r"|\b(?:AKIA|ASIA)[A-Z0-9]{16}\b"
 )
 _NAME = r"(?:password|passwd|passphrase|pwd|[_-]pass|secrets?|token|[_-]key)"
 _VALUE = r"""(?P<value>'(?:[^'\\\n]|\\.)*'|"(?:[^"\\\n]|\\.)*"|[^\s'"]+)"""
@@ -46,7 +48,7 @@ class Secrets:
 
     def cleaned(self, text: str) -> str:
         """Return one message without known secrets, values that are named as secrets, or quoted rows."""
-        return self.without_named(_QUOTED_DATA.sub(rf"\1: {REMOVED}", text))
+        return self.without_named(without_quoted_values(_QUOTED_DATA.sub(rf"\1: {REMOVED}", text)))
 
     def without_named(self, text: str) -> str:
         """Return the text without known secrets and values that are named as secrets."""

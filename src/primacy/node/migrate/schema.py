@@ -15,6 +15,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from failover_agent.adapters.postgres.upgrade.filtered_dump import without_options
 from primacy.common import progress
+from primacy.common.redaction.messages import without_quoted_values
 from primacy.node.migrate import catalog, databases, omitted, owners_code
 from primacy.node.migrate.definitions import differences, reading
 from primacy.node.migrate.errors import MigrationFailed
@@ -37,7 +38,8 @@ _EMPTY_PATH = b"SELECT pg_catalog.set_config('search_path', '', false);"
 
 class SchemaFailed(MigrationFailed):
     def __init__(self, *errors: bytes) -> None:
-        self.errors = [" ".join(one.decode(errors="replace").split())[:600] for one in errors]
+        texts = (" ".join(one.decode(errors="replace").split()) for one in errors)
+        self.errors = [without_quoted_values(text)[:600] for text in texts]
         hint = "Change or drop the object on the source, or install what it needs on the target."
         super().__init__("SchemaFailed", " ".join(self.errors)[:2000], hint)
 

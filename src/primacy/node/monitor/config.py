@@ -34,6 +34,7 @@ class Postgres(Part):
 class CloudWatch(Part):
     monitoring_endpoint_url: str = ""
     logs_endpoint_url: str = ""
+    unfiltered_logs: bool = False
 
 
 class WriterDns(Part):

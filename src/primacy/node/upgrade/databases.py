@@ -13,6 +13,7 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
 from primacy.common import wait
+from primacy.common.redaction.messages import described
 from primacy.node.upgrade.findings import one_line
 from primacy.node.verify import stall
 
@@ -98,8 +99,8 @@ def is_primary(plan: PostgresPlan) -> bool:
 
 
 def reason(error: psycopg.Error) -> str:
-    """Return the server's message and detail, without the statement."""
-    return one_line(f"{error.diag.message_primary or error} {error.diag.message_detail or ''}")
+    """Return the server's message and detail, without the statement and without a row's values."""
+    return one_line(described(error))
 
 
 def setting(plan: PostgresPlan, name: str) -> str:

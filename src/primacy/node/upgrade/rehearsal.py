@@ -19,6 +19,7 @@ from failover_agent.adapters.postgres.plan import SUPERUSER, PostgresPlan
 from failover_agent.adapters.postgres.upgrade import filtered_dump, tools
 from failover_agent.adapters.postgres.upgrade.tools import JOBS, PGOPTIONS
 from primacy.common.programs import Finished
+from primacy.common.redaction.messages import without_quoted_values
 from primacy.common.session_options import as_options
 from primacy.node.upgrade import databases
 from primacy.node.upgrade.catalogs import quoted
@@ -190,7 +191,10 @@ def _causes(errors: Sequence[str], reported: Collection[str]) -> Iterator[tuple[
         message = one_line(re.sub(r"(?m)^LINE \d+:.*\n.*\^", "", message.rpartition("ERROR: ")[2]))
         statement = re.search(r"(?m)^ ?((?:CREATE|ALTER|GRANT|REVOKE|COMMENT) .{,200})", command)
         if not any(re.search(rf'["/.]{re.escape(name)}["(]', message) for name in explained):
-            yield statement[1].strip() if statement else "", message
+            yield (
+                without_quoted_values(statement[1].strip() if statement else ""),
+                without_quoted_values(message),
+            )
         explained.update(re.findall(r'(?m)^ ?CREATE [A-Z ]+"[^"]+"\."([^"]+)"', command))
 
 

@@ -26,6 +26,7 @@ from primacy.common import (
     progress,
     session_options,
 )
+from primacy.common.redaction.messages import without_quoted_values
 
 PORT = 50432  # only names the socket
 STALL_S = 300.0
@@ -229,7 +230,7 @@ def _failure(done: programs.Finished, logs: Path) -> str:
         lines += report.read_text(errors="replace").splitlines()[:REPORT_LINES]
     errors = (line for log in sorted(logs.glob("*/log/*.log")) for line in _errors(log))
     lines += list(dict.fromkeys(errors))[:REPORT_LINES]
-    return "\n".join(lines) or f"exit status {done.status}"
+    return "\n".join(map(without_quoted_values, lines)) or f"exit status {done.status}"
 
 
 def _errors(log: Path) -> list[str]:

@@ -51,8 +51,9 @@ def bundle(
     that do not answer are named and left out.
 
     Passwords, keys, values from Vault or a lookup, SQL literals and row values are removed. Of PostgreSQL's
-    log, only known English messages and the first line of each statement remain. Addresses, AWS resource IDs
-    and the names of roles, databases and tables are kept, so read the archive before you publish it.
+    and the poolers' logs, only known English messages and the first line of each statement remain. Addresses,
+    AWS resource IDs and the names of roles, databases and tables are kept, so read the archive before you
+    publish it.
     """
     from primacy.cli.commands.bundle import archive, collect
 

@@ -19,15 +19,16 @@ from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import escaped
 from primacy.cli.playbook import vault
 from primacy.common import session_options
-from primacy.common.redaction import server_log
-from primacy.common.redaction.secrets import REMOVED, Secrets
+from primacy.common.redaction.log_filter import FIELDS, Kind, LogFilter
+from primacy.common.redaction.secrets import Secrets
 
 AT_ONCE = 4  # commands on one host, so that one that hangs on a volume does not hold up the others
 OWN_LOGS = ("failover-agent", "failover-gate", "failover-monitor", "failover-backup", "primacy-pool-watch")
 LOGIN_LOGS = ("failover-rotation", "failover-iam-login", "primacy-ldap-sync")
 OTHER_LOGS = ("pacemaker", "corosync", "corosync-qnetd", "primacy-nat", "failover-storage")
-POOLERS = ("primacy-pgbouncer", "primacy-pgpool")  # they log statements, so only systemd's lines are kept
+POOLERS = ("primacy-pgbouncer", "primacy-pgpool")
 POSTGRES = "primacy-postgresql"
+LOGS: dict[str, Kind] = {"server log": "server", "pooler log": "pooler", "log": "own"}
 CONFIG = "/etc/primacy/postgresql"
 UNITS = ("failover-*", "primacy-*", "pacemaker*", "corosync*", "chrony*", "prometheus*")
 STATES = "Id,ActiveState,SubState,Result,NRestarts,StateChangeTimestamp,ExecMainStatus,MemoryCurrent"
@@ -44,6 +45,7 @@ IN_EFFECT = (
     " ON source = 'client' AND key = lower(name)"
     " WHERE source NOT IN ('default', 'client') OR filed IS NOT NULL ORDER BY name"
 )
+NAMES = "SELECT rolname FROM pg_roles UNION SELECT datname FROM pg_database"
 PSQL = (
     'PGOPTIONS="$3" runuser -u postgres -- psql -XAtw -h /run/postgresql -d postgres -c "$1" -p'
     ' "$(sed -n "s/^port *= *\'\\?\\([0-9]*\\).*/\\1/p" "$2" | tail -n 1)"'
@@ -93,18 +95,22 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
 
     def log(unit: str, kind: str) -> Item:
         bounds = (f"--since=-{limits.hours}h", f"--lines={limits.lines}", "--reverse")
-        form = ("--output=json", "--output-fields=MESSAGE,_PID,_LINE_BREAK", "--quiet")
+        form = ("--output=json", f"--output-fields={FIELDS}", "--quiet")
         return Item(f"logs/{unit}.log", kind, ("journalctl", f"--unit={unit}", *bounds, *form))
 
     def read(name: str, kind: str, *patterns: str) -> Item:
         return Item(name, kind, ("python3", "-Ic", READ, *patterns))
+
+    def query(name: str, kind: str, statement: str) -> Item:
+        arguments = (statement, f"{CONFIG}/postgresql.conf", session_options.options())
+        return Item(name, kind, ("sh", "-c", PSQL, "psql", *arguments))
 
     if host.group in ("db", "db_next", "db_previous"):
         for command in ("status", "doctor", "history"):
             yield Item(f"{command}.json", "json", ("failoverctl", command, "--json"))
         yield log(POSTGRES, "server log")
     yield from (log(unit, "log") for unit in (*OWN_LOGS, *LOGIN_LOGS, *OTHER_LOGS))
-    yield from (log(unit, "systemd's log") for unit in POOLERS)
+    yield from (log(unit, "pooler log") for unit in POOLERS)
     yield Item("versions.txt", "text", ("sh", "-c", VERSIONS))
     yield Item("units.txt", "text", ("systemctl", "show", "--all", f"--property={STATES}", *UNITS))
     yield Item(
@@ -117,8 +123,8 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
         yield read(
             "settings", "settings", *(f"{CONFIG}/{name}.conf" for name in ("postgresql", "agent", "pg_hba"))
         )
-        arguments = (IN_EFFECT, f"{CONFIG}/postgresql.conf", session_options.options())
-        yield Item("settings/in-effect.conf", "setting lines", ("sh", "-c", PSQL, "psql", *arguments))
+        yield query("settings/in-effect.conf", "setting lines", IN_EFFECT)
+        yield query("names", "names", NAMES)
 
 
 def everything(cluster: Cluster, limits: Limits) -> Collected:
@@ -207,6 +213,9 @@ def filtered(
     files, missing, secret_values = dict[str, str](), dict[str, str](), set(secret_values)
     secret_values.update(filter(settings.is_distinctive, indirect or ()))
     secrets = Secrets(secret_values)
+    listed = (output for _, item, output in outputs if item.kind == "names" and isinstance(output, str))
+    names = {name for output in listed for name in output.splitlines()}
+    outputs = [(host, item, output) for host, item, output in outputs if item.kind != "names"]
     # Settings first: a secret in one node's settings may appear in another's log.
     for of_settings in (True, False):
         for host, item, output in outputs:
@@ -220,7 +229,7 @@ def filtered(
                 if of_settings:
                     files |= _settings(name, item, output, secret_values)
                 else:
-                    files |= _files(name, item, output, secrets)
+                    files |= _files(name, item, output, secrets, names)
             except (ValueError, KeyError):
                 missing[name] = "the output was incomplete or not JSON"
         secrets = Secrets(secret_values)
@@ -242,14 +251,14 @@ def _settings(name: str, item: Item, output: str, secret_values: set[str]) -> di
     return files
 
 
-def _files(name: str, item: Item, output: str, secrets: Secrets) -> dict[str, str]:
+def _files(name: str, item: Item, output: str, secrets: Secrets, names: set[str]) -> dict[str, str]:
     if item.kind == "snapshots":
         return {path: _json(text, secrets) for path, text in _several(name, output).items()}
     if item.kind == "json":
         return {name: _json(output, secrets)}
-    lines = (
-        map(secrets.cleaned, output.splitlines()) if item.kind == "text" else _log(output, item.kind, secrets)
-    )
+    lines: Iterator[str] = map(secrets.cleaned, output.splitlines())
+    if item.kind in LOGS:
+        lines = _log(output, LogFilter(LOGS[item.kind], names.__contains__, secrets))
     return {name: "".join(f"{escaped(line.expandtabs())}\n" for line in lines)}
 
 
@@ -272,21 +281,9 @@ def _each_text(value: Any, change: Callable[[str], str]) -> Any:
     return change(value) if isinstance(value, str) else value
 
 
-def _log(output: str, kind: str, secrets: Secrets) -> Iterator[str]:
-    """Yield journalctl's entries, oldest first. A run of removed lines is shown as one."""
-    last, continues = "", False
-    for line in reversed(output.split("\n")[:-1]):
-        entry = json.loads(line)
-        message = entry.get("MESSAGE")  # null if it is very long; a list if it is not UTF-8
-        text = bytes(message).decode(errors="replace") if isinstance(message, list) else message
-        if text is None or continues:
-            text = REMOVED
-        elif kind == "log" or entry.get("_PID") == "1":
-            text = secrets.cleaned(text)
-        else:
-            text = secrets.without_named(server_log.allowed_part(text)) if kind == "server log" else REMOVED
-        continues = entry.get("_LINE_BREAK") == "line-max"
-        if not text == last == REMOVED:
+def _log(output: str, log_filter: LogFilter) -> Iterator[str]:
+    """Yield journalctl's entries, oldest first."""
+    for entry in map(json.loads, reversed(output.split("\n")[:-1])):
+        if text := log_filter.allowed(entry):
             at = datetime.fromtimestamp(int(entry["__REALTIME_TIMESTAMP"]) / 1e6, UTC)
             yield f"{at.isoformat(timespec='milliseconds')} {text}"
-        last = text

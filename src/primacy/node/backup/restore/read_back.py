@@ -9,6 +9,7 @@ from typing import Any
 
 from failover_agent.errors import RestoreFailed
 from primacy.common import programs
+from primacy.common.redaction.messages import without_quoted_values
 from primacy.node.backup import markers
 from primacy.node.backup.restore.private_server import PrivateServer
 
@@ -44,6 +45,6 @@ def _read_rows(server: PrivateServer, database: str, deadline: float) -> None:
     done = programs.run(argv, timeout_s=deadline - time.monotonic(), user=server.user)
     if not done.ok:
         raise RestoreFailed(
-            f"the restored database {database!r} cannot be read: {done.err.strip()}",
+            f"the restored database {database!r} cannot be read: {without_quoted_values(done.err.strip())}",
             hint="Check the same table on the primary.",
         )

@@ -14,6 +14,7 @@ from dataclasses import asdict, dataclass, replace
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from primacy.common.redaction.messages import without_quoted_values
 from primacy.node.monitor.alerts.conditions import Findings, Json
 from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
 
@@ -121,7 +122,7 @@ def described(active: Active) -> dict[str, Any]:
         "node": active.node,
         "subject": active.subject,
         "since": active.since,
-        "detail": active.detail,
+        "detail": without_quoted_values(active.detail),
         "action": alert.action,
         "runbook": f"{RUNBOOK}#{alert.anchor}",
         "shared": alert.shared,

@@ -1,4 +1,4 @@
-"""Copies one unit's journal to a stream in CloudWatch Logs, at least once.
+"""Copies one unit's journal to a stream in CloudWatch Logs, at least once, through the log's filter.
 
 The journal is the queue: the cursor moves only after CloudWatch has acknowledged a batch, and only one batch
 is in memory. The monitor's shared follower is not used, because an outage would hold back its other readers.
@@ -7,12 +7,13 @@ is in memory. The monitor's shared follower is not used, because an outage would
 from __future__ import annotations
 
 import contextlib
+import copy
 import json
 import time
-from collections.abc import Callable, Generator, Iterable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
@@ -21,6 +22,7 @@ from primacy.common import programs
 from primacy.common.errors import Failure
 from primacy.common.files import write_durably
 from primacy.common.journal import field_text
+from primacy.common.redaction.log_filter import FIELDS, LogFilter
 
 if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient
@@ -28,7 +30,7 @@ if TYPE_CHECKING:
 
 # PutLogEvents takes 10,000 events and 1 MiB. Smaller batches need less memory.
 MOST_EVENTS = 2000
-MOST_BYTES = 512 * 1024
+MOST_BYTES = 512 * 1024  # and one more event
 EVENT_OVERHEAD_BYTES = 26
 MOST_EVENT_BYTES = 256 * 1024 - EVENT_OVERHEAD_BYTES
 MOST_SPAN_MS = 23 * 3600 * 1000
@@ -44,7 +46,8 @@ GAP = "failover-monitor: entries may be missing here, because the journal no lon
 class Line:
     cursor: str
     at_ms: int
-    message: str = ""
+    entry: Mapping[str, Any] | None = None  # of the journal; None marks a gap in it
+    was_sent: bool = False
 
 
 @dataclass(slots=True)
@@ -54,20 +57,25 @@ class Batch:
     full: bool = False
 
 
-def batch(lines: Iterable[Line], now_ms: int) -> Batch:
-    """Take as many lines as one PutLogEvents accepts. Pure."""
+def batch(lines: Iterable[Line], now_ms: int, text_of: Callable[[Mapping[str, Any]], str]) -> Batch:
+    """Take as many lines as one PutLogEvents accepts. `text_of` sees no line after them."""
     taken, size = Batch(), 0
     earliest, latest = now_ms, 0
     for line in lines:
-        text = line.message.encode(errors="replace")
-        if len(text) > MOST_EVENT_BYTES:
-            text = text[: MOST_EVENT_BYTES - len(CUT)] + CUT.encode()
+        if line.was_sent and line.entry:
+            text_of(line.entry)  # after a restart, it tells the filter whether the next one continues it
+            continue
+
         at = min(line.at_ms, now_ms)  # the clock may have been ahead, and CloudWatch rejects the future
-        size += len(text) + EVENT_OVERHEAD_BYTES
         earliest, latest = min(earliest, at), max(latest, at)
         if len(taken.events) == MOST_EVENTS or size > MOST_BYTES or latest - earliest > MOST_SPAN_MS:
             taken.full = True
             break
+
+        text = (text_of(line.entry) if line.entry else GAP).encode(errors="replace")
+        if len(text) > MOST_EVENT_BYTES:
+            text = text[: MOST_EVENT_BYTES - len(CUT)] + CUT.encode()
+        size += len(text) + EVENT_OVERHEAD_BYTES
         taken.last = Line(line.cursor, at)
         if text:  # CloudWatch refuses an empty message
             taken.events.append({"timestamp": at, "message": text.decode(errors="ignore")})
@@ -75,8 +83,12 @@ def batch(lines: Iterable[Line], now_ms: int) -> Batch:
     return taken
 
 
+def _unfiltered(entry: Mapping[str, Any]) -> str:
+    return field_text(entry.get("MESSAGE"))
+
+
 def read(journalctl: Sequence[str], last: Line) -> Generator[Line]:
-    """Yield the lines after `last`. If the journal no longer has it, go by its time. Raises Failure.
+    """Yield `last` and the lines after it. If the journal no longer has it, go by its time. Raises Failure.
 
     The journal drops its oldest entries when it is full, and its newest in a power loss.
     """
@@ -87,22 +99,23 @@ def read(journalctl: Sequence[str], last: Line) -> Generator[Line]:
             with contextlib.suppress(Failure):
                 found = next(lines, None)
             if found and found.cursor == last.cursor:
+                yield replace(found, was_sent=True)
                 yield from lines
                 return
     with contextlib.closing(_journal([*journalctl, f"--since=@{last.at_ms // 1000}"])) as lines:
         for number, line in enumerate(lines):
             if number == 0 and last.cursor:
-                yield Line(last.cursor, line.at_ms, GAP)
+                yield Line(last.cursor, line.at_ms)
             yield line
 
 
 def _journal(journalctl: Sequence[str]) -> Generator[Line]:
-    command = [*journalctl, "--all", "--quiet", "--output=json", "--output-fields=MESSAGE"]
+    command = [*journalctl, "--all", "--quiet", "--output=json", f"--output-fields={FIELDS}"]
     try:
         with contextlib.closing(programs.lines(command, timeout_s=READ_S, check=True)) as lines:
             for fields in map(json.loads, lines):
                 at_ms = int(fields["__REALTIME_TIMESTAMP"]) // 1000
-                yield Line(fields["__CURSOR"], at_ms, field_text(fields.get("MESSAGE")))
+                yield Line(fields["__CURSOR"], at_ms, fields)
     except ChildProcessError as error:
         raise Failure("NotForwarded", str(error), "Check the journal with `journalctl --verify`.") from error
 
@@ -118,7 +131,10 @@ class Forwarder:
         journalctl: Sequence[str],
         cursor_file: Path,
         report: Callable[..., None],
+        log_filter: LogFilter | None,
     ) -> None:
+        """Without `log_filter`, the lines are sent as they are."""
+        self._filter = log_filter  # as the last line that was sent has left it
         self._logs, self._journalctl, self._cursor_file, self._report = logs, journalctl, cursor_file, report
         self._place: CreateLogStreamRequestTypeDef = {"logGroupName": group, "logStreamName": stream}
         self._last = Line("", int(time.time() - FIRST_START_S) * 1000)
@@ -156,13 +172,15 @@ class Forwarder:
         """Send one batch, and tell whether it reached the end of the journal."""
         if not self._has_stream:
             self._create_stream()
+        log_filter = copy.copy(self._filter)  # a batch that is refused is filtered again
         with contextlib.closing(read(self._journalctl, self._last)) as lines:
-            taken = batch(lines, int(time.time() * 1000))
+            taken = batch(lines, int(time.time() * 1000), log_filter.allowed if log_filter else _unfiltered)
         if taken.events:
             self._put(taken.events)
             self._sent_until = taken.events[-1]["timestamp"] / 1000
         if taken.last:
             self._last = taken.last
+            self._filter = log_filter
             with contextlib.suppress(OSError):  # with a full disk, the next monitor sends some lines again
                 write_durably(self._cursor_file, f"{taken.last.cursor} {taken.last.at_ms}")
         return not taken.full

@@ -5,8 +5,10 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
+from primacy.common.redaction.log_filter import Kind, LogFilter
 from primacy.node.monitor.alerts.metrics import parse
 from primacy.node.monitor.cloudwatch import metrics, names
+from primacy.node.monitor.cloudwatch.known_names import KnownNames
 from primacy.node.monitor.cloudwatch.logs import Forwarder
 from primacy.node.monitor.context import Monitor
 
@@ -14,6 +16,7 @@ TURN_S = 10.0  # the period of the alarms on Serving
 TURNS_PER_SERVING = round(names.SERVING_EVERY_S / TURN_S)
 TURNS_PER_MINUTE = round(60 / TURN_S)
 TIMEOUT_S = 8.0
+KINDS: dict[str, Kind] = {"postgresql": "server", "agent": "own", "pooler": "pooler"}
 
 
 def start(monitor: Monitor) -> None:
@@ -22,6 +25,7 @@ def start(monitor: Monitor) -> None:
         return
     logs, forwarders = monitor.aws_client("logs", config.cloudwatch.logs_endpoint_url, TIMEOUT_S), []
     for log, units in names.LOGS.items():
+        known_names = KnownNames(lambda: monitor.connect("failover-monitor"))
         forwarder = Forwarder(
             logs,
             names.log_group(config.cluster, log),
@@ -29,6 +33,7 @@ def start(monitor: Monitor) -> None:
             ("journalctl", "--merge", *(f"--unit={unit}" for unit in units)),
             config.state_dir / f"cloudwatch-{log}-cursor",
             monitor.journal.event,
+            None if config.cloudwatch.unfiltered_logs else LogFilter(KINDS[log], known_names.is_name),
         )
         forwarders.append(forwarder)
         for unit in units:

@@ -10,7 +10,7 @@ from typing import Any
 
 import psycopg
 
-from primacy.common.sql_text import without_literals
+from primacy.common.sql_text import command_of, without_literals
 from primacy.node.monitor.load import sample
 from primacy.node.monitor.session import Connect, Session
 
@@ -122,10 +122,12 @@ def _statement(raw: bytes | None) -> str:
 
 def _session(row: tuple[Any, ...], waiting_s: float | None) -> dict[str, Any]:
     pid, blocked_by, transaction_s, state, wait, query, *names = row
+    has_failed = state == b"idle in transaction (aborted)"
+    statement = command_of(_text(query)) if has_failed else _statement(query)
     return {
         "pid": pid,
         "blocked_by": sorted(set(blocked_by)),
-        **dict(zip(sample.DIMENSIONS, (_statement(query), *map(_text, names)), strict=True)),
+        **dict(zip(sample.DIMENSIONS, (statement, *map(_text, names)), strict=True)),
         "state": _text(state),
         "wait": _text(wait),
         "waiting_s": waiting_s,
