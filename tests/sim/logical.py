@@ -150,7 +150,11 @@ class LogicalReplication:
         self._world.run(PROTECTED_S)
         seconds = self._dice.choice((8.0, 8.0, HOLD_S + 12))
         self._lose_standbys(seconds)
-        self._fail(self._primary)
+        if self._is_sync or seconds < HOLD_S:
+            self._fail(self._primary)
+        else:  # consumers have stopped waiting, and one of the standbys takes over
+            self.faults.strike_by_name("power-loss", self._primary, LONG_S)
+            self._world.run(45, lambda: primary_of(self._world) not in (None, self._primary))
         return False, False
 
     def _switchover(self) -> tuple[bool, bool]:

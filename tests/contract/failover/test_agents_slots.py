@@ -57,7 +57,9 @@ def test_a_consumer_gets_each_change_once_across_a_switchover_and_back(world: Wo
     control = ControlClient(db2.plan.run_dir / "control.sock")
     db1.sql("CREATE DATABASE shop")
     in_shop(db1.plan, 'CREATE TABLE t (i int); CREATE UNLOGGED TABLE "Carts" (i serial)')
-    until(lambda: unreplicated.unlogged_tables(world.configs["db2"]) == ['shop.public."Carts"'])
+    until(
+        lambda: unreplicated.unlogged_tables(world.configs["db2"]).unlogged_tables == ['shop.public."Carts"']
+    )
     until(lambda: control.order("switchover-check")["possible"])
 
     # Like a migration's, this slot is not marked by the agent.
@@ -70,7 +72,7 @@ def test_a_consumer_gets_each_change_once_across_a_switchover_and_back(world: Wo
     )
     db1.sql("SELECT pg_drop_replication_slot('primacy_plain')")
 
-    # The standby's copy begins ahead of this slot, and becomes ready only as the consumer advances.
+    # The standby's copy begins ahead of this slot, which is not read. The switchover waits for the anchor.
     until(lambda: db2.sql(WORKER))  # the postmaster starts one at most every 10 s
     [(worker,)] = db2.sql(WORKER)
     os.kill(worker, signal.SIGSTOP)
@@ -78,16 +80,13 @@ def test_a_consumer_gets_each_change_once_across_a_switchover_and_back(world: Wo
     in_shop(db1.plan, "INSERT INTO t VALUES (0)")
     until(lambda: in_shop(db2.plan, "SELECT count(*) FROM t") == [(1,)])
     os.kill(worker, signal.SIGCONT)
-    delivered = []
-    change = PrimaryChange(
-        control, lambda line: "cdc" in line and delivered.append(in_shop(db1.plan, CONSUME))
-    )
-    done = change.run("switchover", may_lose=[])
-    assert (done["lost_logical_slots"], delivered[0], in_shop(db2.plan, CONSUME)) == ([], [(1,)], [(0,)])
+    done = PrimaryChange(control).run("switchover", may_lose=[])
+    assert (done["lost_logical_slots"], in_shop(db2.plan, CONSUME)) == ([], [(1,)])
 
     # Now the copy is ready but stale, as while PostgreSQL's worker sleeps or skips it.
     until(lambda: world.settled("db2", "db1"))
     until(lambda: in_shop(db2.plan, CONSUME) and is_ready(db2, db1, control))
+    until(lambda: db1.sql(WORKER))  # the agent may have copied the slot without one
     [(worker,)] = db1.sql(WORKER)
     os.kill(worker, signal.SIGSTOP)
     in_shop(db2.plan, "INSERT INTO t SELECT generate_series(1, 5000)")
