@@ -91,6 +91,7 @@ class LocalPostgres:
 
     def undo_interrupted_start(self) -> bool:
         self._control.undo_interrupted_start()
+        settings.create_slot_limit_file(self._plan)
         self._control.renew_conninfo()
         return interrupted.is_half_rewound(self._plan)
 

@@ -128,6 +128,13 @@ def write_slot_limit(plan: PostgresPlan, mib: int | None) -> None:
         files.write_if_other(plan.slot_limit_file, text, owner=plan.user)
 
 
+def create_slot_limit_file(plan: PostgresPlan) -> None:
+    """Without the file, every process logs at each reload that it is missing. A failure does no other harm."""
+    if not plan.slot_limit_file.exists():
+        with contextlib.suppress(PostgresFailed):
+            write_slot_limit(plan, None)
+
+
 def written_slot_limit(plan: PostgresPlan) -> int | None:
     """Return that limit in MiB; None if there is none, or it cannot be read."""
     with contextlib.suppress(OSError, IndexError, ValueError):
