@@ -235,6 +235,7 @@ def test_ordinary_slots_survive_a_failover_and_deliver_nothing_that_it_loses(
     world: World,  # noqa: F811
     outside: Outside,
 ) -> None:
+    """C2, C3."""
     db1, db2 = start(world, "strict")
     db1.sql("CREATE PUBLICATION feed FOR TABLE t")
     outside.sql(f"CREATE SUBSCRIPTION feed CONNECTION '{writer(world)}' PUBLICATION feed")

@@ -23,7 +23,7 @@ _REPORT_DELAY_S = 3.0  # a report may be this much older than its arrival
 
 
 class Lacks(IntEnum):
-    """What a new primary may lack of its predecessor's WAL. Each value includes the lower ones."""
+    """The part of its predecessor's WAL that a new primary may lack. Each value includes the lower ones."""
 
     NOTHING = 0
     UNAWAITED = 1  # commits that waited for no standby
@@ -54,7 +54,7 @@ def claimant_lacks(s: Snapshot, lease: LeaseSeen, covered_at: float) -> Lacks:
 
 
 def _was_given_all_wal(me: str, item: LeaseItem) -> bool:
-    """An offer is no proof: a claimant whose promotion keeps failing makes one too."""
+    """True if the releasing node says so. An offer is no proof: a claimant that gives way makes one too."""
     if item.have_all_wal is not None:
         return me in item.have_all_wal
 

@@ -75,8 +75,8 @@ class RelayedStore:
         older = _who(self._peers, lambda report: report.ready_slots is None)
 
         def ask(name: str) -> None:
-            known = item.but(have_all_wal=None) if name in older else item  # 0.4.0 refuses an unknown field
-            answers[name] = self._peers.relay_write(name, known, only_if)
+            sent = item.but(have_all_wal=None) if name in older else item  # 0.4.0 refuses an unknown field
+            answers[name] = self._peers.relay_write(name, sent, only_if)
 
         names = _who(self._peers, lambda report: report.reads_store)
         self._workers.all([partial(ask, name) for name in names])
