@@ -227,7 +227,11 @@ def clean() -> None:
 @click.option("--scenario", metavar="NAME", help="Instead of a seed's faults, run this directed scenario.")
 @click.option("--nodes", type=click.IntRange(2, 3), help="Database nodes. Default: 3, or the scenario's.")
 @click.option(
-    "--pooler", type=click.Choice(["none", "pgpool", "pgbouncer"]), default="none", show_default=True
+    "--pooler",
+    type=click.Choice(["none", "pgpool", "pgbouncer"]),
+    default="none",
+    show_default=True,
+    help="Three more clients connect through this pooler.",
 )
 @click.option("--last-release", is_flag=True, help="Let the last release build the cluster.")
 @click.option("--keep", is_flag=True, help="Reuse the running cluster, if any, and leave it running.")

@@ -129,7 +129,7 @@ def write_slot_limit(plan: PostgresPlan, mib: int | None) -> None:
 
 
 def create_slot_limit_file(plan: PostgresPlan) -> None:
-    """Without the file, every process logs at each reload that it is missing. A failure does no other harm."""
+    """Otherwise every process logs at each reload that it is missing. A failure does no other harm."""
     if not plan.slot_limit_file.exists():
         with contextlib.suppress(PostgresFailed):
             write_slot_limit(plan, None)
