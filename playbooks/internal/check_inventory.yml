@@ -123,6 +123,12 @@
         - check__ssh.answers | default(false)
         - primacy_has_pacemaker or primacy_rotated_roles is truthy
 
+    - name: Refuse what the poolers cannot follow
+      ansible.builtin.include_role:
+        name: pgpool
+        tasks_from: compare
+      when: check__ssh.answers | default(false)
+
 - name: Compare the cluster with its partner
   hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true

@@ -26,8 +26,7 @@ argument_specs:
         description:
           - >-
             Roles whose reads pgpool sends to a standby; `[all]` for every role. List only roles that never write, unless you accept
-            that writes after a failed `SELECT` in the same transaction can commit. While it is unset, a pooler of an earlier release
-            that splits every role's reads continues to.
+            that writes after a failed `SELECT` in the same transaction can commit.
           - *restart
       pgpool_writer_weight: {type: int, description: "The writer's share of the reads, relative to the readers' weights."}
       pgpool_server_ca: {type: path, description: "CA file for the database servers' certificates."}

@@ -1,9 +1,6 @@
 ---
-- name: Decide whose reads are split
-  ansible.builtin.import_tasks: splitting.yml
-  vars:
-    pgpool__root: ""
-    pgpool__peers: "{{ primacy_pool_hosts | reject('equalto', inventory_hostname) | reject('in', groups['avoided'] | default([])) }}"
+- name: Say whose reads are split
+  ansible.builtin.import_tasks: report_readers.yml
 
 - name: Write the pgpool configuration, pool_hba.conf and the unit
   file_set:

@@ -1,10 +1,12 @@
 ---
 # Writes the build context into pgpool_image_dir: the same files as on a host, except the certificate and key.
-- name: Decide whose reads are split
+- name: Require a choice of the roles whose reads are split
   ansible.builtin.import_tasks: splitting.yml
   vars:
     pgpool__root: "{{ pgpool_image_dir | expanduser }}/root"
-    pgpool__peers: []
+
+- name: Say whose reads are split
+  ansible.builtin.import_tasks: report_readers.yml
 
 - name: Write the Dockerfile
   file_set:

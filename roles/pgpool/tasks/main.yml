@@ -32,6 +32,9 @@
 - name: Set up pgpool
   when: pgpool__is_there
   block:
+    - name: Require a choice of the roles whose reads are split
+      ansible.builtin.import_tasks: splitting.yml
+
     - name: Install pgpool without starting it
       ansible.builtin.import_tasks: install.yml
 

@@ -1,39 +1,23 @@
 ---
-# Earlier releases split every role's reads. Such a pooler continues to do so until pgpool_split_roles is set.
-# Takes pgpool__root, the directory that holds pgpool's files, and pgpool__peers, the hosts that a new pooler follows.
-- name: Find out how the installed pgpool splits reads
+# Changes nothing. Earlier releases split every role's reads. Ending that restarts pgpool, so the inventory must choose.
+# Takes pgpool__root, the directory that holds pgpool's files, unless that is the host's own.
+- name: Refuse a pooler that splits every role's reads unasked
   when: pgpool_split_roles is none and pgpool_readers | length > 0
   block:
     - name: Read the installed pgpool.conf
-      ansible.builtin.command: &read
-        argv: [sh, -c, 'test ! -e "$0" || cat "$0"', "{{ pgpool__root }}{{ pgpool__folder }}/pgpool.conf"]
+      ansible.builtin.command:
+        argv: [sh, -c, 'test ! -e "$0" || cat "$0"', "{{ pgpool__root | default('') }}{{ pgpool__folder }}/pgpool.conf"]
       register: pgpool__installed
       changed_when: false
       check_mode: false
 
-    # They may be outside this run's --limit.
-    - name: Read the other poolers' pgpool.conf, if this pooler is new
-      ansible.builtin.command: *read
-      loop: "{{ pgpool__peers }}"
-      delegate_to: "{{ item }}"
-      ignore_unreachable: true
-      any_errors_fatal: false # it would override ignore_unreachable
-      register: pgpool__installed_elsewhere
-      changed_when: false
-      check_mode: false
-      when: pgpool__installed.stdout == ''
-
-- name: Warn that every role's reads are still split
-  ansible.builtin.debug:
-    msg: >-
-      ReadSplittingKept: pgpool still sends every role's reads to a standby, as the release that installed it did. Writes after a failed
-      SELECT in the same transaction can therefore commit. HINT: set pgpool_split_roles to the roles that only read, to [] for none, or to
-      [all] (docs/how-to/pooling.md).
-  when: pgpool__keeps_splitting
-
-- name: Report readers that get no reads
-  ansible.builtin.debug:
-    msg: >-
-      ReadsStayOnThePrimary: pgpool sends every statement to the primary, which keeps transactions atomic. HINT: list the roles that only
-      read in pgpool_split_roles (docs/how-to/pooling.md), or set pgpool_readers: [] to end this message.
-  when: pgpool_readers | length > pgpool__used_readers | length
+    - name: Check that it does not split every role's reads
+      ansible.builtin.assert:
+        that: not pgpool__installed.stdout | default('') | primacy.primacy.pgpool_splits_by_default
+        quiet: true
+        fail_msg: >-
+          ReadSplittingKept: pgpool on {{ inventory_hostname }} sends every role's reads to a standby, as the release that installed it
+          did. Writes after a failed SELECT in the same transaction can therefore commit. It was not changed. HINT: set
+          pgpool_split_roles to [] to end that, to the roles that only read, or to [all] to keep it (docs/how-to/pooling.md). With each of
+          them, `primacy apply` restarts pgpool, which ends its sessions.
+      any_errors_fatal: true

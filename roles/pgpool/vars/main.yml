@@ -38,13 +38,9 @@ pgpool__certificates:
     owner: pgpool
     group: pgpool
     mode: "0600"
-# This pooler's pgpool.conf, or the other poolers' if it has none. tasks/splitting.yml reads them.
-pgpool__installed_files: >-
-  {{ ([pgpool__installed | default({})] + pgpool__installed_elsewhere.results | default([])) | map(attribute='stdout', default='') | list }}
-pgpool__keeps_splitting: "{{ pgpool__installed_files | map('primacy.primacy.pgpool_splits_by_default') is any }}"
 # Every session connects to every configured server, so readers that would get no reads are left out.
 pgpool__used_readers: >-
-  {{ pgpool_readers if pgpool__keeps_splitting or pgpool_split_roles | primacy.primacy.pgpool_splits(pgpool_settings) else [] }}
+  {{ pgpool_readers if pgpool_split_roles | primacy.primacy.pgpool_splits(pgpool_settings) else [] }}
 pgpool__readers: >-
   {%- set hosts = [] -%}
   {%- for reader in pgpool__used_readers -%}

@@ -46,14 +46,13 @@ def backlog_multiplier(clients: int, served: int) -> int:
     return -(-int(clients) // int(served))
 
 
-def pgpool_lines(settings: Settings, *, with_user_redirects: bool = False) -> list[str]:
+def pgpool_lines(settings: Settings) -> list[str]:
     """Render settings for pgpool.conf. Raises Refused for the role's own.
 
-    The user redirects are normally left to `pgpool_user_redirects`.
+    The user redirects are left to `pgpool_user_redirects`.
     """
     rendered = dict(settings or {})
-    if not with_user_redirects:
-        rendered.pop(_BY_USER, None)
+    rendered.pop(_BY_USER, None)
     return _lines("pgpool_settings", rendered, conf.quoted)
 
 

@@ -128,13 +128,3 @@ def test_the_writer_keeps_its_share_of_a_split_roles_reads(servers: Servers) -> 
 def test_a_redirect_in_pgpool_settings_still_reaches_the_standby(servers: Servers) -> None:
     with servers.pgpool(pgpool_settings={"user_redirect_preference_list": "reports:standby"}) as port:
         assert reads(port, "reports") + reads(port, "app") == [STANDBY, PRIMARY]
-
-
-@pytest.mark.parametrize(("release", "server"), [("345bc99b", STANDBY), ("c2989b77", PRIMARY)])
-def test_an_upgraded_pooler_reads_where_it_did(servers: Servers, release: str, server: str) -> None:
-    with servers.pgpool(release=release) as port:
-        assert reads(port, "app") == [server]
-    installed = {"stdout": (servers.place / "pgpool.conf").read_text()}
-
-    with servers.pgpool(pgpool__installed=installed) as port:
-        assert reads(port, "app") == [server]

@@ -34,7 +34,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 AGENTS_NICE = -10
 RELEASES = ("a42a8e5", "24e36fc")
-SPEC = ClusterSpec(nodes=3, mode="quorum")
+SPEC = ClusterSpec(nodes=3, mode="quorum", variables={"pgpool_split_roles": ["all"]})
 
 
 class Checkout:

@@ -13,6 +13,7 @@ import pytest
 from rehearsal import frozen
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.release import Release
 from tests.contract.provisioning.released_policy import (
@@ -32,12 +33,13 @@ SPEC = ClusterSpec(
     monitoring=("cloudwatch",),
     variables={"primacy_secrets": "secrets-manager", "primacy_secrets_parameters": ["app"]},
 )
+SPLITS_ALL = ("-e", '{"pgpool_split_roles": ["all"]}')
 SYSCTLS = "/etc/sysctl.d/60-primacy.conf"
 LATE_TASK = "Stop poolers that are no longer in the inventory"
 
 
 def site(cluster: Cluster, log: Path, *words: str) -> str:
-    cluster.play("site.yml", SPEC, print, log, *words)
+    cluster.play("site.yml", SPEC, print, log, *SPLITS_ALL, *words)
     cluster.wait_until_healthy(SPEC.nodes)
     return log.read_text()
 
@@ -65,8 +67,12 @@ def released() -> Iterator[Cluster]:
 
 @pytest.fixture(scope="module")
 def takeover(released: Cluster, tmp_path_factory: pytest.TempPathFactory) -> str:
-    """The output of the first site.yml."""
-    return site(released, tmp_path_factory.mktemp("takeover") / "site.log")
+    """The output of the first site.yml that says whose reads pgpool splits."""
+    log = tmp_path_factory.mktemp("takeover") / "site.log"
+    with pytest.raises(BuildFailed):
+        released.play("site.yml", SPEC, print, log)
+    assert "ReadSplittingKept: " in log.read_text()
+    return site(released, log)
 
 
 def test_the_takeover_warns_of_what_the_policy_lacks(takeover: str) -> None:
@@ -74,14 +80,14 @@ def test_the_takeover_warns_of_what_the_policy_lacks(takeover: str) -> None:
     assert "PolicyOutdated: " in takeover
 
 
-def test_pgpool_still_sends_reads_to_the_standby(released: Cluster, takeover: str) -> None:
+@pytest.mark.usefixtures("takeover")
+def test_pgpool_still_sends_reads_to_the_standby(released: Cluster) -> None:
     # pgpool sends volatile functions, such as pg_is_in_recovery(), to the primary.
     asked = ("psql", "service=writer port=9999", "-XAtc", "select current_setting('in_hot_standby')")
 
     answers = {released.lab.execute(released.app, *asked).strip() for _ in range(20)}
 
     assert "on" in answers
-    assert "ReadSplittingKept: " in takeover
 
 
 @pytest.mark.usefixtures("takeover")
