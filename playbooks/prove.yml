@@ -143,7 +143,9 @@
       ansible.builtin.include_role:
         name: backup
         tasks_from: prepare
-      when: primacy_backup | default(false) | bool and not primacy_is_standby # which creates it when it is promoted
+      when:
+        - primacy_backup | default(primacy_defaults.primacy_backup) | bool
+        - not primacy_is_standby # which creates it when it is promoted
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml

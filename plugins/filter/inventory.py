@@ -19,6 +19,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     aliases,
     arguments,
     changes,
+    defaults,
     definitions,
     differences,
     features,
@@ -200,7 +201,7 @@ def _of_another_cluster(by_host: Mapping[str, Variables]) -> list[str]:
 
 def _is_strict(hostvars: Variables) -> bool:
     controller = _values(hostvars["localhost"], [findings.STRICT]) if "localhost" in hostvars else {}
-    return features.is_true(controller.get(findings.STRICT))
+    return features.is_true(defaults.setting(controller, findings.STRICT))
 
 
 def _ignored(hostvars: Variables, scopes: list[Variables], prefix: str) -> list[findings.Finding]:
@@ -262,7 +263,7 @@ def _wanted(variables: Variables, role: str) -> tuple[dict[str, Any], set[str]]:
     """
     fixed = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
     names = [*fixed, "primacy_backup", "primacy_endpoints", *differences.ADDRESSES]
-    defaults = {
+    literals = {
         name: value for name, value in _defaults().items() if name in names and "{{" not in str(value)
     }
     own = {
@@ -271,7 +272,7 @@ def _wanted(variables: Variables, role: str) -> tuple[dict[str, Any], set[str]]:
     settings = {name: name for name in names} | own
     values = _values(variables, settings)
     unknown = {settings[name] for name in settings.keys() & set(variables) - values.keys()}
-    return defaults | {settings[name]: value for name, value in values.items()}, unknown
+    return literals | {settings[name]: value for name, value in values.items()}, unknown
 
 
 def _scopes(by_host: Mapping[str, Variables], hostvars: Variables) -> Iterator[Variables]:

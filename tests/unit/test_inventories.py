@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 INVENTORIES = Path(__file__).parents[2] / "inventory"
-ONLY_FOR_NEW_CLUSTERS = {"primacy_sizing", "primacy_overcommit", "failover_agent_max_staleness_s"}
+ONLY_FOR_NEW_CLUSTERS = {"primacy_sizing", "primacy_overcommit"}
 
 
 def read(inventory: str, file: str) -> dict[str, Any]:

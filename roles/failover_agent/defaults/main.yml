@@ -19,7 +19,7 @@ failover_agent_ballast_bytes: 268435456
 failover_agent_fencing: "{{ primacy_fencing }}"
 failover_agent_fence_acl_id: "{{ primacy_fence_acl_id | default('') }}" # the deny-all network ACL for method isolate
 failover_agent_lag_limit_bytes: 16777216
-failover_agent_max_staleness_s: 0
+failover_agent_max_staleness_s: 30
 failover_agent_leave_after_s: 10 # an unreachable standby leaves the sync set after this time, or sooner if it blocks commits
 failover_agent_priority: 0
 failover_agent_nofailover: false

@@ -49,7 +49,7 @@ argument_specs:
         type: int
         description: >-
           A standby or replica gets no new readers while it lacks WAL that the primary has had for more than this many seconds.
-          0: no limit. `primacy init` sets 30.
+          0: no limit.
       failover_agent_priority:
         type: int
         description: Among otherwise equal candidates, the node with the highest priority is promoted. Set it per node.

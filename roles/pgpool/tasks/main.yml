@@ -35,6 +35,9 @@
     - name: Require a choice of the roles whose reads are split
       ansible.builtin.import_tasks: splitting.yml
 
+    - name: Require a choice of the pools' size
+      ansible.builtin.import_tasks: shrinking.yml
+
     - name: Install pgpool without starting it
       ansible.builtin.import_tasks: install.yml
 

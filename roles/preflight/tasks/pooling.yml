@@ -39,9 +39,9 @@
       postgresql_settings.
   when: preflight_pooler != 'none'
   vars:
-    # An older inventory may run with pools that exceed a lower limit in postgresql_settings.
+    # A lenient inventory may run with pools that exceed a lower limit in postgresql_settings.
     preflight__limit: >-
-      {{ preflight_max_connections if primacy_strict_inventory | default(false) | bool
+      {{ preflight_max_connections if primacy_strict_inventory | default(primacy_defaults.primacy_strict_inventory) | bool
       else [preflight_max_connections | int, preflight__declared | int] | max }}
     preflight__declared: "{{ postgresql_max_connections | default(primacy_defaults.postgresql_max_connections) }}"
 

@@ -26,8 +26,8 @@ argument_specs:
       primacy_strict_inventory:
         type: bool
         description: >-
-          Refuse input that would have no effect, such as an unknown name, an overridden setting or an unread file. Otherwise it is a
-          warning. `primacy init` sets it.
+          Refuse input that would have no effect, such as an unknown name, an overridden setting or an unread file. With `false`, it is
+          only a warning.
       primacy_ssh_jump_args: {type: str, description: "Further arguments of `ssh` for the connection to a jump host, such as a proxy."}
       primacy_vpc_cidr: {type: str, description: "The VPC's CIDR block."}
       primacy_private_cidrs:
@@ -169,8 +169,8 @@ argument_specs:
       primacy_pool_connections:
         type: int
         default: >-
-          three quarters of (`postgresql_max_connections` - 20); with `primacy_strict_inventory`, a lower limit in
-          `postgresql_settings` counts
+          three quarters of (`postgresql_max_connections` - 20); a lower limit in `postgresql_settings` counts, unless
+          `primacy_strict_inventory` is `false`
         description:
           - Maximum connections from all poolers together to one server. The rest is left for agents, operators and direct clients.
           - Restarts the poolers one at a time, which ends their sessions.
@@ -378,9 +378,8 @@ argument_specs:
           - Restarts nothing.
       primacy_backup:
         type: bool
-        default: "`false`"
         description:
-          - Enables backups and WAL archiving to S3, for point-in-time recovery.
+          - Enables backups and WAL archiving to S3, for point-in-time recovery. A cluster that runs without them must say `false`.
       primacy_backup_retention_days:
         type: int
         default: "`7`"

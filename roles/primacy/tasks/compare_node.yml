@@ -28,3 +28,15 @@
     primacy__problems: >-
       {{ hostvars | primacy.primacy.node_changes(inventory_hostname, primacy__node.result,
       hostvars['localhost'].check_may_differ | default([]), primacy_secrets_dir) }}
+
+# Earlier releases had no backups by default, and turning them on restarts PostgreSQL.
+- name: Check that the default does not turn a running cluster's backups on
+  ansible.builtin.assert:
+    that: primacy__node.result.backup is truthy or 'primacy_backup' in hostvars[inventory_hostname]
+    quiet: true
+    fail_msg: >-
+      BackupsDiffer: the inventory does not set primacy_backup, whose default is true, but {{ inventory_hostname }} runs without backups.
+      It was not changed. HINT: set primacy_backup: false to keep that. Or set it to true and run `primacy backup enable`, which restarts
+      PostgreSQL one node at a time.
+  any_errors_fatal: true
+  when: primacy__node.result | default(none) is truthy and primacy_backup | bool

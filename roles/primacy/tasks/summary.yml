@@ -30,7 +30,7 @@
       writer_name: "{{ primacy_writer_name }}"
       nodes: "{{ primacy_node_count | int }}"
       mode: "{{ primacy_mode | default('', true) }}"
-      backup: "{{ primacy_backup | default(false, true) | bool }}"
+      backup: "{{ primacy_backup | bool }}"
       region: "{{ primacy_region }}"
       copy_region: "{{ primacy_backup_copy_region | default('', true) }}"
       max_gib: "{{ primacy_data_volume_max_gib | int }}"

@@ -63,6 +63,16 @@
           longer delete it. Nothing was changed. HINT: move its clients to another endpoint, set primacy_writer_balancer: false, and run
           `primacy apply` first.
 
+    # Otherwise the backups would end, or an archive command that cannot work would fill the volume with WAL.
+    - name: Check that the backups which are to be kept are those of the inventory
+      ansible.builtin.assert:
+        that: remove__seen[remove__primary].backups == primacy_backup | bool
+        quiet: true
+        fail_msg: >-
+          BackupsDiffer: primacy_backup is {{ primacy_backup | bool | lower }}, but not on {{ remove__primary }}. Nothing was changed. HINT:
+          set primacy_backup: {{ remove__seen[remove__primary].backups | lower }}, or end all archiving with -e remove_backup=stop.
+      when: remove__archives
+
     - name: Warn that the roles with IAM logins lose them
       ansible.builtin.debug:
         msg: >-

@@ -28,7 +28,7 @@ _INHERITED = """
     postgresql_shared_buffers postgresql_effective_cache_size postgresql_max_connections postgresql_wal_level
     postgresql_max_wal_size postgresql_min_wal_size postgresql_settings postgresql_roles postgresql_databases
     postgresql_extensions postgresql_extension_packages primacy_overcommit primacy_avoid_azs
-    primacy_egress primacy_ha_stack
+    primacy_egress primacy_ha_stack primacy_strict_inventory
 """
 _ADDRESSES = ("primacy_vpc_cidr", "primacy_vip_writer")
 READ = (*_INHERITED.split(), *_ADDRESSES)

@@ -51,7 +51,8 @@ def _get(values: Values, path: str, default: object = None) -> Any:
 def _when(path: str, holds: Callable[[Any], object] = bool) -> Callable[[Values], str]:
     def declared(values: Values) -> str:
         default = defaults.literals().get(path, "")
-        value = _get(values, path, "false" if default is False else default)  # as YAML spells it
+        in_yaml = str(default).lower() if isinstance(default, bool) else default
+        value = _get(values, path, in_yaml)
         return f"{path}: {value}" if holds(value) else ""
 
     return declared

@@ -10,7 +10,7 @@ STRICT = "primacy_strict_inventory"
 
 class Weight(Enum):
     DOUBT = "always a warning, because it may be intended"
-    MISTAKE = "refused with primacy_strict_inventory, and otherwise a warning"
+    MISTAKE = "refused, or a warning with primacy_strict_inventory: false"
     DANGER = "always refused, because the playbook would do something other than what was asked"
 
 

@@ -156,7 +156,7 @@ class Names:
             return Finding(f"The variable {one.name} is internal. HINT: remove it.", weight)
         if longer := _with_more_words(one.name, self.defined, self.product):
             return Finding(f"{text} did you mean {' or '.join(longer)}? {own}")
-        # An older inventory may have any variable for the user's own playbooks.
+        # A lenient inventory may have any variable for the user's own playbooks.
         return Finding(f"{text} correct or remove it. {own}") if is_strict else None
 
 

@@ -46,7 +46,7 @@ _YES_OR_NO = ("yes", "no", "true", "false", "on", "off", "1", "0")
 # For these a null value means empty. The roles would misread a null in any other variable.
 _MAY_BE_EMPTY = re.compile(
     r"(postgresql|pgpool|pgbouncer)_settings|postgresql_(roles|databases|extensions|hba_entries|writable_paths|extension_packages)"
-    r"|primacy_(endpoint_urls|mode|backup|replicas|partner|writer_dns)|failover_agent_nofailover|postgresql_adopt_stop"
+    r"|primacy_(endpoint_urls|mode|replicas|partner|writer_dns)|failover_agent_nofailover|postgresql_adopt_stop"
     r"|postgresql_iam_(logins|issuers)|primacy_(avoid_azs|ssh_cidrs)"
 )
 # The roles compare these with "", which a null is not. Those of the backups are read only if backups are on.
@@ -75,7 +75,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         if name in specs
         for problem in _wrong(name, value, specs[name])
     ]
-    backups = is_true(values.get("primacy_backup"))
+    backups = is_true(defaults.setting(values, "primacy_backup"))
     found += [
         _refusal(name, "", "is empty", "give it a value, or remove the line for the default")
         for name, value in values.items()

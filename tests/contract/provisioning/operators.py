@@ -97,12 +97,12 @@ def guardrails(boundary: str) -> str:
 
 
 class Operator(Region):
-    """Has a copy of the example inventory with these settings, and at first full access."""
+    """Has a copy of the example inventory with these settings, at first no backups, and full access."""
 
     def __init__(self, lab: Lab, place: Path, **settings: Any) -> None:
         super().__init__(lab, place, Path(shutil.copytree(ROOT / "inventory/example", place / "inventory")))
         file = self.inventory / "group_vars/all/cluster.yml"
-        self.settings = yaml.safe_load(file.read_text()) | settings
+        self.settings = yaml.safe_load(file.read_text()) | {"primacy_backup": False} | settings
         file.write_text(yaml.safe_dump(self.settings))
         (place / "bin").mkdir()
         (place / "bin/aws").write_text("#!/bin/sh\necho aws-cli/2.31.2\n")  # so SSH reaches no host

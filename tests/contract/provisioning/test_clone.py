@@ -30,6 +30,7 @@ __all__ = ["account"]
 PRODUCTION = """
 primacy_cluster: shop
 primacy_backup: true
+primacy_strict_inventory: true
 primacy_secrets: secrets-manager
 primacy_deletion_protection: true
 primacy_writer_dns: {name: OF-PRODUCTION.internal}

@@ -43,7 +43,7 @@ THREE_ZONES = {  # fencing by isolation needs one for each node, and one for app
 FEATURES: dict[str, dict[str, Any]] = {
     "345bc99b": FIRST | {name: on for name, on in EVERY_FEATURE.items() if name != "primacy_iam_policies"},
     "24e36fc": FIRST | THREE_ZONES | {"primacy_backup": True, "primacy_fencing": {"method": "isolate"}},
-    "a42a8e5": FIRST,
+    "a42a8e5": FIRST | {"primacy_backup": False},
 }
 # Kind → what today's playbooks change besides tags. The secret now also holds cluster.json, the
 # balancer gets zone affinity, and the replication of the backups is tested.

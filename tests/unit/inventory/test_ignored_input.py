@@ -34,6 +34,7 @@ from rehearsal.settings_file import write_settings
 
 ROOT = Path(__file__).parents[3]
 CLUSTER = "group_vars/all/cluster.yml"
+RELEASED = json.loads((ROOT / "tests/unit/released/96dd655c-manual.json").read_text())
 PRODUCT = definitions.Product(ROOT)
 INIT = ("init", "shop", "--region=eu-central-1", "--zones=eu-central-1a,eu-central-1b,eu-central-1c")
 REJECT = "[{database: all, user: all, address: 10.9.0.0/16, method: reject}]"
@@ -200,9 +201,9 @@ def inventory(tmp_path: Path) -> Path:
     return write_inventory(tmp_path / "shop", "--alerts=none")
 
 
-def as_released(inventory: Path) -> None:
+def make_lenient(inventory: Path) -> None:
     file = inventory / CLUSTER
-    file.write_text(file.read_text().replace("primacy_strict_inventory: true", ""))
+    file.write_text(file.read_text().replace("strict_inventory: true", "strict_inventory: false"))
 
 
 @pytest.fixture
@@ -239,17 +240,65 @@ def has_words(sentences: list[str], words: str) -> bool:
 
 
 @pytest.mark.parametrize("case", IGNORED)
-def test_a_new_inventory_refuses_what_an_older_one_warns_of(inventory: Path, check: Check, case: str) -> None:
+def test_an_inventory_refuses_what_a_lenient_one_warns_of(inventory: Path, check: Check, case: str) -> None:
     files, words = IGNORED[case]
     append(inventory, files)
 
     new = check(inventory)
-    as_released(inventory)
+    make_lenient(inventory)
     old = check(inventory)
 
     assert has_words(new.refusals, f"InputIgnored: {words}"), new
     assert has_words(old.warnings, words), old
     assert old.refusals == []
+
+
+def example_with(directory: Path, settings: dict[str, Any]) -> Path:
+    """Copy the example's files, except the one that asks EC2, with `settings` as cluster.yml."""
+    shutil.copytree(ROOT / "inventory/example", directory, ignore=shutil.ignore_patterns("aws_ec2.yml"))
+    (directory / CLUSTER).write_text(yaml.safe_dump(settings))
+    return directory
+
+
+@pytest.mark.guard
+def test_misspelt_protections_are_refused_by_an_inventory_that_does_not_choose(
+    tmp_path: Path, check: Check
+) -> None:
+    misspelt = {"primacy_backups": True, "primacy_client_cidr": ["10.0.1.0/24"], "postgresql_hba_entry": []}
+
+    refusals = check(example_with(tmp_path / "shop", RELEASED["inventory"][0] | misspelt)).refusals
+
+    assert [name for name in misspelt if not has_words(refusals, f"InputIgnored: {name}")] == []
+
+
+def test_the_names_in_the_last_releases_example_and_manual_pass_the_strict_check(
+    tmp_path: Path, check: Check
+) -> None:
+    for number, shown in enumerate(RELEASED["variables"]):
+        verdict = check(example_with(tmp_path / str(number), RELEASED["inventory"][0] | shown))
+
+        assert [one for one in verdict.refusals if one.startswith("InputIgnored")] == []
+
+
+@pytest.mark.parametrize("name", ["primacy_ha_stack", "ha_stack"])
+def test_either_name_of_the_stack_can_be_added_to_the_example(
+    tmp_path: Path, check: Check, name: str
+) -> None:
+    example = yaml.safe_load((ROOT / "inventory/example" / CLUSTER).read_text())
+
+    verdict = check(example_with(tmp_path / "shop", example | {name: "pacemaker"}))
+
+    assert (verdict.refusals, verdict.warnings) == ([], [])
+
+
+def test_the_roles_the_example_and_init_have_the_same_protections(inventory: Path) -> None:
+    safe = {"primacy_strict_inventory": True, "primacy_backup": True, "failover_agent_max_staleness_s": 30}
+    of_roles = filters._defaults()
+    of_example = yaml.safe_load((ROOT / "inventory/example" / CLUSTER).read_text())
+    of_init = yaml.safe_load((inventory / CLUSTER).read_text())
+
+    for settings in (of_roles, of_example, of_init):
+        assert {name: settings[name] for name in safe} == safe
 
 
 def test_a_running_cluster_warns_of_an_owner_that_is_no_longer_declared(
@@ -301,7 +350,7 @@ def test_no_file_of_init_overrides_a_setting_in_cluster_yml(inventory: Path, che
 def test_a_released_connection_file_keeps_its_secrets_directory_with_a_warning(
     inventory: Path, check: Check
 ) -> None:
-    as_released(inventory)
+    make_lenient(inventory)
     append(inventory, {CLUSTER: "primacy_secrets_dir: /new"})
     append(inventory, {"group_vars/all/connection.yml": "primacy_secrets_dir: /old"})
 
@@ -327,13 +376,13 @@ def test_an_overridden_option_of_ansible_is_a_warning(inventory: Path, check: Ch
     assert (verdict.refusals, has_words(verdict.warnings, "ansible_user connection.yml:")) == ([], True)
 
 
-def test_an_unknown_name_is_refused_but_an_older_inventory_may_have_its_own(
+def test_an_unknown_name_is_refused_but_a_lenient_inventory_may_have_its_own(
     inventory: Path, check: Check
 ) -> None:
     append(inventory, {CLUSTER: "team: dba"})
 
     new = check(inventory)
-    as_released(inventory)
+    make_lenient(inventory)
     old = check(inventory)
 
     assert has_words(new.refusals, "cluster.yml: team my_")
@@ -403,7 +452,7 @@ def test_a_mistake_does_not_stop_a_playbook_that_reads_few_settings(inventory: P
 def test_an_argument_that_would_change_the_outcome_is_refused_in_any_inventory(
     inventory: Path, check: Check, prefix: str, argument: str, words: str
 ) -> None:
-    as_released(inventory)
+    make_lenient(inventory)
 
     assert has_words(check(inventory, argument, prefix=prefix).refusals, words)
 
@@ -417,11 +466,11 @@ def test_an_argument_that_would_change_the_outcome_is_refused_in_any_inventory(
         ("{postgresql_settings: {pgaudit.log: ddl, role}}", "key role"),
     ],
 )
-def test_another_unread_argument_is_refused_only_by_a_new_inventory(
+def test_another_unread_argument_is_refused_unless_the_inventory_is_lenient(
     inventory: Path, check: Check, argument: str, words: str
 ) -> None:
     new = check(inventory, argument, prefix="restore_")
-    as_released(inventory)
+    make_lenient(inventory)
     old = check(inventory, argument, prefix="restore_")
 
     assert has_words(new.refusals, words)
@@ -450,7 +499,7 @@ def test_a_users_playbook_and_a_shared_file_may_have_variables_of_their_own(
 def test_a_users_playbook_or_file_may_share_a_prefix_but_not_mistype_an_argument(
     inventory: Path, check: Check, name: str, is_refused: bool
 ) -> None:
-    as_released(inventory)
+    make_lenient(inventory)
     shared = inventory.with_name("shared.yml")
     shared.write_text(f"{name}: true")
     prefix = f"{name.partition('_')[0]}_"
@@ -465,10 +514,10 @@ def test_a_users_playbook_or_file_may_share_a_prefix_but_not_mistype_an_argument
 
 @pytest.mark.guard
 @pytest.mark.parametrize(("name", "is_refused"), [("check_hosts", False), ("check_takes_lock", True)])
-def test_an_older_inventory_may_have_an_internal_name_that_the_playbooks_override(
+def test_a_lenient_inventory_may_have_an_internal_name_that_the_playbooks_override(
     inventory: Path, check: Check, name: str, is_refused: bool
 ) -> None:
-    as_released(inventory)
+    make_lenient(inventory)
     append(inventory, {CLUSTER: f"{name}: []"})
 
     verdict = check(inventory)
@@ -575,7 +624,7 @@ def test_the_list_of_parameters_has_those_of_the_installed_servers() -> None:
 @pytest.mark.guard
 @pytest.mark.playbook
 def test_restore_stops_at_its_first_task_and_check_only_turns_nothing_off(inventory: Path) -> None:
-    as_released(inventory)
+    make_lenient(inventory)
     append(inventory, {CLUSTER: "primacy_mode: nonsense\ncheck_only: true"})
     program = shutil.which("ansible-playbook", path=Path(sys.executable).parent)
     argv = [str(program), "-i", str(inventory), "playbooks/restore.yml", "--tags=plan"]

@@ -111,8 +111,8 @@ def read_by_roles(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     hosts = {
         "plain": PLAIN,
         "released": RELEASED,
-        "few": {"postgresql_settings": {"Max_Connections": 60}, "primacy_strict_inventory": True},
-        "older": {"postgresql_settings": {"max_connections": 60}},
+        "few": {"postgresql_settings": {"Max_Connections": 60}},
+        "lenient": {"postgresql_settings": {"max_connections": 60}, "primacy_strict_inventory": False},
         "many": {"postgresql_settings": {"max_connections": "1000"}},
     }
     cluster = {
@@ -148,6 +148,6 @@ def test_the_roles_and_the_agent_get_the_same_from_either_spelling(read_by_roles
 
 @pytest.mark.playbook
 def test_the_pools_are_measured_against_the_effective_max_connections(read_by_roles: dict[str, Any]) -> None:
-    pools = {name: read_by_roles[name]["pool"] for name in ("plain", "few", "older", "many")}
+    pools = {name: read_by_roles[name]["pool"] for name in ("plain", "few", "lenient", "many")}
 
-    assert pools == {"plain": [135, 200], "few": [30, 60], "older": [135, 60], "many": [135, 1000]}
+    assert pools == {"plain": [135, 200], "few": [30, 60], "lenient": [135, 60], "many": [135, 1000]}

@@ -102,7 +102,7 @@ provision_route_table_ids: [rtb-1]
 primacy_stage: test
 primacy_iam_prefix: shop-{{ primacy_stage }}
 primacy_slack_url: !vault "$ANSIBLE_VAULT;1.1;AES256"
-team: dba
+my_team: dba
 """
     files = {"group_vars/all/mine.yml": mine, "host_vars/db9.yml": "failover_agent_rank: '{{ 1 }}'"}
 

@@ -30,6 +30,17 @@ def test_the_controller_may_delete_its_test_object_and_receipt_but_no_backup(act
     assert tuple(filter(may_delete, keys)) == TRACES
 
 
+@pytest.mark.parametrize(("written", "has_bucket"), [({}, True), ({"primacy_backup": False}, False)])
+def test_the_policy_covers_backups_unless_the_inventory_turns_them_off(written, has_bucket):
+    settings = controller_policy.Settings(
+        {"primacy_cluster": "shop", "primacy_region": "eu-central-1"} | written
+    )
+
+    decision = decide(controller_policy.build(settings)["Statement"], Request("s3:CreateBucket", BUCKET, {}))
+
+    assert (decision is Decision.ALLOWED) == has_bucket
+
+
 def test_a_controller_that_may_not_delete_the_test_object_warns_and_continues(monkeypatch):
     s3, warn = Mock(), Mock()
     s3.head_object.return_value = {"ReplicationStatus": "COMPLETED"}

@@ -183,9 +183,9 @@ def test_every_example_of_variables_passes_the_inventorys_checks(tmp_path: Path)
     ansible_playbook("-i", inventory, tmp_path / "check.yml")
 
     findings = json.loads((tmp_path / "findings.json").read_text())
-    assert findings["problems"] == []
     # The manual gives this one only with -e, where it is not reported.
-    assert [warning for warning in findings["unknown"] if "verify_account_confirm" not in warning] == []
+    sentences = (*findings["problems"], *findings["unknown"])
+    assert [one for one in sentences if "verify_account_confirm" not in one] == []
 
 
 @pytest.mark.playbook

@@ -205,7 +205,8 @@ def test_secrets_are_ignored_by_git_and_refused_for_another_region(region: Regio
     tried = run(region, *words, "--check")
     assert tried.returncode == 0, tried.stdout
     assert not (inventory / ".secrets").exists()
-    first, second = run(region, *words), run(region, *words, "-e", "primacy_enable_backup=true")
+    first = run(region, *words)
+    second = run(region, *words, "-e", "primacy_enable_backup=true primacy_strict_inventory=false")
     elsewhere = run(region, *words, "-e", "primacy_region=eu-west-1")
 
     assert (first.returncode, first.stderr) == (0, "")

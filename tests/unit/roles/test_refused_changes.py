@@ -106,6 +106,7 @@ def test_a_value_that_only_a_role_can_evaluate_is_not_taken_for_a_change(tmp_pat
         "postgresql_data_dir": "{{ postgresql_data_mount }}/data",
         "primacy_endpoints": [{"vip": "172.16.52.1", "port": "{{ primacy_pool_port }}"}],
         "postgresql_version": 18,
+        "primacy_backup": False,
         "found": {**NODE, "agent": json.dumps(agent), "authorities": "", "keys": []},
     }
     task = {

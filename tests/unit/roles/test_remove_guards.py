@@ -11,7 +11,7 @@ pytestmark = pytest.mark.guard
 
 NODES = ("db1", "db2", "db3")
 STANDBY = {
-    **dict.fromkeys(("agent", "agent_runs", "follows", "has_data"), True),
+    **dict.fromkeys(("agent", "agent_runs", "follows", "has_data", "backups"), True),
     **dict.fromkeys(("iam", "data_is_elsewhere"), False),
     "server": "standby",
     "data_dir": "/data",
@@ -58,6 +58,8 @@ def steps(play):
         ({"up": ("db2", "db3")}, "PrimaryStays"),
         ({"inspected": {"db3": {"follows": False}}}, "ClusterNotWhole"),
         ({"inspected": {"db3": {"server": "silent"}}}, "ClusterNotWhole"),
+        ({"inspected": {"db1": {"backups": False}}}, "BackupsDiffer"),
+        ({"primacy_backup": False}, "BackupsDiffer"),
         ({"inspected": {"db3": {"data_is_elsewhere": True}}}, "WrongDataDirectory"),
         ({"inspected": {"db3": {"has_data": False}}}, "DataDirectoryEmpty"),
         ({"inspected": {"db1": {"has_data": False}}, "remove_standbys": "stop"}, "DataDirectoryEmpty"),

@@ -119,7 +119,8 @@ def told(tmp_path_factory: pytest.TempPathFactory) -> tuple[dict[str, list[str]]
     argv = ("ansible-playbook", "-i", str(place / "hosts.ini"), "-c", "local", str(place / "play.yml"))
     python = f"ansible_python_interpreter={sys.executable}"
     env = {**os.environ, "ANSIBLE_INVENTORY_ENABLED": "ansible.builtin.ini", "COLUMNS": "1000"}
-    done = subprocess.run((*argv, "-e", python), cwd=ROOT, env=env, capture_output=True, text=True)
+    given = f"{python} primacy_strict_inventory=false"  # or the misspelt names would refuse every host
+    done = subprocess.run((*argv, "-e", given), cwd=ROOT, env=env, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-2000:]
     return {name: json.loads((place / "told" / name).read_text()) for name in files}, done.stderr
 

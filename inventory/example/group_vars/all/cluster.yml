@@ -1,6 +1,6 @@
 ---
 # The cluster's settings. docs/reference/settings.md describes all of them.
-# This example has no backups and no alerts. `primacy init NAME` writes the inventory of a production cluster.
+# This example has no alerts. `primacy init NAME` writes the inventory of a production cluster.
 primacy_cluster: primacy
 primacy_region: eu-central-1
 primacy_azs: [eu-central-1a, eu-central-1b, eu-central-1c]
@@ -12,12 +12,14 @@ primacy_vip_writer: 172.16.52.1
 primacy_vip_reader: 172.16.52.2 # routes to standbys
 primacy_check_port: 0 # 8010 enables HTTP health checks for proxies and monitoring (docs/how-to/connect.md)
 
-ha_stack: pgpool
+# primacy_ha_stack: agents, pacemaker or pgpool (the agents, and pgpool-II); the default is pgpool
 postgresql_wal_level: replica # logical for subscriptions and change data capture; a change needs a restart
 # primacy_mode: async, quorum or strict; the default is quorum
 primacy_profile: balanced
 
-primacy_backup: false # true: backups and WAL archive in S3 (docs/how-to/backup-and-pitr.md)
+primacy_strict_inventory: true # refuse what would have no effect, such as a misspelt or overridden setting
+
+primacy_backup: true # backups and WAL archive in S3 (docs/how-to/backup-and-pitr.md)
 
 failover_agent_max_staleness_s: 30 # a standby whose data is older gets no new readers (docs/how-to/read-scaling.md)
 

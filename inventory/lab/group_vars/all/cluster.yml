@@ -11,12 +11,15 @@ primacy_vip_writer: 172.16.52.1
 primacy_vip_reader: 172.16.52.2 # routes to standbys
 primacy_check_port: 8010 # for HAProxy (docs/how-to/connect.md)
 
-ha_stack: pgpool
 postgresql_wal_level: logical # the fault tests cover change data capture
 # primacy_mode: async, quorum or strict; the default is quorum
 primacy_profile: balanced
 
+primacy_strict_inventory: false # the tests override this file with later ones
+
 primacy_backup: false # true: backups and WAL archive in S3 (docs/how-to/backup-and-pitr.md)
+
+failover_agent_max_staleness_s: 0 # the fault tests read from standbys that they hold back
 
 primacy_app_database: app
 primacy_app_user: app

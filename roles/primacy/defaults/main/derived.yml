@@ -129,7 +129,8 @@ primacy_is_standby: "{{ hostvars['localhost'].partner_is_standby | default(false
 primacy_witness: >-
   {{ {'table': 'primacy-witness-' ~ [primacy_cluster, primacy_pair.cluster] | sort | join('.'), 'region': primacy_witness_region,
   'endpoint_url': primacy_endpoint_urls.witness | default('', true)} if primacy_pair and primacy_witness_region != 'none' else {} }}
-primacy_partner_backup: "{{ primacy_pair.backup | default({}, true) if primacy_backup | default(false) | bool else {} }}"
+primacy_partner_backup: >-
+  {{ primacy_pair.backup | default({}, true) if primacy_backup | default(primacy_defaults.primacy_backup) | bool else {} }}
 # {zone_id, name} of the writer's DNS record, or empty. provision.yml writes the file.
 primacy_writer_name: "{{ (primacy_writer_dns | default({}, true)).name | default('') }}"
 primacy_writer_vpc_ids: "{{ (primacy_writer_dns | default({}, true)).vpc_ids | default([], true) }}"
@@ -140,7 +141,7 @@ primacy_writer_record: >-
 # With backups, pgBackRest archives WAL.
 primacy_backup_commands: >-
   {{ primacy_stanza | primacy.primacy.backup_commands(primacy_partner_backup | default({}))
-  if primacy_backup | default(false) | bool else {} }}
+  if primacy_backup | default(primacy_defaults.primacy_backup) | bool else {} }}
 # The host name in the Kerberos principal, as a list of one or none. Clients verify it in the nodes' certificates.
 primacy_kerberos_names: "{{ postgresql_kerberos_principal | default('', true) | regex_findall('/(.+)@') }}"
 primacy_members: >-

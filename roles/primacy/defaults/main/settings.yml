@@ -3,7 +3,7 @@
 # Python reads this file too, through the link src/primacy/inventory/defaults.yml.
 primacy_ha_stack: pgpool
 ha_stack: "{{ primacy_ha_stack }}" # the released name, which the roles read (src/primacy/inventory/aliases.py)
-primacy_strict_inventory: false
+primacy_strict_inventory: true
 primacy_profile: balanced
 primacy_failsafe: true
 primacy_relay: true
@@ -71,10 +71,10 @@ primacy_fencing: >-
   {{ {'method': 'stop-instance', 'when_unanswered': 'wait', 'undo': 'automatic'}
   if ha_stack == 'pacemaker' else {} }}
 primacy_pooler: "{{ 'pgpool' if ha_stack == 'pgpool' else 'none' }}"
-# The rest is left for agents, operators and direct clients. Only a strict inventory follows a lower limit in postgresql_settings,
+# The rest is left for agents, operators and direct clients. A lenient inventory ignores a lower limit in postgresql_settings,
 # because a new value restarts pgpool-II. A user's playbook may load this file without derived.yml.
 primacy_pool_connections: >-
-  {{ ([postgresql_max_connections, primacy_max_connections | default(none) if primacy_strict_inventory | default(false) | bool else none]
+  {{ ([postgresql_max_connections, primacy_max_connections | default(none) if primacy_strict_inventory | bool else none]
   | select | map('int') | min - 20) * 3 // 4 }}
 primacy_drill_window: ""
 primacy_maintenance_window: ""
@@ -93,7 +93,7 @@ primacy_data_volume_max_gib: 0
 primacy_data_volume_iops: 0
 primacy_data_volume_throughput: 0
 # Backups in S3 (docs/how-to/backup-and-pitr.md).
-primacy_backup: false
+primacy_backup: true
 primacy_backup_bucket: create
 primacy_backup_kms_key: ""
 primacy_backup_copy_region: ""

@@ -12,6 +12,7 @@ from primacy.cli.commands.on_node import CHANGE, REPORT, verb
 from primacy.cli.commands.procedure import Procedure, outage_option
 from primacy.cli.commands.rolling import ONE_AT_A_TIME, accepted
 from primacy.cli.console.errors import Failure
+from primacy.inventory import defaults
 from primacy.inventory.features import is_true
 
 
@@ -40,7 +41,7 @@ def disable(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool) -> P
 def _switch(cluster: Cluster, extra: Sequence[str], *, is_wanted: bool, accept_outage: bool) -> Procedure:
     """The playbook follows the inventory, so it would do the opposite of the command if they disagreed."""
     values = iam_policy.variables(cluster.inventory, ["primacy_backup"], extra)
-    if is_true(values.get("primacy_backup")) != is_wanted:
+    if is_true(defaults.setting(values, "primacy_backup")) != is_wanted:
         message = f"the inventory has backups turned {'off' if is_wanted else 'on'}"
         hint = f"Set `primacy_backup: {str(is_wanted).lower()}` in it, and repeat the command."
         raise Failure("NotConfigured", message, hint)

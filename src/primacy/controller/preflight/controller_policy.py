@@ -21,6 +21,7 @@ from primacy.controller.preflight import permissions
 from primacy.controller.reader_balancer import POLICIES, name_of
 from primacy.controller.verify_account import names as verify
 from primacy.inventory import defaults
+from primacy.inventory.features import is_true
 
 Json = dict[str, Any]
 MANAGED_CHARS_MAX = 6144
@@ -69,7 +70,7 @@ class Settings:
         return str(found.get(key) or "") if isinstance(found, Mapping) else ""
 
     def is_on(self, name: str) -> bool:
-        return self.text(name).lower() in ("true", "yes", "on", "1")
+        return is_true(defaults.setting(self._variables, f"primacy_{name}"))
 
     def features(self) -> set[str]:
         has_bucket = self.is_on("backup") and self.text("backup_bucket") == "create"

@@ -49,7 +49,11 @@ def _list_option(name: str, metavar: str, text: str) -> Callable[[FC], FC]:
     help="Write a standby cluster of this one in another region, and name each in the other's inventory.",
 )
 @click.option("--witness-region", metavar="REGION|none", help="With --standby-of. Default: one nearby.")
-@click.option("--production/--development", default=True, help="Three protected nodes (default), or one.")
+@click.option(
+    "--production/--development",
+    default=True,
+    help="Three protected nodes (default), or one without backups.",
+)
 @click.option("--region", help="The AWS region. Default: AWS_REGION or AWS_DEFAULT_REGION.")
 @click.option("--instance-type", metavar="TYPE", help="Of the nodes. Default: m7i.large, or t3.small.")
 @click.option(

@@ -196,7 +196,7 @@ def _settings(
 ) -> dict[str, Any]:
     """Return the settings in which the copy differs."""
     values = first.values
-    if features.is_true(values.get("primacy_backup")):
+    if features.is_true(defaults.setting(values, "primacy_backup")):
         files.require_bucket_name(name, options.region)
 
     settings: dict[str, Any] = {"primacy_cluster": name, "primacy_region": options.region}
