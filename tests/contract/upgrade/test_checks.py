@@ -339,3 +339,18 @@ def test_pg_upgrade_does_not_start_a_server_that_has_just_crashed(primary: Node)
 
     assert [one.severity for one in found] == ["error"]
     assert (primary.plan.data_dir / "postmaster.opts").read_text() == started
+
+
+def test_the_new_version_must_not_archive_into_the_old_versions_location(primary: Node) -> None:
+    config = primary.plan.config_file
+    config.write_text(f"{config.read_text()}\narchive_mode = on\narchive_command = 'true ''17/%f'''\n")
+    primary.ctl("stop")
+    primary.start_primary()
+    staged = target.directory(primary.plan) / "files" / config.relative_to("/")
+    staged.parent.mkdir(parents=True)
+
+    staged.write_text(config.read_text())
+    assert refusals(check(primary)) == [("archive", "postgresql_archive_command")]
+
+    staged.write_text(config.read_text().replace("17/%f", "18/%f"))
+    assert refusals(check(primary)) == []

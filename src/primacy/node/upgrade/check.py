@@ -13,6 +13,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import tools
 from failover_agent.adapters.postgres.upgrade.workspace import Step, Workspace, locations
 from failover_agent.errors import AgentError, UpgradeFailed
+from primacy.common import postgres_conf
 from primacy.node.backup import settings as backup_settings
 from primacy.node.upgrade import afterwards, catalogs, databases, indexes, libraries, settings, suspects
 from primacy.node.upgrade.findings import Finding, refusal, warning
@@ -226,9 +227,20 @@ class Check:
                 )
 
     def _archive(self) -> Iterator[Finding]:
-        if databases.setting(self._plan, "archive_mode") != "off" and not backup_settings.PATH.exists():
-            value = "the new version can reuse the names of archived WAL and history files"
-            yield warning("archive", "postgresql_archive_command", value, "Archive to a new location.")
+        """The new version begins again at timeline 1. Only pgBackRest keeps the versions' files apart."""
+        plan = self._plan
+        if databases.setting(plan, "archive_mode") == "off" or backup_settings.PATH.exists():
+            return
+
+        staged = postgres_conf.settings(tools.staged(plan, plan.config_file).read_text())
+        if staged.get("archive_command") == databases.setting(plan, "archive_command"):
+            yield refusal(
+                "archive",
+                "postgresql_archive_command",
+                "is the same for both versions, so the new one would overwrite archived files, or stop"
+                " archiving",
+                "Give the new version another location, there and in postgresql_restore_command.",
+            )
 
 
 def _existing(path: Path) -> Path:
