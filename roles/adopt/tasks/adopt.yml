@@ -18,6 +18,16 @@
       {{ inventory_hostname }} has {{ adopt__found.data.system_identifier }}. Nothing was changed. HINT: use the host and path of the
       first run. Delete that file only if you want to abandon that adoption.
 
+- name: Check that the server's restrictions of access do not end unasked
+  ansible.builtin.assert:
+    that: adopt__found.hba_restrictions | length == 0 or 'postgresql_hba_entries' in hostvars[inventory_hostname]
+    quiet: true
+    fail_msg: >-
+      AdoptionRefused: pg_hba.conf on {{ inventory_hostname }} restricts access with: {{ adopt__found.hba_restrictions | join(' | ') }}.
+      The cluster would admit every role with its password to every database, from postgresql_client_cidrs. The server was not changed.
+      HINT: declare the restrictions in postgresql_hba_entries (docs/how-to/databases.md), or set it to [] to end them.
+  when: adopt__begun == ''
+
 - name: Report the pg_hba.conf entries that will be replaced
   ansible.builtin.debug:
     msg: >-

@@ -28,7 +28,15 @@ NOT_CARRIED = re.compile(
 LOCALE_SETTINGS = ("lc_monetary", "lc_numeric", "lc_time")  # a server without their locale does not start
 ON_EVERY_HOST = ("C", "POSIX", "C.UTF-8")
 # For a setting that the session's own options override, it has the value in the files.
+# An entry of pg_hba.conf restricts if it keeps out a remote client that has a role's password.
 QUERY = """
+with hba as (
+ select trim(concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address,
+             netmask, auth_method)) as entry,
+        type <> 'local' and address not in ('127.0.0.1', '::1', 'localhost') and database <> '{replication}'
+        and (database <> '{all}' or user_name <> '{all}' or options::text like '%clientcert%'
+             or auth_method not in ('scram-sha-256', 'md5', 'password', 'trust')) as restricts
+ from pg_hba_file_rules)
 select json_build_object(
  'settings', (select coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') from pg_settings
               left join (select lower(name), setting from pg_file_settings where applied) f (key, filed)
@@ -40,8 +48,9 @@ select json_build_object(
                    where slot_type = 'logical'),
  'locales', (select json_agg(distinct locale) from pg_database, unnest(array[datcollate, datctype]) locale),
  'md5_roles', (select coalesce(json_agg(rolname), '[]') from pg_authid where rolpassword like 'md5%'),
- 'hba', (select coalesce(json_agg(trim(concat_ws(' ', type, array_to_string(database, ','),
-         array_to_string(user_name, ','), address, netmask, auth_method))), '[]') from pg_hba_file_rules))
+ 'hba', (select coalesce(json_agg(entry), '[]') from hba),
+ 'hba_restrictions', (select coalesce(json_agg(entry), '[]') from hba
+                      where restricts and current_setting('hba_file') not like '/etc/primacy/%'))
 """
 
 
@@ -239,6 +248,7 @@ def inspect(**request: Any) -> dict[str, Any]:
         "run": run,
         "settings": carried(facts.get("settings", {}), request["settings_of_ours"]),
         "hba": facts.get("hba", []),
+        "hba_restrictions": facts.get("hba_restrictions", []),
         "md5_roles": facts.get("md5_roles", []),
         "problems": problems(request, data, run, facts),
         "has_unfinished_restore": has_unfinished_restore(path),

@@ -8,6 +8,7 @@ import tempfile
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -166,16 +167,29 @@ def test_data_that_was_not_shut_down_cleanly_is_refused_and_left_unchanged(plan:
     assert not plan.standby_signal.exists()
 
 
-def test_the_locales_of_a_running_servers_databases_are_read(plan: PostgresPlan) -> None:
-    # Written into the catalog, because this machine need not have them.
-    single_user(plan, "UPDATE pg_database SET datctype = 'de_DE.UTF-8' WHERE datname = 'template0'")
+def inspected(plan: PostgresPlan) -> dict[str, Any]:
     own = f"-c listen_addresses='' -k {plan.socket_dir}"
     control = (plan.bin_dir / "pg_ctl", "-D", str(plan.data_dir), "-l", "/dev/null")
     as_postgres(*control, "-o", own, "start")
     try:
-        facts = inspect_server.query({"port": 5432, "socket": str(plan.socket_dir)}, USER, str(plan.bin_dir))
+        return inspect_server.query({"port": 5432, "socket": str(plan.socket_dir)}, USER, str(plan.bin_dir))
     finally:
         as_postgres(*control, "-m", "immediate", "stop")
+
+
+def test_only_entries_that_keep_remote_clients_out_count_as_restrictions(plan: PostgresPlan) -> None:
+    restrictions = ["host all billing all reject", "host app all samenet md5", "host all all samenet pam"]
+    others = ["host all all all scram-sha-256", "host replication copier all md5", "local app app peer"]
+    with (plan.data_dir / "pg_hba.conf").open("a") as file:
+        file.writelines(f"{line}\n" for line in (*restrictions, *others))
+
+    assert inspected(plan)["hba_restrictions"] == restrictions
+
+
+def test_the_locales_of_a_running_servers_databases_are_read(plan: PostgresPlan) -> None:
+    # Written into the catalog, because this machine need not have them.
+    single_user(plan, "UPDATE pg_database SET datctype = 'de_DE.UTF-8' WHERE datname = 'template0'")
+    facts = inspected(plan)
 
     assert "de_DE.UTF-8" in inspect_server.undeclared_locales([], facts)
     assert "de_DE.UTF-8" not in inspect_server.undeclared_locales(["de_DE.utf8"], facts)

@@ -10,7 +10,7 @@ pytestmark = pytest.mark.guard
 DATA = {"path": "/data", "system_identifier": "7001"}
 SERVER = {"data_dir": "/data", "pid": 1, "unit": "postgresql.service"}
 EMPTY = {"data": None, "servers": [], "agent": False, "has_unfinished_restore": False, "problems": []}
-ADOPTABLE = {"data": DATA, "run": SERVER, "hba": [], "md5_roles": []}
+ADOPTABLE = {"data": DATA, "run": SERVER, "hba": [], "hba_restrictions": [], "md5_roles": []}
 
 
 def adopt(secrets, inspected, tasks_from="main", **extra):
@@ -36,6 +36,20 @@ def test_an_existing_server_is_left_alone(tmp_path, inspected, named, error):
     play = adopt(tmp_path, inspected, postgresql_adopt_host=named)
 
     assert (play.error, play.called("copy", "systemd_service")) == (error, [])
+
+
+@pytest.mark.parametrize(
+    ("inventory", "error"), [({}, "AdoptionRefused"), ({"postgresql_hba_entries": []}, "")]
+)
+def test_an_adoption_ends_no_restriction_of_access_unasked(tmp_path, inventory, error):
+    restricted = EMPTY | ADOPTABLE | {"hba_restrictions": ["host all billing all reject"]}
+    modules = {"inspect_server": {"result": restricted}, "command": {"stdout": ""}}
+    settings = {"primacy_secrets_dir": str(tmp_path), "postgresql_adopt_host": "db1"}
+
+    play = Play({"db": ["db1"]}, settings, modules, host_variables={"db1": inventory})
+    play.run_role("adopt", "main", "db")
+
+    assert (play.error, bool(play.called("systemd_service"))) == (error, not error)
 
 
 def test_a_copy_whose_masking_has_not_finished_is_not_started(tmp_path):
