@@ -71,7 +71,9 @@ def _of_another_playbook(name: str, run: Run) -> Iterator[Finding]:
         if _asks_for_preview(name, run):
             yield Finding(f"{text} {_PREVIEW_HINT}", Weight.DANGER)
         else:
-            yield Finding(f"{text} docs/reference/settings.md lists the arguments of each.", Weight.DOUBT)
+            is_confused = name.startswith(_CONFUSED_WITH.get(run.prefix, ()))  # no command runs both
+            weight = Weight.MISTAKE if is_confused else Weight.DOUBT
+            yield Finding(f"{text} docs/reference/settings.md lists the arguments of each.", weight)
 
 
 def _is_foreign(name: str, run: Run) -> bool:
@@ -87,7 +89,7 @@ def _discarded(name: str, run: Run) -> Iterator[Finding]:
     if len(re.findall(rf"""\b{re.escape(name)}["']?\s*[=:]""", run.text)) > 1:
         yield Finding(f"-e {name} is given twice, and only the last counts. HINT: keep one.", Weight.DOUBT)
     elif run.variables[name] == "" and f"{name}=" in run.text:
-        yield Finding(f"-e {name} is empty, which counts as not given. HINT: check its value.", Weight.DOUBT)
+        yield Finding(f"-e {name} is empty, which counts as not given. HINT: give it a value, or omit it.")
 
 
 def _unknown(name: str, run: Run, settings: Collection[str], product: Product) -> Iterator[Finding]:

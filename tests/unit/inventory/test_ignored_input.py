@@ -30,6 +30,7 @@ from failover_agent import config
 from primacy.cli.main import main
 from primacy.inventory import definitions, unread
 from rehearsal import everything
+from rehearsal.release import VERSIONS
 from rehearsal.settings_file import write_settings
 
 ROOT = Path(__file__).parents[3]
@@ -278,6 +279,14 @@ def test_the_names_in_the_last_releases_example_and_manual_pass_the_strict_check
         verdict = check(example_with(tmp_path / str(number), RELEASED["inventory"][0] | shown))
 
         assert [one for one in verdict.refusals if one.startswith("InputIgnored")] == []
+
+
+@pytest.mark.parametrize("release", VERSIONS)
+def test_every_releases_example_passes_the_strict_check(tmp_path: Path, check: Check, release: str) -> None:
+    archive = subprocess.check_output(("git", "archive", f"{release}:inventory/example"), cwd=ROOT)
+    subprocess.run(("tar", "-x", "-C", tmp_path), input=archive, check=True)
+
+    assert [one for one in check(tmp_path).refusals if one.startswith("InputIgnored")] == []
 
 
 @pytest.mark.parametrize("name", ["primacy_ha_stack", "ha_stack"])
@@ -536,12 +545,30 @@ def test_a_file_of_arguments_is_checked_like_typed_ones(inventory: Path, check: 
     assert has_words(verdict.warnings, "recovery_target_time restore_to,")
 
 
-def test_a_repeated_or_empty_target_of_a_restore_is_a_warning(inventory: Path, check: Check) -> None:
+def test_a_repeated_target_of_a_restore_is_a_warning(inventory: Path, check: Check) -> None:
     repeated = check(inventory, "restore_to=noon", '{"restore_to": "dusk"}', prefix="restore_")
 
     assert has_words(repeated.warnings, "restore_to twice")
-    assert has_words(check(inventory, "restore_to=", prefix="restore_").warnings, "restore_to empty")
     assert check(inventory, "restore_to=noon", '{"restore_to_name": ""}', prefix="restore_").warnings == []
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("prefix", "argument"),
+    [
+        ("restore_", "restore_to="),
+        ("remove_", "remove_hosts="),
+        ("restart_", "restart_nodes="),
+        ("teardown_", "remove_hosts=db3"),
+        ("restore_", "prove_backup_to=noon"),
+    ],
+)
+def test_an_argument_that_fails_to_narrow_the_operation_is_refused(
+    inventory: Path, check: Check, prefix: str, argument: str
+) -> None:
+    name = argument.partition("=")[0]
+
+    assert has_words(check(inventory, argument, prefix=prefix, only=prefix).refusals, f"InputIgnored: {name}")
 
 
 @pytest.mark.guard
