@@ -152,7 +152,7 @@ def test_losses_besides_commits_are_named_and_a_file_owned_by_root_is_refused(cl
     assert in_place.warnings(settings) == []
     in_place.refuse_foreign_files(db1.plan.data_dir, USER)
 
-    db1.sql("CREATE UNLOGGED TABLE cache (n int)")
+    db1.sql("CREATE UNLOGGED TABLE cache AS SELECT 1 AS n; CREATE UNLOGGED TABLE unused (n int)")
     db1.sql("CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION news WITH (connect = false)")
     (db1.plan.data_dir / "notes.txt").touch()
 

@@ -71,6 +71,23 @@ def test_without_a_yes_nothing_is_ordered(agent: OneAgent) -> None:
     assert "/restore" not in [path for path, _ in agent.requests]
 
 
+@pytest.mark.guard
+@pytest.mark.parametrize(("options", "is_ordered"), [((), False), (("--lose-unlogged-rows",), True)])
+def test_yes_alone_does_not_empty_an_unlogged_table(
+    agent: OneAgent, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...], is_ordered: bool
+) -> None:
+    monkeypatch.setattr(in_place, "unlogged_tables", lambda _: ["app.public.carts"])
+    states = iter([cluster("running", None)])
+    agent.answers["/cluster"] = lambda _: next(states, cluster("running", ORDER | {"step": "done"}))
+    agent.answers["/restore"] = lambda _: {"ok": True, "begun": True}
+    agent.answers["/go-back"] = lambda _: {"ok": True, "findings": []}
+
+    ended = agent.run(*TO, "--yes", "--json", *options)
+
+    assert ("/restore" in [path for path, _ in agent.requests]) == is_ordered
+    assert json.loads(ended.stdout).get("error") == (None if is_ordered else "UnloggedRowsLost")
+
+
 def test_restore_waits_until_clients_are_admitted_and_prints_the_undo_command(agent: OneAgent) -> None:
     states = iter(
         [

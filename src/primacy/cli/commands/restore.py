@@ -22,7 +22,11 @@ from primacy.node.backup.restore import targets, times
 
 WAY = ["restore"]
 PLAN = ("--tags=plan",)
-ONLY_IN_PLACE = {"from_backup": "--from-backup", "restore_roles": "--restore-roles"}
+ONLY_IN_PLACE = {
+    "from_backup": "--from-backup",
+    "restore_roles": "--restore-roles",
+    "loses_unlogged": "--lose-unlogged-rows",
+}
 ONLY_INTO = {"source": "--from", "extra": "-e", "verbose": "--verbose"}
 
 

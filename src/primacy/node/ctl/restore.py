@@ -15,16 +15,19 @@ import click
 
 from failover_agent import config as configuration
 from failover_agent.core.backup.restoring import OVER, forward_command
+from failover_agent.core.failover.unlogged_loss import without_consent
 from failover_agent.core.replication import lsn
 from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
 from primacy.common import programs
 from primacy.common.cluster_status import ClusterStatus
+from primacy.common.switchover_loss import SwitchoverLoss
 from primacy.common.typed_commands import for_operator, operators_program
 from primacy.common.units import quantity
 from primacy.common.wait import call_with_retry, poll
 from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
+from primacy.node.ctl.orders import lose_unlogged_option
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors, show_progress, yes_option
 from primacy.node.ctl.table import in_bytes
 from primacy.node.writer_check import WriterCheck
@@ -74,6 +77,7 @@ UNDECLARED_PRIVILEGES = "privileges are those of that time: repeat later GRANTs 
     " restore that cannot apply the current ones.",
 )
 @click.option("--dry-run", is_flag=True, help="Only show what would be done and discarded.")
+@lose_unlogged_option
 @yes_option
 @json_option
 @click.pass_obj
@@ -120,9 +124,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     if dry_run:
         return
     if not _is_under_way(unfinished, order):
-        if not yes:
-            to = summary["to"]
-            confirm(f"Discard everything that was committed after {to}?", f"restore to {to}")
+        _require_consent(path, settings, summary["to"], yes=yes, loses_unlogged=options["loses_unlogged"])
         control.order("restore", **order)
     outlive_connection(path)
     ended = _follow(control, quiet=as_json)
@@ -180,6 +182,20 @@ def _accept_old_roles(control: ControlClient, *, dry_run: bool, yes: bool, as_js
         return
     _warn(summary)
     click.echo("the cluster serves clients, with the roles of the restored data")
+
+
+def _require_consent(path: Path, settings: Settings, to: str, *, yes: bool, loses_unlogged: bool) -> None:
+    """Raises AgentError. The undo brings the commits back but not unlogged rows, so --yes is not enough."""
+    from primacy.node.backup.restore import in_place
+
+    is_accepted = loses_unlogged or configuration.load(path).lose_unlogged_rows
+    tables = [] if is_accepted else in_place.unlogged_tables(settings)
+    loss = SwitchoverLoss(unlogged_tables=tables).unlogged_loss()
+    if yes and loss:
+        raise without_consent(f"restore to {to}", loss)
+    if not yes:
+        also = f" This also {loss}" if loss else ""
+        confirm(f"Discard everything that was committed after {to}?{also}", f"restore to {to}")
 
 
 def _of_the_partner(cluster: ClusterStatus, summary: Mapping[str, Any]) -> list[str]:

@@ -27,7 +27,11 @@ FIND = programs.Stall(300)
 SHOWN = 10
 MIGRATION_ENDS = "the migration's replication ends: afterwards, run `primacy migrate finish` or `abort`"
 LOGICAL_SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"
-UNLOGGED = "SELECT oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'"
+# Unlike pg_relation_size, this waits for no lock.
+UNLOGGED = """
+SELECT oid::regclass FROM pg_class
+ WHERE relpersistence = 'u' AND relkind = 'r' AND (pg_stat_file(pg_relation_filepath(oid), true)).size > 0
+"""
 
 
 def plan(
@@ -138,11 +142,17 @@ def refuse_foreign_files(data_dir: Path, user: str) -> None:
         )
 
 
+def unlogged_tables(settings: Settings) -> list[str]:
+    """Return the unlogged tables that have pages, and so may have rows."""
+    tables = []
+    for database in _names(settings, "postgres", database_names.CONNECTABLE):
+        tables += [f"{database}.{table}" for table in _names(settings, database, UNLOGGED)]
+    return tables
+
+
 def warnings(settings: Settings) -> list[str]:
     """List what a restore of this server loses besides the commits after the target."""
-    unlogged = []
-    for database in _names(settings, "postgres", database_names.CONNECTABLE):
-        unlogged += [f"{database}.{table}" for table in _names(settings, database, UNLOGGED)]
+    unlogged = unlogged_tables(settings)
     subscriptions = _names(settings, "postgres", "SELECT subname FROM pg_subscription")
     is_migrating = MIGRATOR in subscriptions
     subscriptions = [name for name in subscriptions if name != MIGRATOR]
