@@ -27,6 +27,7 @@ nav:
       - how-to/backup-and-pitr.md
       - how-to/extract.md
       - how-to/corruption.md
+      - how-to/indexes.md
       - how-to/replace.md
       - how-to/lost-zone.md
   - Connect applications:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from failover_agent.core.failover.foresight import SwitchoverLoad
 from failover_agent.core.failover.unlogged_loss import UnloggedRows
 from failover_agent.core.model import ServerState
+from failover_agent.ports import Progress
 from tests.sim.host import Host
 from tests.sim.synchronous import Synchronous
 from tests.sim.work import SlowWork
@@ -93,6 +94,12 @@ class Replaying(Synchronous):
 
     def set_unlogged_aside(self) -> None:
         """Only the server of `unlogged` has such relations."""
+
+    def mark_indexes(self, state: str) -> None:
+        """The simulated data has no indexes."""
+
+    def check_indexes(self, _state_after: str, _progress: Progress) -> str:
+        return "0 verified, 0 rebuilt"
 
     def has_unlogged_aside(self) -> bool:
         return False

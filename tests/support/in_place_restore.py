@@ -32,7 +32,6 @@ WHEN_IT_SERVES = (
     "promoted-before-publish",
     "carried-before-done",
     "published-before-open",
-    "opened-before-record",
 )
 # Only a person's order leads to them; test_restoring.py and test_restoring_late.py die there.
 IN_A_RESTORE = {*BY_A_BACKUP, *BY_A_DELAYED_STANDBY, "failed-before-undo", "abandoned-before-removal"}

@@ -22,7 +22,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.replication.quorum import NO_QUORUM, at_start
 from failover_agent.core.replication.rejoin import RejoinMethod, choose_rejoin_method
-from failover_agent.errors import AgentError, LeaseMovedOn, PostgresFailed, RewindNotBegun
+from failover_agent.errors import AgentError, IndexesUnchecked, LeaseMovedOn, PostgresFailed, RewindNotBegun
 from failover_agent.ports import Progress
 from tests.support.slots import MemorySlots
 
@@ -46,6 +46,7 @@ class Disk:
     is_shut_down: bool = False  # cleanly, as a primary
     unlogged: tuple[str, ...] = ()  # the unlogged tables that have rows
     aside: tuple[int, tuple[str, ...]] | None = None  # the end of the WAL when these were set aside
+    index_mark: str = ""
 
 
 @dataclass(slots=True)
@@ -75,6 +76,7 @@ class MemoryPostgres(MemorySlots):
     refuse_start: bool = False
     refuse_promotion: bool = False
     refuse_links: bool = False
+    has_duplicates: bool = False  # which keep an index from being rebuilt
     has_empty_unlogged: bool = False
     unsearched: str = ""  # what the search for unlogged rows misses
     promoting: bool = False
@@ -127,6 +129,7 @@ class MemoryPostgres(MemorySlots):
             promoting=self.promoting and self.state is not ServerState.STOPPED,
             crashed=self.crashed and self.state is ServerState.STOPPED,
             receiver_hung_s=self.receiver_hung_s,
+            index_mark=d.index_mark,
         )
 
     def current_work(self) -> None: ...
@@ -224,6 +227,15 @@ class MemoryPostgres(MemorySlots):
     def finish_promotion(self) -> int:
         self.promoting = False
         return self.disk.timeline
+
+    def mark_indexes(self, state: str) -> None:
+        self.disk.index_mark = state
+
+    def check_indexes(self, state_after: str, progress: Progress) -> str:
+        if self.has_duplicates:
+            raise IndexesUnchecked("an index has duplicate keys", hint="It is a test.")
+        self.disk.index_mark = state_after
+        return "no index is suspect"
 
     def set_unlogged_aside(self) -> None:
         if self.refuse_links:

@@ -25,6 +25,7 @@ EXCEPTIONS = {
     "src/failover_agent/adapters/postgres/upgrade/workspace.py": "only names programs",
     "src/failover_agent/adapters/postgres/upgrade/filtered_dump.py": "inherits pg_upgrade's PGOPTIONS",
     "src/primacy/cli/console/help.py": "only names commands",
+    "src/primacy/node/migrate/physical/indexes.py": "only prints commands for the source",
     "src/primacy/cli/main.py": "only names commands",
     "src/primacy/cli/commands/extract/report.py": "only names commands",
     "src/primacy/node/backup/extract/dump.py": "opens no session with pg_restore",

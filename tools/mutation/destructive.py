@@ -79,7 +79,7 @@ DECIDING = (
     "src/primacy/node/rotation/steps.py",
     "src/primacy/node/upgrade/carry_over.py",
     "src/primacy/node/upgrade/go_back.py",
-    "src/primacy/node/upgrade/indexes.py",
+    "src/primacy/node/indexes/check.py",
     *(
         f"roles/upgrade/tasks/{name}.yml"
         for name in ("main", "look", "clean_up", "copy", "go_back", "upgrade")

@@ -5,7 +5,7 @@ argument_specs:
     options:
       upgrade_check_only: {type: bool, description: "Only install the new version, run the checks and estimate the downtime."}
       upgrade_without_backup: {type: bool, description: "Upgrade a cluster that has neither backups nor a standby that is held back."}
-      upgrade_allow_reindex: {type: bool, description: "Accept changed collations; their indexes are rebuilt after the upgrade."}
+      upgrade_allow_reindex: {type: bool, description: "Accept another ICU, whose indexes are checked and rebuilt in the downtime."}
       upgrade_hold_back: {type: str, description: "A standby that stays on the old version, stopped, as a fallback."}
       upgrade_join: {type: str, description: "The standby that was held back, to clone it from the upgraded primary."}
       upgrade_go_back:

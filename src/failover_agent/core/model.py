@@ -318,6 +318,7 @@ class Server:
     crashed: bool = False  # stopped: because one of its child processes crashed
     receiver_hung_s: float = 0.0  # standby: for how long its WAL receiver has overrun its own timeout
     wal_unreadable: bool = False  # standby: replay waits for WAL, although more than that was received
+    index_mark: str = ""  # running: whether its indexes await a check, as `core.facts.indexes` reads it (I1)
 
 
 @dataclass(frozen=True, slots=True)

@@ -285,6 +285,13 @@ class AwaitSyncSet:
 
 
 @dataclass(frozen=True, slots=True)
+class AwaitIndexes:
+    """Check the indexes, then open the gate for `epoch`."""
+
+    epoch: int
+
+
+@dataclass(frozen=True, slots=True)
 class PublishIdentity:
     """Renew at once, so that the lease item names the system and its timeline before any client writes."""
 
@@ -396,6 +403,7 @@ Action = (
     | FenceFirst
     | Serve
     | AwaitSyncSet
+    | AwaitIndexes
     | PublishIdentity
     | SwitchOver
     | StepDown

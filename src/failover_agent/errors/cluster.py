@@ -182,6 +182,22 @@ class LossNotAccepted(NotConfirmed):
     answer: Mapping[str, Any] = {}  # the node's description of the loss
 
 
+# Indexes.
+
+
+class IndexesUnchecked(AgentError):
+    """No client is admitted, because an index may be wrong and could not be rebuilt.
+
+    This happens after a physical migration, an adoption, a restore or a major upgrade. Rows of a unique index
+    have become equal, rows are in the wrong partition, or `REINDEX` fails.
+    """
+
+    remedy = (
+        "On the primary, run `sudo -u postgres psql DATABASE` and `SET synchronous_commit = local`. Correct"
+        " the rows or drop the index, as docs/how-to/indexes.md shows. The agent tries again every 10 s."
+    )
+
+
 # Synchronous commits.
 
 

@@ -161,6 +161,15 @@ class Postgres(Protocol):
     def finish_promotion(self) -> int:
         """Do the rest of `promote` on a `promoting` primary; return its timeline. Raises PostgresFailed."""
 
+    def mark_indexes(self, state: str) -> None:
+        """Set this primary's `index_mark` (I1). Raises PostgresFailed."""
+
+    def check_indexes(self, state_after: str, progress: Progress) -> str:
+        """Verify the suspect indexes, rebuild the wrong ones, and then replace or remove the mark (I1).
+
+        Returns what it did. Raises IndexesUnchecked.
+        """
+
     def set_unlogged_aside(self) -> None:
         """Save the unlogged relations from the next `start_standby`, after a primary's clean shutdown (N10).
 

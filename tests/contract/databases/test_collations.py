@@ -12,9 +12,6 @@ import yaml
 
 from primacy.common.errors import Failure
 from primacy.hosts import collations
-from primacy.node.backup.restore import in_place
-from primacy.node.backup.settings import Settings
-from tests.contract.archived_server import CLUSTER
 from tests.contract.databases.owned_server import Owned, owned, planted
 from tests.support.postgres_versions import build_has_own_libc, major_version
 from tests.unit.roles.programs import ROLES
@@ -83,8 +80,8 @@ def test_a_new_node_with_other_libraries_is_refused_with_the_versions_that_it_wo
         assert f"{what} from 1.0 to {real[what]}" in str(refusal.value)
 
 
-def test_a_restore_warns_of_indexes_from_other_libraries(restored: Owned) -> None:
-    (warning,) = in_place.outdated_collations(Settings(CLUSTER, 7, postgres_socket=str(restored.place)))
+def test_the_warning_names_the_collations_whose_indexes_other_libraries_have_built(restored: Owned) -> None:
+    warning = collations.outdated(5432, socket_dir=str(restored.place))
 
     assert f"{DEFAULT} from 1.1 to" in warning
     assert f"{PHONEBOOK} from 1.2 to" in warning

@@ -13,8 +13,8 @@ import pytest
 
 from failover_agent.errors import PostgresFailed
 from primacy.cli.commands import last_commits
+from primacy.node import databases
 from primacy.node.housekeeping import job, tables
-from primacy.node.upgrade import databases
 from tests.contract.housekeeping.servers import is_done, pair, run_job, switch_over
 from tests.contract.upgrade.linked_nodes import Node, clone
 from tests.unit.roles.programs import ROLES

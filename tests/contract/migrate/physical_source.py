@@ -225,6 +225,7 @@ class Operator:
         self.build()
         self.configure(self.run("prepare", stdin=self.request())["source"])
         self.await_streaming()
+        self.run("compare", stdin=self.request())
 
     def await_streaming(self) -> None:
         until(lambda: [m["state"] for m in self.world.status("db1")["members"]] == ["streaming"] * 2)

@@ -119,7 +119,7 @@ def test_a_source_that_this_node_could_not_run_is_named(world: World, servers: S
 
     named = on_a_node(Operator(world, servers), check_another_source)
 
-    assert named.keys() == {"version", "architecture", "tablespaces", "disk", "extensions", "collation"} | {
+    assert named.keys() == {"version", "architecture", "tablespaces", "disk", "extensions"} | {
         *("wal_level", "synchronous"),
         *(["locale"] if make_locales.SUPPORTED.exists() else []),
     }

@@ -16,7 +16,6 @@ __all__ = ["servers", "world"]
 pytestmark = pytest.mark.lab
 
 Servers = tuple[Server, Server]
-WORDS = "unnest(ARRAY['a', 'B', 'c', 'D'])"
 
 
 def warnings(operator: Operator) -> set[tuple[str, str]]:
@@ -54,17 +53,12 @@ def test_a_source_without_the_role_postgres_moves_in_and_back(world: World, serv
 
 
 @pytest.mark.skipif(build_has_own_libc(), reason="the servers have another glibc than the nodes' programs")
-def test_a_locale_that_the_nodes_lack_or_sort_differently_is_found_before_the_switch(
-    world: World, servers: Servers
-) -> None:
+def test_a_locale_that_the_nodes_lack_is_found_before_the_switch(world: World, servers: Servers) -> None:
     primary, _ = servers
     operator = Operator(world, servers)
     give_locale(servers, "C.UTF-8", like="se_NO")  # the nodes' sorts by code point
     (world.place / "locales/se_NO.UTF-8").symlink_to("C.UTF-8")
     primary.sql("CREATE DATABASE sami LOCALE 'se_NO.UTF-8' TEMPLATE template0")
-    primary.sql("CREATE TABLE words (word text PRIMARY KEY, as_json jsonb UNIQUE, number serial UNIQUE)")
-    primary.sql("CREATE INDEX ranges ON words USING brin (word)")
-    primary.sql("INSERT INTO words VALUES ('a', '1'), ('b', '2')")
     operator.build()
 
     assert ("locale", "locale se_NO.UTF-8") in warnings(operator)
@@ -73,19 +67,6 @@ def test_a_locale_that_the_nodes_lack_or_sort_differently_is_found_before_the_sw
     operator.configure(described)  # without site.yml, which would generate it
     operator.await_streaming()
     assert "database sami" in operator.attempt("open")["message"]
-
-    primary.sql("DROP DATABASE sami")
-    await_nodes(operator)
-    assert "CREATE EXTENSION amcheck" in operator.attempt("verify")["hint"]
-    primary.sql('CREATE SCHEMA "Tools"; CREATE EXTENSION amcheck SCHEMA "Tools"')
-    await_nodes(operator)
-    assert operator.run("verify") == {"ok": True, "checked": 2, "unchecked": ["postgres.public.ranges"]}
-
-    primary.sql(f"TRUNCATE words; INSERT INTO words SELECT w, to_jsonb(w) FROM {WORDS} w")
-    await_nodes(operator)
-    refused = operator.attempt("verify")
-    assert refused["code"] == "CheckFailed"
-    assert refused["message"].endswith("postgres.public.words_as_json_key, postgres.public.words_pkey")
 
 
 def test_a_switch_does_not_begin_if_the_fence_could_never_hold(world: World, servers: Servers) -> None:

@@ -78,6 +78,7 @@ def test_functions_that_maintenance_cannot_run_are_named(planted: Report) -> Non
 
     assert [one.split()[1] for one in found] == ["public.in_index(text)", "public.in_view(text)"]
     assert "names people, word without" in value(planted, "search_path")
+    assert [one.split()[1] for one in objects(planted, "search_path")] == ["public.in_index(text)"], "refused"
 
 
 def test_a_standby_needs_the_files_of_the_dictionaries(primary: Node) -> None:

@@ -15,7 +15,8 @@ import pytest
 
 from failover_agent.adapters.postgres.upgrade import prepare
 from failover_agent.errors import BackupElsewhere, BackupFailed
-from primacy.node.upgrade import databases, extensions, target
+from primacy.node import databases
+from primacy.node.upgrade import extensions, target
 from primacy.node.upgrade.finish import Finish
 from rehearsal.waiting import wait_for
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node
@@ -106,8 +107,6 @@ def test_the_next_primary_runs_only_the_remaining_steps() -> None:
         assert primary.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'larger'") == "1"
         between = primary.sql(files).split()
         primary.sql(same.format("RETURN $1"))
-        primary.sql("CREATE INDEX stuck_ccnew ON t (word)")  # as a crash during REINDEX leaves it
-        primary.sql("UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'stuck_ccnew'::regclass")
         clone(standby, primary)
         with ThreadPoolExecutor() as pool:
             waiting = pool.submit(Finish(standby.plan, target_of(old), back_up).run)
@@ -120,7 +119,7 @@ def test_the_next_primary_runs_only_the_remaining_steps() -> None:
     assert "public.stuck" in str(first["error"])
     assert "no bucket" in str(first["error"])
     assert [a != b for a, b in zip(before, between, strict=True)] == [True, False, False]
-    assert [a != b for a, b in zip(between, after, strict=True)] == [False, True, False]
+    assert [a != b for a, b in zip(between, after, strict=True)] == [True, True, False]
     assert second["ok"]
     assert not not_yet
 

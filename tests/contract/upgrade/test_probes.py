@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.node.upgrade import probes, suspects
+from primacy.node.indexes import objects, probes
+from primacy.node.upgrade import suspects
 from tests.contract.upgrade.linked_nodes import create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -24,11 +25,11 @@ def test_only_behaviour_that_differs_between_15_and_18_counts_as_changed() -> No
         for server in (old, new):
             create(server, "--encoding=UTF8", "--locale=C.UTF-8")
             server.sql(SCHEMA)
-        used = suspects.behaviours(suspects.dependents(old.plan, "postgres")) | {f"casefold:{DEFAULT}"}
-        before, after = (probes.Prober(server.plan).answers("postgres", used) for server in (old, new))
+        used = objects.behaviours(suspects.of_each_database(old.plan)["postgres"]) | {f"casefold:{DEFAULT}"}
+        before, after = (probes.Prober.of(server.plan).answers("postgres", used) for server in (old, new))
 
     assert set(before) == set(after) == used
     assert used - probes.changed(used, before, after) == {
-        f"{kind}:{DEFAULT}" for kind in ("case", "casefold", "classes")
+        f"{kind}:{DEFAULT}" for kind in ("case", "casefold", "classes", "libc_order")
     }
-    assert {"unaccent", "normalize", f"icu_order:{GERMAN}", f"case:{GERMAN}", f"classes:{GERMAN}"} <= used
+    assert {"unaccent", "normalize", f"icu_order:{GERMAN}", f"case:{GERMAN}", f"classes:{DEFAULT}"} <= used

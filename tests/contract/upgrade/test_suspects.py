@@ -8,7 +8,11 @@ from typing import Any
 
 import pytest
 
-from primacy.node.upgrade import indexes, probes, suspects, target
+from failover_agent.adapters.postgres.server.index_check import MARK
+from failover_agent.core.facts.indexes import UPGRADED, state_of
+from primacy.node.indexes import probes
+from primacy.node.indexes.inspection import Inspection
+from primacy.node.upgrade import suspects, target
 from primacy.node.upgrade.finish import Finish
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.upgrade.test_checks import Report, check, objects, refusals, target_of, value
@@ -66,6 +70,12 @@ CREATE MATERIALIZED VIEW loud AS TABLE shouted;
 CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM t;
 """  # noqa: S608
 DATABASES = {"postgres": ("builtin", "both"), "libc": ("both",)}
+# amcheck finds that the new version computes the same for these rows.
+STILL_RIGHT = {
+    "postgres": {"both_normalize", "both_dynamic", "builtin_citext", "builtin_composite"},
+    "libc": {"both_normalize", "both_dynamic"},
+    "latin": set(),
+}
 FILES = "SELECT relname, relfilenode FROM pg_class WHERE relkind = 'i' AND relnamespace = 2200"
 EXTENSIONS = "SELECT count(*) FROM pg_extension WHERE extname = 'amcheck'"
 BY_INDEX = "SET enable_seqscan = off; SELECT count(*) FROM t WHERE "
@@ -107,13 +117,13 @@ def upgraded() -> Iterator[Upgraded]:
 
 
 @pytest.mark.parametrize("database", [*DATABASES, "latin"])
-def test_exactly_the_affected_indexes_are_announced_and_rebuilt(upgraded: Upgraded, database: str) -> None:
+def test_exactly_the_affected_indexes_are_announced_and_checked(upgraded: Upgraded, database: str) -> None:
     before, after = upgraded.before[database], files(upgraded.server, database)
     expected = {name for name in before if name.startswith(DATABASES.get(database, ()))}
 
     assert (refusals(upgraded.checked), upgraded.finished["error"]) == ([], "")
     assert named(upgraded.checked, database, "text_search", "characters") == expected
-    assert {name for name in after if after[name] != before[name]} == expected
+    assert {name for name in after if after[name] != before[name]} == expected - STILL_RIGHT[database]
     assert upgraded.server.sql(EXTENSIONS, database) == "0"
 
 
@@ -150,40 +160,29 @@ def test_a_node_without_the_old_versions_probe_results_suspects_every_index_that
 ) -> None:
     server = upgraded.server
     (target.directory(server.plan) / "answers.json").unlink()
-    found = {"libc": suspects.dependents(server.plan, "libc")}
+    found = {"libc": suspects.of_each_database(server.plan)["libc"]}
 
-    [(_, affected)] = suspects.compare(server.plan, target_of(server), found)
+    [(_, affected)] = suspects.compare(server.plan, found)
 
     assert {"public.builtin_lower", "public.none_icu"} <= {one.name for one in affected}
 
 
-def test_new_duplicates_and_an_index_that_amcheck_rejects_leave_the_upgrade_unfinished() -> None:
-    unstable = "LANGUAGE plpgsql AS 'BEGIN RETURN lower(s) || random(); END'"
+def test_new_duplicates_leave_the_indexes_marked_and_the_upgrade_unfinished() -> None:
     with node(17, 18) as old:
         create(old, *BUILTIN)
         old.sql(f"""
-            {FUNCTION.format("unstable", unstable)}
             CREATE TABLE t (name text); INSERT INTO t VALUES ({CAPITAL}), ({SMALL});
-            CREATE UNIQUE INDEX names ON t (lower(name)); CREATE INDEX wrong ON t (unstable(name));
+            CREATE UNIQUE INDEX names ON t (lower(name));
         """)  # noqa: S608
         new = upgrade(old)
+        assert new.sql(f"SELECT {MARK}") == UPGRADED
 
         duplicated = finish(new, old)
-        left = set(files(new))
-        new.sql("CREATE DATABASE copy TEMPLATE postgres", "template1")
-        new.sql(f"DELETE FROM t WHERE name = {SMALL}")  # noqa: S608
-        copied = finish(new, old)
-        new.sql("DROP DATABASE copy")
-        rejected = finish(new, old)
-        new.sql("DROP INDEX wrong")
+        assert (duplicated["pending"], "postgres.public.names" in duplicated["error"]) == (["indexes"], True)
+        assert state_of(new.sql(f"SELECT {MARK}")) == UPGRADED
 
-        assert (duplicated["pending"], rejected["pending"]) == (["indexes"], ["indexes"])
-        assert 'public.names in "postgres"' in duplicated["error"]
-        assert 'public.names in "copy"' in copied["error"]
-        assert "public.wrong" in rejected["error"]
-        assert "delete all but one" in duplicated["error"]
-        assert left == {"names", "wrong"}
-        assert finish(new, old)["ok"]
+        new.sql(f"DELETE FROM t WHERE name = {SMALL}")  # noqa: S608
+        assert (finish(new, old)["ok"], new.sql(f"SELECT {MARK}")) == (True, "")
 
 
 class Crash(Exception):
@@ -223,13 +222,13 @@ def test_another_icu_rebuilds_indexes_that_use_it_indirectly_even_after_a_failov
         assert named(refused, "chat", "collations") == corrupt(primary) == hidden
 
         with monkeypatch.context() as patched, pytest.raises(Crash):  # noqa: PT012
-            patched.setattr(indexes, "_reindex", crash)
+            patched.setattr(Inspection, "rebuild", crash)
             finish(primary, old, allow_reindex=True)
         assert primary.sql(is_outdated) == "t"
         clone(standby, primary)
         primary.ctl("stop", "-m", "immediate")
         standby.ctl("promote")
-        assert probes.load(standby.plan, 15) == {}
+        assert probes.load(standby.plan) == {}
 
         assert finish(standby, old, allow_reindex=True)["ok"]
         assert (corrupt(standby), standby.sql(is_outdated)) == (set(), "f")

@@ -192,6 +192,7 @@ NEEDS_THE_LEASE = (
     a.GiveWay,
     a.Serve,
     a.AwaitSyncSet,
+    a.AwaitIndexes,
     a.RecoverPrimary,
     a.SwitchOver,
     a.StepDown,
@@ -257,6 +258,7 @@ def test_no_snapshot_lets_a_node_write_without_a_lease_it_can_prove(decided: Dec
             )
 
     fired |= {rule.name for rule in UPGRADING}  # test_upgrade_rules.py enumerates their snapshots
+    fired.add("await-indexes")  # as in runtime/test_index_check.py
     fired.add("retired")  # the next test's
     fired.add("revoke")  # it needs three nodes, as in runtime/quorum/test_revocation.py
     fired |= {

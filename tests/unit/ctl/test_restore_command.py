@@ -36,7 +36,6 @@ def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OneAgent]
     monkeypatch.setattr(time, "time", lambda: NOON_US / 1e6 + 407)
     monkeypatch.setattr(restore, "POLL_S", 0.0)
     monkeypatch.setattr(in_place, "archive_until_now", lambda _: None)
-    monkeypatch.setattr(in_place, "outdated_collations", lambda _: [])
     monkeypatch.setattr(Executor, "tablespaces", lambda _: {"16384": str(tmp_path)})
     monkeypatch.setattr(restore, "_back_up_now", lambda: None)
     with one_agent(tmp_path) as one:

@@ -32,6 +32,7 @@ class Nodes:
         self.answers = {
             "check": {"findings": [], "databases": ["shop"], "source": SOURCE},
             "prepare": {"source": SOURCE, "created_roles": ["primacy_move_in"]},
+            "compare": {"different": []},
             "status": {"clients_on": "neither"},
             "begin": {"token": "7", "action": None},
             "back": {"action": PROMOTE},
@@ -191,9 +192,9 @@ def test_what_only_a_logical_migration_has_is_refused(nodes, words):
     assert (migrate(*words).exit_code, nodes.calls) == (2, [])
 
 
-def test_verify_names_what_amcheck_cannot_check(nodes):
+def test_verify_names_what_the_switch_will_rebuild(nodes):
     migrate("start", *FROM)
-    nodes.answers["verify"] = {"checked": 2, "unchecked": ["shop.public.ranges"]}
+    nodes.answers["verify"] = {"checked": 2, "notes": ["The pause includes rebuilding shop.public.ranges."]}
 
     done = migrate("verify")
 

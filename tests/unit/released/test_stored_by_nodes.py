@@ -45,7 +45,6 @@ from primacy.node.monitor.replicas import item as replicas
 from primacy.node.monitor.replicas.model import Orders
 from primacy.node.rotation import settings as rotation
 from primacy.node.storage import settings as storage
-from primacy.node.upgrade import indexes
 from primacy.node.verify.suspicion import Suspicion
 
 RECORDS = {
@@ -67,7 +66,6 @@ RECORDS = {
     "rotation settings": rotation.Settings,
     "storage state": storage.State,
     "storage settings": storage.Settings,
-    "suspect indexes": indexes.Suspicion,
 }
 FILES = [(commit, name) for commit in WRITTEN for name in RECORDS if name in WRITTEN[commit].get("files", {})]
 PROSE = ("/cause", "/text")

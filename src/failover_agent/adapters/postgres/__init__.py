@@ -33,7 +33,14 @@ from failover_agent.adapters.postgres.replication.sealing import Sealing
 from failover_agent.adapters.postgres.replication.slots import Slots
 from failover_agent.adapters.postgres.replication.stalled_start import StalledStart
 from failover_agent.adapters.postgres.replication.synchronous import Synchronous
-from failover_agent.adapters.postgres.server import busy, process, settings, switchover_load, unlogged_rows
+from failover_agent.adapters.postgres.server import (
+    busy,
+    index_check,
+    process,
+    settings,
+    switchover_load,
+    unlogged_rows,
+)
 from failover_agent.adapters.postgres.server.control import COMMAND_TIMEOUT_S, ServerControl
 from failover_agent.adapters.postgres.server.crashes import CrashWatch
 from failover_agent.adapters.postgres.server.observe import ServerObserver
@@ -148,6 +155,13 @@ class LocalPostgres:
         timeline = self._control.finish_promotion()
         self._forget_the_standby()
         return timeline
+
+    def mark_indexes(self, state: str) -> None:
+        self._sql.do(index_check.marking(state), COMMAND_TIMEOUT_S)
+        self._observer.forget()  # or it might be repeated, without the mark
+
+    def check_indexes(self, state_after: str, progress: Progress) -> str:
+        return index_check.check(self._plan, state_after, progress)
 
     def set_unlogged_aside(self) -> None:
         unlogged.set_aside(self._plan)

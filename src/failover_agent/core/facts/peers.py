@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from failover_agent.core.facts import indexes
 from failover_agent.core.facts import node as node_facts
 from failover_agent.core.failover.election import Candidate
 from failover_agent.core.lease.promises import any_node_may_claim
@@ -276,8 +277,11 @@ def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
     theirs = leader.server
     if not isinstance(theirs, Server) or theirs.state is not ServerState.STANDBY:
         return False
+    item = s.item()
+    stays_closed = item is not None and indexes.are_unchecked(theirs, item)  # (I1)
+    has_settled = leader.reads_open or stays_closed
     if not isinstance(local, Server) or local.state is ServerState.ABSENT:
-        return leader.reads_open
+        return has_settled
 
     end_of_wal_is_known = local.state is not ServerState.STARTING and not node_facts.a_rewind_was_interrupted(
         s
@@ -287,7 +291,7 @@ def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
             return True
         if is_behind(theirs, local):
             return False
-    return leader.reads_open and theirs.streaming and is_qualified(theirs.upstream)
+    return has_settled and theirs.streaming and is_qualified(theirs.upstream)
 
 
 def i_cascade_through_a_slot(s: Snapshot) -> bool:

@@ -1,12 +1,13 @@
 """Decide how long a standby's gate stays open for readers (G6).
 
 Invariant: a node that holds a primary's lease, is claiming a lease, or is not in recovery never gets a
-deadline, and nor does one that has diverged (N9). If something is unknown, the current deadline is not
-extended and simply expires.
+deadline, and nor does one that has diverged (N9) or whose indexes are unchecked (I1). If something is
+unknown, the current deadline is not extended and simply expires.
 """
 
 from __future__ import annotations
 
+from failover_agent.core.facts import indexes
 from failover_agent.core.facts import node as node_facts
 from failover_agent.core.facts.peers import my_wal_has_diverged, serving_holder
 from failover_agent.core.model import LeaseItem, Server, ServerState, Timings, Unknown
@@ -36,7 +37,7 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
         return None
     if isinstance(s.lease, Unknown):
         return s.lease
-    if not _may_serve_readers(s, s.server, s.lease.item):
+    if not _may_serve_readers(s, s.server, s.lease.item) or indexes.are_unchecked(s.server, s.lease.item):
         return None
 
     is_admitting = is_leader or s.reading_epoch == s.lease.item.epoch

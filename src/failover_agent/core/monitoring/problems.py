@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.backup.restoring import Restoring, forward_command
+from failover_agent.core.facts import indexes, upgrading
 from failover_agent.core.facts import node as facts
 from failover_agent.core.facts import peers as other_facts
-from failover_agent.core.facts import upgrading
 from failover_agent.core.facts.slots import WAL_GONE_S
 from failover_agent.core.failover import logical_loss, pausing
 from failover_agent.core.lease.suspicion import expires_at
@@ -25,6 +25,7 @@ from failover_agent.errors import (
     CommitsWait,
     DataDiffers,
     HalfRewoundDirectory,
+    IndexesUnchecked,
     NetworkUnreachable,
     NodeAlarm,
     NoPrimary,
@@ -149,6 +150,8 @@ def _of_the_data(s: Snapshot) -> tuple[AgentError, ...]:
             found.append(_replay_held(s.server.held))
         if s.server.stalled_s >= WAL_GONE_S:
             found.append(_start_stalled(s.server, s.me.name))
+        if failure := indexes.failure_of(s.server.index_mark):
+            found.append(IndexesUnchecked(failure, hint=IndexesUnchecked.remedy))
     if s.restoring is not None and not s.restoring.is_over:
         found.append(_restores(s.restoring))
     elif s.half_rewound and not s.job.startswith("rewind"):

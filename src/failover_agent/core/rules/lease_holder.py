@@ -5,12 +5,14 @@ Each requires `i_hold_the_lease` itself: only such rules may promote, start a pr
 
 from __future__ import annotations
 
+from failover_agent.core.facts import indexes
 from failover_agent.core.facts import node as node_facts
 from failover_agent.core.facts import peers as peer_facts
 from failover_agent.core.failover import crash_loops, giving_way, pacemaker, pausing
 from failover_agent.core.rules import details
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (
+    AwaitIndexes,
     AwaitPromotion,
     AwaitSyncSet,
     FenceFirst,
@@ -234,6 +236,14 @@ LEASE_HOLDER = (
         when=(node_facts.i_hold_the_lease, node_facts.i_am_primary, node_facts.a_switchover_was_requested),
         then=details.switch_over,
         because="an operator requested a switchover",
+    ),
+    Rule(
+        "await-indexes",
+        when=(node_facts.i_hold_the_lease, node_facts.i_am_primary, indexes.my_gate_awaits_the_check),
+        then=lambda s: (AwaitIndexes(details.epoch(s)),),
+        because="this node is primary; the gate stays closed until the indexes that other libraries have"
+        " written are verified or rebuilt",
+        do="If this persists: `failoverctl explain IndexesUnchecked`.",
     ),
     Rule(
         "await-sync-set",

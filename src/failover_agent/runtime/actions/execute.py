@@ -10,6 +10,7 @@ from typing import Any
 
 from failover_agent.core import snapshot
 from failover_agent.core.backup.archive import Unarchived, unarchived
+from failover_agent.core.facts import indexes
 from failover_agent.core.facts.node import a_claim_would_be_early
 from failover_agent.core.lease.lease_writes import given_way
 from failover_agent.core.model import LeaseItem, Server, ServerState
@@ -18,6 +19,7 @@ from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
 from failover_agent.runtime.actions.handover import STOP_S, recover_primary, switch_over
+from failover_agent.runtime.actions.index_check import IndexCheck
 from failover_agent.runtime.actions.logical_slots import advance_to_confirmed
 from failover_agent.runtime.actions.regions import change_pair
 from failover_agent.runtime.actions.rejoin import FENCE_STOP_S, RejoinJobs
@@ -47,6 +49,7 @@ class Executor:
         self._seen: snapshot.Snapshot | None = None  # input of the current decision
         self._replaces_a_failed_holder = False  # by the last claim
         self._upgrade = UpgradeSteps(context, observer.expect_primary)
+        self._index_check = IndexCheck(context)
         rejoin = RejoinJobs(context, observer)
         self._handlers: dict[type, Callable[[Any], object]] = {
             snapshot.ResetState: self._reset_state,
@@ -70,6 +73,7 @@ class Executor:
             snapshot.GiveWay: self._give_way,
             snapshot.Serve: self._serve,
             snapshot.AwaitSyncSet: self._serve,
+            snapshot.AwaitIndexes: self._serve,
             snapshot.PublishIdentity: lambda _: self._publish(),
             snapshot.SwitchOver: lambda a: switch_over(context, a.request),
             snapshot.StepDown: lambda _: step_down(context),
@@ -316,6 +320,9 @@ class Executor:
         if not reapply_roles(self._context):
             return None
 
+        if item := keeper.latest():
+            server = self._index_check.mark_if_restored(server, item)
+
         keeper.set_server_state(server)
         for _ in range(2):  # the first try may only complete an earlier renewal, which lacks the timeline
             keeper.renew_now()
@@ -326,7 +333,7 @@ class Executor:
         return None
 
     def _may_open(self, epoch: int, server: Server) -> bool:
-        """Advance the sync set towards the mode's target. True if the gate may open or stay open (S2)."""
+        """Advance the sync set and the check of indexes. True if the gate may open or stay open (S2, I1)."""
         context = self._context
         held_lease = context.keeper.held_lease()
         if held_lease is None or self._seen is None:
@@ -334,6 +341,9 @@ class Executor:
 
         progress = context.sync_set.round(self._seen, server)
         is_open = context.keeper.serving_epoch() == epoch
+        if not is_open and indexes.are_unchecked(server, held_lease.item):
+            self._index_check.begin(held_lease.item)
+            return False
         return is_open or progress.in_place or held_lease.item.mode == "async"
 
     def _after_promotion(self, epoch: int) -> None:
@@ -344,7 +354,7 @@ class Executor:
         except AgentError as error:
             self._context.journal.problem("the checkpoint after the promotion", error)
 
-    def _serve(self, action: snapshot.Serve | snapshot.AwaitSyncSet) -> None:
+    def _serve(self, action: snapshot.Serve | snapshot.AwaitSyncSet | snapshot.AwaitIndexes) -> None:
         if not reapply_roles(self._context):
             return
 

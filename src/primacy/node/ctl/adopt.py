@@ -11,7 +11,8 @@ import re
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import initdb_and_clone
-from failover_agent.adapters.postgres.server import settings
+from failover_agent.adapters.postgres.server import index_check, settings
+from failover_agent.core.facts.indexes import FOREIGN
 from failover_agent.errors import DataDirectoryRefused
 from primacy.common import files
 from primacy.common.postgres_conf import AUTO_CONF
@@ -45,7 +46,8 @@ def prepare(plan: PostgresPlan, system_identifier: str) -> bool:
     # After a power loss from here on, crash recovery in the next attempt is all that is needed.
     files.write_durably(begun, system_identifier)
     _set_auto_config_aside(plan)
-    initdb_and_clone.single_user(plan, plan.data_dir, _role_statements(plan), plan.config_file)
+    statements = [*_role_statements(plan), index_check.marking(FOREIGN)]  # (I1)
+    initdb_and_clone.single_user(plan, plan.data_dir, statements, plan.config_file)
     # From here on it always starts as a standby, so nothing is written without the lease.
     settings.put_standby_signal(plan)
     files.remove_durably(begun)

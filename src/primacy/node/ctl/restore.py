@@ -17,7 +17,13 @@ from failover_agent import config as configuration
 from failover_agent.core.backup.restoring import OVER, forward_command
 from failover_agent.core.failover.unlogged_loss import without_consent
 from failover_agent.core.replication import lsn
-from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
+from failover_agent.errors import (
+    AgentError,
+    BackupElsewhere,
+    NoAgent,
+    RestoreFailed,
+    RestoreRefused,
+)
 from primacy.common import programs
 from primacy.common.cluster_status import ClusterStatus
 from primacy.common.switchover_loss import SwitchoverLoss
@@ -30,6 +36,7 @@ from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.orders import lose_unlogged_option
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors, show_progress, yes_option
 from primacy.node.ctl.table import in_bytes
+from primacy.node.indexes.status import refuse_unchecked_indexes
 from primacy.node.writer_check import WriterCheck
 
 if TYPE_CHECKING:
@@ -133,7 +140,6 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     summary["warnings"] += _carried_over(control, ended, configuration.load(path).node)
     summary["warnings"] += _unreached(control)
     summary["warnings"] += in_place.prepared_transactions(settings)
-    summary["warnings"] += in_place.outdated_collations(settings)
     _finish(ended, summary, as_json)
 
 
@@ -398,6 +404,8 @@ def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
             return dict(order)
         if step in ("ready", "handed"):
             _refuse_blocked_roles(control, cluster)
+        if step in ("done", "handed"):
+            refuse_unchecked_indexes(cluster)
         node = order.get("by") or cluster["holder"]
         state = states.get(node, "")
         if state == "not streaming":  # the restored server has no upstream, so that is no fault

@@ -16,6 +16,7 @@ from primacy.common.cluster_status import ClusterStatus, UpgradeStatus
 from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, node_command, print_json, yes_option
+from primacy.node.indexes.status import is_checking_indexes, refuse_unchecked_indexes
 
 POLL_S = 0.5
 PROPAGATION_S = 15.0  # by then every node knows of an order, unless the primary died with it
@@ -90,6 +91,9 @@ def follow(
             text = "no answer from the agent; still waiting"
         else:
             last = status.get("upgrade")
+            refuse_unchecked_indexes(status)
+            if is_checking_indexes(status):
+                began = now()
             serves = any(member["state"] == "running" for member in status["members"])
             if last is None or last["attempt"] != attempt:
                 if serves and now() - began > PROPAGATION_S:

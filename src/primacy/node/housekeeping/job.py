@@ -12,9 +12,10 @@ from failover_agent.errors import PostgresFailed
 from primacy.common import records, wait
 from primacy.common.files import write_durably
 from primacy.common.logfmt import log
+from primacy.node import databases
 from primacy.node.housekeeping import tables
 from primacy.node.housekeeping.lookout import APPLICATION, Lookout
-from primacy.node.upgrade import databases
+from primacy.node.indexes import origin
 from primacy.node.upgrade.findings import listed
 
 DONE = "done"  # has the postmaster's PID, so that the unit's condition need not start this program
@@ -56,6 +57,7 @@ def attempt(plan: PostgresPlan, directory: Path, clock: Callable[[], float] = wa
         if is_standby or clock() < record.ended_at + record.pause_s:
             return {}
 
+        origin.record_primary(plan)
         found = connection.execute(_DATABASES).fetchall() if has_autovacuum else []
         due = [row for row in found if row[0] not in record.done]
         left = {name: CLOSED for _, name, is_open in due if not is_open}

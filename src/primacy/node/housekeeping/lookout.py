@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import psycopg
 
 from primacy.common import wait
-from primacy.node.upgrade.databases import Connection
+from primacy.node.databases import Connection
 from primacy.node.upgrade.each_table import GaveWay
 from primacy.node.verify import stall
 

@@ -18,8 +18,9 @@ from psycopg import sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.paths import STOP_FILE
+from primacy.node import databases
 from primacy.node.housekeeping.lookout import APPLICATION, Lookout
-from primacy.node.upgrade import databases, each_table
+from primacy.node.upgrade import each_table
 
 REST_S = 0.01  # after each table: the cost limit does not slow down small ones
 # Shorter than deadlock_timeout, after which a wait would cancel the table's autovacuum.

@@ -15,8 +15,9 @@ from failover_agent import config, plans
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import preparation
 from failover_agent.errors import AgentError, UpgradeFailed
+from primacy.node import databases
 from primacy.node.backup import major_upgrade
-from primacy.node.upgrade import databases, extensions, target
+from primacy.node.upgrade import extensions, target
 from primacy.node.upgrade.check import Check
 from primacy.node.upgrade.finish import Finish
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.replication.slots import PREFIX
-from primacy.node.upgrade import databases, extensions
+from primacy.node import databases
+from primacy.node.upgrade import extensions
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, listed, refusal, warning
 
@@ -50,6 +51,10 @@ SELECT p.oid::regprocedure::text, array_agg(DISTINCT name::text)
  WHERE p.oid IN (TABLE called) AND lanname IN ('sql', 'plpgsql')
    AND NOT EXISTS (SELECT FROM unnest(proconfig) setting WHERE setting LIKE 'search_path=%')
  GROUP BY 1 ORDER BY 1
+"""
+_CALLED = """
+SELECT refobjid::regprocedure::text FROM pg_depend
+ WHERE classid = 'pg_class'::regclass AND objid = ANY (%s::oid[]) AND refclassid = 'pg_proc'::regclass
 """
 
 
@@ -134,6 +139,20 @@ def unqualified_names(plan: PostgresPlan) -> Iterator[Finding]:
                 f"function {function} in database {quoted(database)}",
                 f"names {listed(names)} without a schema. That fails in the ANALYZE after the upgrade and,"
                 " from PostgreSQL 17 on, in REINDEX and REFRESH MATERIALIZED VIEW",
+                f"Run ALTER FUNCTION {function} SET search_path = public, or the schemas that it needs.",
+            )
+
+
+def failing_rebuilds(plan: PostgresPlan, database: str, indexes: Sequence[int]) -> Iterator[Finding]:
+    """Refuse the functions with which REINDEX would fail from PostgreSQL 17 on, and keep the clients out."""
+    with databases.connect(plan, database) as connection:
+        called = {function for (function,) in connection.execute(_CALLED, (list(indexes),))}
+    for function, names in databases.rows(plan, _UNQUALIFIED, database) if called else ():
+        if function in called:
+            yield refusal(
+                "search_path",
+                f"function {function} in database {quoted(database)}",
+                f"names {listed(names)} without a schema, so its index could not be checked or rebuilt",
                 f"Run ALTER FUNCTION {function} SET search_path = public, or the schemas that it needs.",
             )
 

@@ -13,7 +13,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.adapters.postgres.upgrade.tools import JOBS
 from failover_agent.errors import ReinitRefused
-from primacy.node.upgrade import databases
+from primacy.node import databases
 from primacy.node.upgrade.findings import Finding, listed, refusal, warning
 
 KEEPS_LOGICAL_REPLICATION = 17  # the oldest version whose slots and subscriptions pg_upgrade carries over

@@ -14,8 +14,10 @@ from failover_agent.adapters.postgres.upgrade import tools
 from failover_agent.adapters.postgres.upgrade.workspace import Step, Workspace, locations
 from failover_agent.errors import AgentError, UpgradeFailed
 from primacy.common import postgres_conf
+from primacy.node import databases
 from primacy.node.backup import settings as backup_settings
-from primacy.node.upgrade import afterwards, catalogs, databases, indexes, libraries, settings, suspects
+from primacy.node.indexes.objects import Dependent
+from primacy.node.upgrade import afterwards, catalogs, libraries, settings, suspects
 from primacy.node.upgrade.findings import Finding, refusal, warning
 from primacy.node.upgrade.rehearsal import Rehearsal
 from primacy.node.upgrade.scratch import Scratch
@@ -44,7 +46,7 @@ class Check:
         self._target = target
         self._findings: list[Finding] = []
         self._measured: dict[str, float] = {}
-        self._dependents: dict[str, list[suspects.Dependent]] = {}
+        self._dependents: dict[str, list[Dependent]] = {}
 
     def run(self) -> dict[str, object]:
         """Return the report. Raises AgentError if the server is not running, or another check is."""
@@ -63,7 +65,7 @@ class Check:
         self._add(self._installation(), self._disk())
         if not self._refused() & {"installation", "disk"}:  # the scratch server must not fill the volume
             with Workspace(plan).locked("check the upgrade"):
-                self._add(self._old_behaviour(), self._on_scratch_server(is_primary))
+                self._add(self._on_scratch_server(is_primary))
 
         return {
             "ok": not self._refused(),
@@ -90,12 +92,8 @@ class Check:
     def _refused(self) -> set[str]:
         return {one.check for one in self._findings if one.severity == "error"}
 
-    def _old_behaviour(self) -> Iterator[Finding]:
-        self._dependents = suspects.remember(self._plan)
-        if databases.is_primary(self._plan):
-            yield from indexes.outdated_already(self._plan)
-
     def _on_scratch_server(self, is_primary: bool) -> Iterator[Finding]:
+        self._dependents = suspects.remember(self._plan)
         scratch = Scratch(self._plan, self._target)
         with scratch.directory():
             self._initialize(scratch)

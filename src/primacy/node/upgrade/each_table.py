@@ -10,7 +10,7 @@ from typing import TypeVar
 import psycopg
 
 from primacy.common import wait
-from primacy.node.upgrade import databases
+from primacy.node import databases
 from primacy.node.verify.stall import Stalled
 
 Table = TypeVar("Table")

@@ -10,7 +10,7 @@ import psycopg
 from psycopg import sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.node.upgrade import databases
+from primacy.node import databases
 
 # Clients queue behind an update that waits for a lock, so it gives up soon and tries again.
 LOCK_TIMEOUT = "1s"

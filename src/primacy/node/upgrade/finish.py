@@ -22,7 +22,9 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError, BackupElsewhere, PostgresFailed
 from primacy.common.logfmt import log
 from primacy.common.wait import call_with_retry
-from primacy.node.upgrade import databases, each_table, extensions, indexes, suspects
+from primacy.node import databases
+from primacy.node.indexes import check, origin
+from primacy.node.upgrade import each_table, extensions, suspects
 from primacy.node.upgrade.findings import Finding, listed
 from primacy.node.upgrade.target import KEEPS_STATISTICS, Target
 from primacy.node.verify.stall import Stalled
@@ -30,9 +32,9 @@ from primacy.node.verify.stall import Stalled
 POLL_S = 0.5
 PERMISSION_S = 300.0
 FOREIGN_TIMEOUT = "10min"  # for each table: its server may never answer
+INDEXES = "indexes"
 BACKUP = "backup"
 DONE = "done"
-_SUSPICION = "suspicion"
 _PREFIX = "primacy.upgrade_"
 # Partitions are analyzed with their parent, which vacuumdb and autovacuum leave out.
 _TABLES = """
@@ -43,10 +45,6 @@ _FOREIGN_TABLES = "SELECT oid::regclass::text FROM pg_class WHERE relkind = 'f' 
 _LOCAL_PARTITIONS = """
 SELECT relid::text FROM pg_partition_tree(%s::regclass) JOIN pg_class c ON c.oid = relid
  WHERE level > 0 AND relkind = 'r'
-"""
-_PROGRESS = """
-SELECT unnest(setconfig) FROM pg_db_role_setting JOIN pg_database d ON d.oid = setdatabase
- WHERE datname = 'template0' AND setrole = 0
 """
 
 
@@ -64,7 +62,6 @@ class Finish:
             self._steps["statistics_1"] = partial(self._analyze, 1)
             self._steps["statistics_10"] = partial(self._analyze, 10)
         self._steps["extensions"] = self._update_extensions
-        self._steps["indexes"] = self._rebuild_indexes
         self._steps["statistics"] = self._analyze
         if has_lost_statistics:
             self._steps["foreign_statistics"] = self._analyze_foreign
@@ -75,23 +72,20 @@ class Finish:
         Once all are done, "findings" names the stored values that are left to their owners.
         """
         progress = self._progress()
-        steps = {step: progress.get(step, "") for step in (*self._steps, BACKUP)}
+        steps = {step: progress.get(step, "") for step in (INDEXES, *self._steps, BACKUP)}
         pending = [step for step, state in steps.items() if state != DONE]
         return {
             "ok": not pending,
             "done": [step for step in steps if step not in pending],
             "pending": pending,
             "error": "; ".join(f"{step}: {steps[step]}" for step in pending if steps[step]),
-            "findings": [] if pending else self._stored_values(progress.get(_SUSPICION)),
+            "findings": [] if pending else self._stored_values(),
         }
 
-    def _stored_values(self, recorded: str | None) -> list[dict[str, str]]:
-        if not recorded:
-            return []
-
+    def _stored_values(self) -> list[dict[str, str]]:
         findings: list[Finding] = []
-        for database, dependents in indexes.Suspicion.parse(recorded).objects(self._plan):
-            findings += suspects.stored_values(database, dependents, self._target)
+        for database, affected in suspects.compare(self._plan, suspects.of_each_database(self._plan)):
+            findings += suspects.stored_values(database, affected, self._target)
         return [finding.fields() for finding in findings]
 
     def run(self) -> dict[str, object]:
@@ -116,8 +110,10 @@ class Finish:
         for step, state in self._progress().items():
             if state == DONE:
                 done.add(step)
-            elif step != _SUSPICION:
+            else:
                 self._record(step, "")  # a failure that is being retried is no longer reported
+        if INDEXES not in done:  # alone, because the clients wait for it
+            self._try(INDEXES, self._check_indexes)
         pending = [(step, work) for step, work in self._steps.items() if step not in done]
 
         # Nothing after the upgrade can be restored until the backup ends, so it waits for no other step.
@@ -146,14 +142,13 @@ class Finish:
         call_with_retry(self._back_up, is_too_early, PERMISSION_S, POLL_S)
 
     def _progress(self) -> dict[str, str]:
-        pairs = (entry.partition("=") for (entry,) in databases.rows(self._plan, _PROGRESS))
-        return {name.removeprefix(_PREFIX): value for name, _, value in pairs if name.startswith(_PREFIX)}
+        with databases.connect(self._plan) as connection:
+            settings = origin.read(connection)
+        return {name.removeprefix(_PREFIX): one for name, one in settings.items() if name.startswith(_PREFIX)}
 
     def _record(self, name: str, value: str) -> None:
-        statement = sql.SQL("ALTER DATABASE template0 SET {} = {}")
         with self._recording, databases.connect(self._plan) as connection:
-            plain = value.encode("ascii", "backslashreplace").decode()  # valid in every server encoding
-            connection.execute(statement.format(sql.SQL(_PREFIX + name), plain))
+            origin.write(connection, {_PREFIX + name: value})
 
     def _analyze(self, size: int = 0) -> None:
         """Analyze every table, the smallest first. One that fails or hangs does not stop the others."""
@@ -204,13 +199,6 @@ class Finish:
                 hint="Remove the cause; ALTER EXTENSION UPDATE is tried again.",
             )
 
-    def _rebuild_indexes(self) -> None:
-        recorded = self._progress().get(_SUSPICION)
-        if not recorded:
-            recorded = indexes.suspect(self._plan, self._target).text()
-            self._record(_SUSPICION, recorded)
-
-        suspicion = indexes.Suspicion.parse(recorded)
-        indexes.rebuild(self._plan, suspicion)
-        indexes.verify(self._plan, suspicion)
-        indexes.refresh_versions(self._plan)
+    def _check_indexes(self) -> None:
+        """The agent does this before it admits clients. Here it is awaited, and its failure reported."""
+        check.run(self._plan)

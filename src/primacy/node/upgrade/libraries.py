@@ -10,7 +10,7 @@ import psycopg
 from psycopg import sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.node.upgrade import databases
+from primacy.node import databases
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, listed, refusal, warning
 

@@ -21,7 +21,7 @@ from failover_agent.adapters.postgres.upgrade.tools import JOBS, PGOPTIONS
 from primacy.common.programs import Finished
 from primacy.common.redaction.messages import without_quoted_values
 from primacy.common.session_options import as_options
-from primacy.node.upgrade import databases
+from primacy.node import databases
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
 from primacy.node.upgrade.scratch import Scratch

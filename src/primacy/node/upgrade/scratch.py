@@ -18,7 +18,7 @@ from failover_agent.adapters.postgres.upgrade.tools import EXPENDABLE, PORT
 from failover_agent.errors import PostgresFailed
 from primacy.common import isolation, programs
 from primacy.common.wait import poll
-from primacy.node.upgrade import databases
+from primacy.node import databases
 from primacy.node.upgrade.findings import one_line
 from primacy.node.upgrade.target import Target
 

@@ -12,7 +12,7 @@ from psycopg import sql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade.tools import staged
 from primacy.common import postgres_conf, postgres_versions
-from primacy.node.upgrade import databases
+from primacy.node import databases
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, refusal, warning
 from primacy.node.upgrade.libraries import install_hint, library_names, load_error

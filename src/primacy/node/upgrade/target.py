@@ -17,7 +17,7 @@ KEEPS_STATISTICS = 18  # the oldest version whose pg_upgrade does
 
 @dataclass(frozen=True, slots=True)
 class Target(Prepared):
-    allow_reindex: bool = False  # the operator accepts that indexes are wrong until they are rebuilt
+    allow_reindex: bool = False  # the operator accepts the downtime for the indexes of another ICU
     pinned_extensions: Pinned = ()
 
 

@@ -16,6 +16,7 @@ from psycopg.rows import namedtuple_row
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
+from failover_agent.adapters.postgres.server import index_check
 from failover_agent.adapters.postgres.server.hot_standby_settings import held_column
 from failover_agent.errors import PostgresFailed
 from primacy.common import progress
@@ -59,7 +60,8 @@ SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
             ELSE false END AS replay_waits,
        r.yes AND {REPLAY_IS_BLOCKED} AS replay_blocked,
        r.yes AND {_WAL_IS_UNREADABLE} AS wal_unreadable,
-       pg_size_bytes(current_setting('wal_segment_size')) AS segment_bytes
+       pg_size_bytes(current_setting('wal_segment_size')) AS segment_bytes,
+       coalesce({index_check.MARK}, '') AS index_mark
   FROM pg_control_system() s, pg_control_checkpoint() c, pg_control_recovery() m,
        (SELECT pg_is_in_recovery() AS yes) r
   LEFT JOIN pg_stat_wal_receiver w ON true

@@ -170,6 +170,7 @@ class ServerObserver:
             replay_blocked=row.replay_blocked,
             receiver_hung_s=hung_s,
             wal_unreadable=self._is_wal_unreadable(row),
+            index_mark=row.index_mark,
         )
 
     def _is_wal_unreadable(self, row: Any) -> bool:

@@ -99,5 +99,6 @@ def initialize(work: Workspace, state: State) -> State:
     work.save(replace(state, step=Step.UNUSABLE))
     new = work.make(Path(state.data_dir))
     tools.run(work.plan, (*state.initdb, f"--pgdata={new}"))
+    tools.mark_indexes(work.plan, Path(state.initdb[0]).parent, new)
     tools.sync(work.plan, new)
     return work.save(replace(state, step=Step.INITIALIZED))

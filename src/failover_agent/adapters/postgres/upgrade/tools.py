@@ -12,9 +12,11 @@ import psycopg
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.server import index_check
 from failover_agent.adapters.postgres.server.settings import give_to_postgres
 from failover_agent.adapters.postgres.upgrade import filtered_dump
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace, locations, remove_tree
+from failover_agent.core.facts.indexes import UPGRADED
 from failover_agent.errors import UpgradeFailed
 from failover_agent.ports import Prepared
 from primacy.common import (
@@ -71,9 +73,10 @@ def staged(plan: PostgresPlan, path: Path) -> Path:
     return copy if copy.exists() else path
 
 
-def run(plan: PostgresPlan, argv: Sequence[str], *, as_root: bool = False) -> str:
+def run(plan: PostgresPlan, argv: Sequence[str], *, as_root: bool = False, stdin: str = "") -> str:
     """Run a program, and return its output."""
-    done = programs.run(argv, timeout_s=programs.Stall(STALL_S), user=None if as_root else plan.user)
+    user = None if as_root else plan.user
+    done = programs.run(argv, timeout_s=programs.Stall(STALL_S), user=user, stdin=stdin)
     if not done.ok:
         raise UpgradeFailed(
             f"{Path(argv[0]).name}: {done.error_line()}",
@@ -134,6 +137,21 @@ def initdb_command(plan: PostgresPlan, prepared: Prepared) -> tuple[list[str], s
     elif prepared.to_version >= 18:  # where they are the default
         argv.append("--no-data-checksums")
     return argv, superuser
+
+
+def mark_indexes(plan: PostgresPlan, bin_dir: Path, data_dir: Path) -> None:
+    """Keep the new version's gates closed until its indexes are checked (I1). pg_upgrade keeps the mark."""
+    argv = (
+        str(bin_dir / "postgres"),
+        "--single",
+        "-F",
+        "-c",
+        "exit_on_error=on",
+        "-D",
+        str(data_dir),
+        "postgres",
+    )
+    run(plan, argv, stdin=f"{index_check.marking(UPGRADED)}\n")
 
 
 def _configure(work: Workspace, name: str, source: Path, data_dir: Path) -> Path:

@@ -95,6 +95,7 @@ def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run:
         raise Failure("Busy", "the migration is being finished", "Run `primacy migrate finish --yes` again.")
 
     findings = []
+    request = ""
     if address is not None or not record.exists(cluster):
         request = _request(cluster, address, ignore)
         findings = _check(cluster, request)["findings"]
@@ -103,6 +104,8 @@ def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run:
 
     progress("Configuring the nodes, which then copy the source. `primacy migrate status` shows the copy.")
     _apply(cluster)
+    if request and _call(cluster, choose(cluster).node, "compare", stdin=request)["different"]:
+        progress("The source's libraries differ, so the nodes admit no readers until the switch.")
     done = "This cluster follows the source. Test the clients' logins, then run `primacy migrate switch`."
     return {"findings": findings}, (*report.findings(findings), done)
 
@@ -176,13 +179,8 @@ def _state(cluster: Cluster) -> Json:
 def verify(cluster: Cluster) -> Outcome:
     progress("Checking that the nodes sort the indexes on text as the source does")
     answer = _call(cluster, choose(cluster).node, "verify", timeout_s=math.inf)  # it grows with the data
-    lines = [f"The {answer['checked']} B-tree indexes that depend on a collation are in order."]
-    if answer["unchecked"]:
-        lines.append(
-            "amcheck cannot check these. After `finish`, rebuild each index, and check range bounds:"
-        )
-        lines += (f"  {name}" for name in answer["unchecked"])
-    return answer, lines
+    right = f"Of the indexes that the nodes may compute differently, {answer['checked']} are right so far."
+    return answer, (right, *answer["notes"])
 
 
 def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
@@ -191,11 +189,12 @@ def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
         _require_databases(cluster, state)
 
     node = choose(cluster).node
-    begun = _call(cluster, node, "begin", *([] if yes else ["--dry-run"]))
+    begun = _call(cluster, node, "begin", *([] if yes else ["--dry-run"]), timeout_s=math.inf)  # it verifies
     action = begun["action"]
     if not yes:
         plan = list(physical_report.action("The switch would wait until you demote the source", action))
         plan = plan or ["The source has no primary. The switch would make this cluster the writer."]
+        plan += begun.get("notes", ())
         return {"plan": plan, "action": action}, (*plan, NOT_DONE)
 
     waits = f"Within {timeout_s:g} s, demote the source"
@@ -203,7 +202,7 @@ def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
         progress(line)
     words = (f"--token={begun['token']}", f"--timeout-s={timeout_s}")
     with _unless_refused(INTERRUPTED["switch"]):
-        answer = _call(cluster, node, "complete", *words, timeout_s=timeout_s + CALL_S)
+        answer = _call(cluster, node, "complete", *words, timeout_s=math.inf)  # it may rebuild indexes
     pause = "" if answer["pause_s"] is None else f" They were stopped for about {answer['pause_s']:.1f} s."
     return answer, (
         f"The clients are on the target, whose primary is {answer['primary']}.{pause}",
@@ -233,6 +232,11 @@ def back(cluster: Cluster, yes: bool, timeout_s: float, loses_unlogged: bool) ->
     lines = list(
         physical_report.action("This cluster accepts no writes. Promote the source", answer["action"])
     )
+    if answer.get("reindex"):
+        lines.append(
+            "These indexes may be wrong on the source. Keep the clients away until you have run there:"
+        )
+        lines += (f"  {command}" for command in answer["reindex"])
     return answer, lines or ["The clients are on the source."]
 
 

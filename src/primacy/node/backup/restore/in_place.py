@@ -13,8 +13,6 @@ from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.core.backup.restoring import from_plain
 from failover_agent.errors import AgentError, RestoreRefused
 from primacy.common import database_names, programs
-from primacy.common.errors import Failure
-from primacy.hosts import collations
 from primacy.node.backup.catalog import Catalog, NamedBackup
 from primacy.node.backup.repository import Repository, SearchProgress
 from primacy.node.backup.restore import planner, targets, versions
@@ -175,15 +173,6 @@ def prepared_transactions(settings: Settings) -> list[str]:
         " PREPARED",
         _names(settings, "postgres", "SELECT gid FROM pg_prepared_xacts"),
     )
-
-
-def outdated_collations(settings: Settings) -> list[str]:
-    """Warn if the restored indexes were built with another glibc or ICU than this node has."""
-    try:
-        warning = collations.outdated(settings.postgres_port, socket_dir=settings.postgres_socket)
-    except (Failure, programs.TookTooLong, OSError):
-        warning = "the collation versions could not be compared here. `primacy apply` compares them"
-    return [warning] if warning else []
 
 
 def _listed(what: str, names: Sequence[str]) -> list[str]:

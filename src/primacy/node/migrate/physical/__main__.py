@@ -9,16 +9,17 @@ from pathlib import Path
 
 from failover_agent import config, json_values, paths
 from failover_agent.errors import AgentError
+from failover_agent.plans import postgres_plan
 from primacy.node.control_client import ControlClient
 from primacy.node.migrate.physical import (
     check,
     description,
     ending,
+    indexes,
     progress,
     roles,
     survey,
     switch,
-    text_order,
 )
 from primacy.node.migrate.physical.move import Move
 from primacy.node.migrate.physical.survey import Json
@@ -43,16 +44,24 @@ def _check(settings: config.Config, *, prepares: bool) -> Json:
 
         if prepares:
             answer["created_roles"] = roles.prepare(request, source, found)
+            indexes.mark_source(postgres_plan(settings), source, found)
         if prepares and settings.source:
             ending.resume(Move(settings))
         described = description.describe(request, source, found)
         return answer | {"databases": list(found.databases), "source": described}
 
 
+def _compare(settings: config.Config) -> Json:
+    with survey.opened(json_values.decode_text(survey.Request, sys.stdin.read())) as source:
+        return indexes.compare(postgres_plan(settings), source, survey.take(source))
+
+
 def _answer(args: argparse.Namespace) -> Json:
     settings = config.load(args.config)
     if args.step in ("check", "prepare"):
         return _check(settings, prepares=args.step == "prepare")
+    if args.step == "compare":
+        return _compare(settings)
     if args.step == "disconnect":  # the settings no longer name the source
         return ending.disconnect(settings, args.network)
 
@@ -60,7 +69,7 @@ def _answer(args: argparse.Namespace) -> Json:
     steps = {
         "status": lambda: progress.status(move),
         "open": lambda: switch.open_databases(move),
-        "verify": lambda: text_order.verify(move.plan),
+        "verify": lambda: indexes.verify(move.plan),
         "begin": lambda: switch.begin(move, is_dry_run=args.dry_run),
         "complete": lambda: switch.complete(move, args.token, args.timeout_s),
         "back": lambda: switch.back(move, loses_unlogged=args.lose_unlogged_rows),
@@ -76,6 +85,7 @@ def main() -> None:
     steps = (
         "check",
         "prepare",
+        "compare",
         "status",
         "open",
         "verify",

@@ -19,11 +19,12 @@ from failover_agent.adapters.postgres.plan import MOVER, REPLICATOR, REWINDER, S
 from failover_agent.adapters.postgres.rebuild.space import SPARE
 from failover_agent.config import Config
 from failover_agent.core.replication.slots import slot_name
+from failover_agent.plans import postgres_plan
 from primacy.common import scram
 from primacy.common.units import size
-from primacy.hosts import collations, make_locales
+from primacy.hosts import make_locales
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import description
+from primacy.node.migrate.physical import description, indexes
 from primacy.node.migrate.physical.survey import Address, Request, Source, Survey
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
 
@@ -370,14 +371,7 @@ def _locales(case: Case) -> Findings:
 
 
 def _collations(case: Case) -> Findings:
-    if changed := collations.changes_here(str(case.config.postgres.bin_dir), case.survey.collations):
-        lacking = [name for name, row in case.survey.databases.items() if "amcheck" not in row["extensions"]]
-        first = f"On the source, run CREATE EXTENSION amcheck in {listed(lacking)}. " if lacking else ""
-        hint = (
-            f"Two versions often sort your data alike. {first}Run `primacy migrate verify` after the copy,"
-            " and switch only if it passes."
-        )
-        yield refusal("collation", "indexes on text", f"may be corrupt here, which changes {changed}", hint)
+    return indexes.findings(postgres_plan(case.config), case.source, case.survey)
 
 
 def _extensions(case: Case) -> Findings:

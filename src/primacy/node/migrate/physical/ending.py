@@ -16,7 +16,7 @@ from failover_agent.plans import postgres_plan
 from primacy.node.backup import settings as backup_settings
 from primacy.node.backup.repository import Repository
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import actions, switch
+from primacy.node.migrate.physical import actions, indexes, switch
 from primacy.node.migrate.physical.move import Move
 from primacy.node.migrate.physical.survey import Json
 from primacy.node.upgrade.findings import one_line
@@ -38,6 +38,7 @@ def finish(move: Move, *, is_dry_run: bool = False) -> Json:
             hint = "It may have commits that this cluster lacks. See `primacy explain SourcePromoted`."
             raise MigrationFailed("Refused", f"{primaries[0]} is a primary too", hint)
         _require_backup(move)
+    indexes.require_checked(move.control.cluster())
     if is_dry_run:
         return {}
 
@@ -45,6 +46,7 @@ def finish(move: Move, *, is_dry_run: bool = False) -> Json:
     crash_point("move-detached")
     _drop_slots(move)  # the source is about to be shut down, so a slot that stays does no harm
     with move.session(move.config.node) as connection:
+        indexes.forget_source(connection)
         if connection.execute("SELECT to_regrole(%s)", (MOVER,)).fetchone() != (None,):
             connection.execute(
                 f"SET session_replication_role = replica; DROP OWNED BY {MOVER}; DROP ROLE {MOVER}"

@@ -17,6 +17,7 @@ from psycopg.rows import dict_row
 from primacy.common import session_options
 from primacy.common.database_names import CONNECTABLE
 from primacy.hosts import collations
+from primacy.node.indexes import probes
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.upgrade.findings import one_line
 
@@ -73,11 +74,6 @@ SELECT ARRAY(SELECT extname::text FROM pg_extension) AS extensions,
                 AND NOT EXISTS (SELECT FROM pg_depend JOIN pg_class owner ON owner.oid = refobjid
                                  WHERE (classid, objid, refclassid) = (c.tableoid, c.oid, c.tableoid)
                                    AND c.relkind = 'S' AND owner.relpersistence = 'u')) AS unlogged
-"""
-# Before PostgreSQL 15, only a named collation shows the version of the C library.
-_LIBC = """
-SELECT max(pg_collation_actual_version(oid)) FROM (SELECT oid FROM pg_collation
- WHERE collprovider = 'c' AND collcollate !~ '^(C|POSIX)([.]|$)' LIMIT 1) one
 """
 
 
@@ -219,7 +215,7 @@ def take(source: Source) -> Survey:
         names = [row["datname"] for row in _rows(connection, CONNECTABLE)]
         patroni = patroni_settings(connection)
         is_supported = connection.info.server_version >= 130000
-        (libc,) = (connection.execute(_LIBC).fetchone() if is_supported else None) or (None,)
+        (libc,) = (connection.execute(probes.LIBC).fetchone() if is_supported else None) or (None,)
 
     def rows(query: str, database: str) -> list[Json]:
         with source.as_superuser(primary, database) as connection:

@@ -9,6 +9,7 @@ Both arrows out of "switching" are conditional writes of one item, so only one i
 from __future__ import annotations
 
 import contextlib
+import math
 import time
 from collections.abc import Iterator
 
@@ -26,8 +27,9 @@ from primacy.common.cluster_status import ClusterStatus
 from primacy.common.database_names import CONNECTABLE
 from primacy.common.units import size
 from primacy.common.wait import poll, wait_until
+from primacy.node.indexes.status import is_checking_indexes, refuse_unchecked_indexes
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import actions, fence
+from primacy.node.migrate.physical import actions, fence, indexes
 from primacy.node.migrate.physical.move import START, Move, answering
 from primacy.node.migrate.physical.survey import STANDBYS, Json
 from primacy.node.primary_change import PrimaryChange
@@ -68,6 +70,7 @@ def begin(move: Move, *, is_dry_run: bool = False) -> Json:
     if before and before.state == "aborted":
         raise MigrationFailed("NoMigration", "the migration was aborted", START)
 
+    notes = indexes.verify(move.plan)["notes"] if move.primaries() else []  # first: it may take hours
     servers = move.servers()
     primary = next((one for one in answering(servers) if one.is_primary), None)
     action = None
@@ -75,9 +78,9 @@ def begin(move: Move, *, is_dry_run: bool = False) -> Json:
         _require_ready(move, servers, primary)
         action = actions.demotion(move, primary.name)
     if is_dry_run:
-        return {"token": "", "action": action}
+        return {"token": "", "action": action, "notes": notes}
 
-    notes = _checkpoint(move, primary.name) if primary else []
+    notes += _checkpoint(move, primary.name) if primary else []
     begun = move.record(before, "switching", own.term + 1)
     if begun is None:
         raise _busy()
@@ -262,11 +265,19 @@ def _is_overtaken(move: Move, begun: Handover) -> bool:
 
 
 def _await_primary(move: Move) -> str:
-    for _ in poll(SERVES_S, EVERY_S):
-        with contextlib.suppress(AgentError):
+    ends_at = time.monotonic() + SERVES_S
+    for _ in poll(math.inf, EVERY_S):
+        if time.monotonic() > ends_at:
+            break
+        try:
             status = move.control.cluster()
-            if status.get("clients") and any(member["state"] == "running" for member in status["members"]):
-                return status["holder"]
+        except AgentError:
+            continue
+        if status.get("clients") and any(member["state"] == "running" for member in status["members"]):
+            return status["holder"]
+        refuse_unchecked_indexes(status)
+        if is_checking_indexes(status):
+            ends_at = time.monotonic() + SERVES_S
     hint = (
         "Do not promote the source: the agents complete the switch. `primacy status` shows what they await."
     )
@@ -308,12 +319,13 @@ def back(move: Move, *, loses_unlogged: bool = False) -> Json:
     if not own.is_attached:
         raise MigrationFailed("NoMigration", "the migration is finished", "The source no longer follows.")
 
+    reindex = indexes.to_rebuild_on_source(move.plan)
     if own.state != "standby":
         words = {"step": "switchover", "to": NAME, "as_writer": True, "lose_unlogged_rows": loses_unlogged}
         PrimaryChange(move.control).change("region", words)
         crash_point("move-returned")
     rule_out_promotion(move, "aborted" if before and before.state == "aborted" else "canceled")
-    return {"action": actions.promotion(move)}
+    return {"action": actions.promotion(move), "reindex": reindex}
 
 
 def rule_out_promotion(move: Move, state: State) -> None:

@@ -14,7 +14,6 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
 from primacy.common import wait
 from primacy.common.redaction.messages import described
-from primacy.node.upgrade.findings import one_line
 from primacy.node.verify import stall
 
 Connection = psycopg.Connection[Any]
@@ -44,7 +43,7 @@ def connect(plan: PostgresPlan, database: str = "postgres", **settings: object) 
     except psycopg.Error as error:
         raise PostgresFailed.about(
             f'database "{database}" on {plan.node}',
-            value=one_line(error),
+            value=" ".join(str(error).split()),
             expected="an answer",
             hint=PostgresFailed.remedy,
         ) from error
@@ -100,7 +99,7 @@ def is_primary(plan: PostgresPlan) -> bool:
 
 def reason(error: psycopg.Error) -> str:
     """Return the server's message and detail, without the statement and without a row's values."""
-    return one_line(described(error))
+    return " ".join(described(error).split())
 
 
 def setting(plan: PostgresPlan, name: str) -> str:

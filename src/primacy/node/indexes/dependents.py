@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from primacy.node.upgrade.databases import Connection
+from primacy.node.databases import Connection
 
 ICU_ORDER = "icu_order"
 LIBC_ORDER = "libc_order"
@@ -26,9 +26,10 @@ UNACCENT = "unaccent"
 WORDS = "words"
 TEXT_SEARCH = "text_search"
 LTREE = "ltree"
+ORDERS = (ICU_ORDER, LIBC_ORDER)
 _BY_COLLATION = (CASE, CASEFOLD, CLASSES)
-_DEFAULT = "coll 100"
-_ANYTHING = (*_BY_COLLATION, NORMALIZE, ASSIGNED, UNACCENT, WORDS, TEXT_SEARCH, _DEFAULT)
+DEFAULT_COLLATION = "coll 100"
+_ANYTHING = (*_BY_COLLATION, NORMALIZE, ASSIGNED, UNACCENT, WORDS, TEXT_SEARCH, DEFAULT_COLLATION)
 # By "library:symbol". Built-in functions have no library.
 _COMPILED = {
     r"^:(lower|upper|initcap|\w+icn?like)$": (CASE,),
@@ -37,13 +38,17 @@ _COMPILED = {
     r"^:unicode_(normalize|is_normalized)": (NORMALIZE,),
     r"^:unicode_assigned$": (ASSIGNED,),
     r"^:(\w*to_ts(vector|query)|ts_(match_t[tq]|headline|lexize|parse))": (TEXT_SEARCH,),
-    r"^citext:": (CASE, _DEFAULT),
+    r"^citext:": (CASE, DEFAULT_COLLATION),
     r"^unaccent:": (UNACCENT,),
     r"^pg_trgm:": (WORDS,),
     r"^ltree:(_?ltree_compress|.*(q_r?regex|q_r?exec))": (LTREE,),
 }
 _UNDERSTOOD = ("", "citext", "unaccent", "pg_trgm", "ltree", "btree_gist", "btree_gin", "hstore", "pgcrypto")
 _KEYWORDS = {"ilike": (CASE,), "similar": (CLASSES,), "normalized": (NORMALIZE,), "execute": _ANYTHING}
+
+
+def kind_of(behaviour: str) -> str:
+    return behaviour.partition(":")[0]
 
 
 def references(tree: str) -> str:
@@ -82,7 +87,8 @@ UNION SELECT word FROM f, unnest(words) word WHERE word = ANY (%(keywords)s)
 # jsonb compares its strings by the default collation, and so may an extension's type.
 _TYPE = f"""
 SELECT unnest(ARRAY['type ' || typbasetype, 'type ' || typelem,
-       CASE WHEN typname = 'jsonb' OR (oid >= 16384 AND typtype = 'b' AND typelem = 0) THEN '{_DEFAULT}' END,
+       CASE WHEN typname = 'jsonb' OR (oid >= 16384 AND typtype = 'b' AND typelem = 0)
+            THEN '{DEFAULT_COLLATION}' END,
        CASE WHEN typname = 'citext' THEN '{CASE}' WHEN typname ~ '^ts(vector|query)$' THEN '{TEXT_SEARCH}' END
        ]) FROM pg_type WHERE oid = %(oid)s
 UNION SELECT unnest(ARRAY['type ' || atttypid, 'coll ' || attcollation])
@@ -100,13 +106,21 @@ _FOLLOWED = {
         SELECT unnest({references("ev_action")}) FROM pg_rewrite WHERE ev_class = %(oid)s AND ev_type = '1'
         """,  # noqa: S608
 }
-# Both versions use the same C library, so a libc collation matters only if it was outdated before: the
-# upgrade would erase that evidence. It keeps a database's.
-_COLLATIONS = f"""
-SELECT 'coll ' || c.oid, collnamespace::regnamespace || '.' || quote_ident(collname),
-       CASE WHEN collprovider = 'i' OR (collprovider = 'd' AND to_jsonb(d) ->> 'datlocprovider' = 'i')
-            THEN '{ICU_ORDER}' WHEN collprovider = 'c' AND collversion IS NOT NULL THEN '{LIBC_ORDER}' END
-  FROM pg_collation c, pg_database d WHERE datname = current_database()
+# C, POSIX and the builtin provider compare bytes. C.UTF-8 is the C library's, although it has no version.
+COLLATIONS = """
+SELECT c.oid, collnamespace::regnamespace || '.' || quote_ident(collname) AS name,
+       CASE WHEN is_default THEN coalesce(j ->> 'datlocprovider', 'c')
+            ELSE collprovider::text END AS provider,
+       CASE WHEN is_default THEN datcollate::text ELSE collcollate::text END AS collate,
+       CASE WHEN is_default THEN datctype::text ELSE collctype::text END AS ctype,
+       CASE WHEN is_default THEN j ->> 'datcollversion' ELSE collversion END AS recorded
+  FROM pg_collation c, LATERAL (SELECT collprovider = 'd') one (is_default), pg_database d, to_jsonb(d) j
+ WHERE datname = current_database()
+"""
+_ORDERS = f"""
+SELECT 'coll ' || oid, name, CASE WHEN provider = 'i' THEN '{ICU_ORDER}'
+       WHEN provider = 'c' AND c.collate NOT IN ('C', 'POSIX') THEN '{LIBC_ORDER}' END
+  FROM ({COLLATIONS}) c
 """  # noqa: S608
 
 
@@ -115,7 +129,7 @@ class Dependence:
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
-        self._collations = {key: (name, order) for key, name, order in connection.execute(_COLLATIONS)}
+        self._collations = {key: (name, order) for key, name, order in connection.execute(_ORDERS)}
         self._next: dict[str, list[str]] = {}
 
     def behaviours(self, start: Iterable[str]) -> frozenset[str]:
@@ -162,7 +176,7 @@ class Dependence:
         return [*recorded, *_ANYTHING]
 
     def _of_source(self, oid: str) -> Iterator[str]:
-        yield _DEFAULT
+        yield DEFAULT_COLLATION
         for (word,) in self._connection.execute(_SOURCE, {"oid": oid, "keywords": list(_KEYWORDS)}):
             yield from _KEYWORDS.get(word, (word,))
 
@@ -174,4 +188,4 @@ def _of_compiled(symbol: str, takes_text: bool) -> Iterator[str]:
 
     library = symbol.partition(":")[0]
     if takes_text and library not in _UNDERSTOOD:
-        yield from (CASE, CLASSES, _DEFAULT)
+        yield from (CASE, CLASSES, DEFAULT_COLLATION)

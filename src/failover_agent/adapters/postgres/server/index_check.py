@@ -1,0 +1,36 @@
+"""Marks the data's indexes as unchecked, and runs the program that checks and rebuilds them (I1)."""
+
+from __future__ import annotations
+
+import json
+import sys
+from dataclasses import asdict
+
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.core.facts.indexes import SETTING
+from failover_agent.errors import IndexesUnchecked
+from failover_agent.ports import Progress
+from primacy.common import programs
+
+PROGRAM = (sys.executable, "-m", "primacy.node.indexes")
+STALL = programs.Stall(120.0)  # it prints a new line every few seconds, and ends the statements that hang
+MARK = f"""(
+    SELECT substr(entry, length('{SETTING}=') + 1)
+      FROM pg_db_role_setting JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) entry
+     WHERE datname = 'template0' AND setrole = 0 AND starts_with(entry, '{SETTING}='))"""  # noqa: S608
+
+
+def marking(state: str) -> str:
+    return f"ALTER DATABASE template0 SET {SETTING} = '{state}'"
+
+
+def check(plan: PostgresPlan, state_after: str, progress: Progress) -> str:
+    """See `ports.Postgres.check_indexes`."""
+    argv = (*PROGRAM, json.dumps(asdict(plan), default=str), state_after)
+    try:
+        done = programs.run(argv, timeout_s=STALL, on_line=lambda line: progress(f"indexes {line}"))
+    except (programs.TookTooLong, OSError) as error:
+        raise IndexesUnchecked(str(error), hint=IndexesUnchecked.remedy) from error
+    if not done.ok:
+        raise IndexesUnchecked(done.error_line(), hint=IndexesUnchecked.remedy)
+    return done.err.splitlines()[-1]
