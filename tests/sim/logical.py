@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from tests.sim.world import World
 
 STEP_S = 0.1
-SYNC_EVERY_S = 0.5
+SYNC_EVERY_S = 0.53  # in step with the consumer, it would always find the slot ahead of its WAL
 PROTECTED_S = 12.0  # several passes over the slots, on the primary and then on the standbys
 LONG_S = 600.0  # a fault that only healing ends
 
@@ -187,12 +187,15 @@ class LogicalReplication:
         """The standbys return without the slot, and the primary fails as soon as one of them is a member."""
         self._world.run(PROTECTED_S)
         self._lose_standbys(3 * self._world.slowest.ttl_s + self._world.leave_after_s)
-        for host in self._standbys:
-            of(host).logical = None
-            of(host).sync_fails = True
 
         def is_member() -> bool:
             return (item := self._world.item()) is not None and item.sync.k > 0
+
+        if is_member():  # the mode is strict, or Pacemaker has restarted them
+            return False, False
+        for host in self._standbys:
+            of(host).logical = None
+            of(host).sync_fails = True
 
         self._world.run(30, lambda: is_member() or bool(of(self._primary).senders))
         self._world.run(self._dice.uniform(1.0, 4.0), is_member)
