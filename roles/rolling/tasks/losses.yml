@@ -34,7 +34,7 @@
         msg: >-
           UnloggedRowsLost: the switchover {{ rolling__loss.unlogged }}. Nothing was installed or restarted. HINT: `ALTER TABLE … SET
           LOGGED` keeps a table. To accept the loss once, add --lose-unlogged-rows to `primacy update`, `restart`, `resize` or `shrink`,
-          or else -e rolling_lose_unlogged_rows=true. To accept it always, set `primacy_lose_unlogged_rows: true`, and run `primacy apply`.
+          or else -e update_lose_unlogged_rows=true. To accept it always, set `primacy_lose_unlogged_rows: true`, and run `primacy apply`.
       when: rolling__loss.unlogged != '' and not rolling_lose_unlogged_rows | bool
 
     - name: Name what the switchover loses

@@ -10,7 +10,7 @@
   ansible.builtin.command: failoverctl switchover --yes --json
   environment:
     PRIMACY_REASON: "{{ (hostvars[primacy_controller].primacy__lock.playbook | default('a playbook'))[:200] }}"
-    PRIMACY_LOSE_UNLOGGED_ROWS: "{{ rolling_lose_unlogged_rows | default(primacy_lose_unlogged_rows) | bool | string }}"
+    PRIMACY_LOSE_UNLOGGED_ROWS: "{{ (primacy_lose_unlogged_rows | bool or update_lose_unlogged_rows | default(false) | bool) | string }}"
   register: scaling__handed
   changed_when: true
   until: scaling__handed.rc == 0

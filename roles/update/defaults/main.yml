@@ -7,4 +7,5 @@ update_pooler_wait_s: 60
 update_without_standby: false
 update_accept_collations: false
 update_lose_logical_slots: false
+update_lose_unlogged_rows: false
 update_accept_plugins: false

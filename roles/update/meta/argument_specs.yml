@@ -19,6 +19,11 @@ argument_specs:
         description: Accept the outage of a single node, or blocked commits with two nodes in `strict` mode.
       update_accept_collations: {type: bool, description: "Continue although an update or a new node changes a collation version."}
       update_accept_plugins: {type: bool, description: "Continue although the new minor version cannot use a logical slot's output plugin."}
+      update_lose_unlogged_rows:
+        type: bool
+        description:
+          - Go on although the switchover empties unlogged tables. Pass it with `-e`, for one run.
+          - Read by every playbook that switches over.
       update_lose_logical_slots:
         type: bool
         description:

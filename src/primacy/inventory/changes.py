@@ -86,7 +86,7 @@ _ARGUMENTS = """
     teardown_confirm teardown_data_volumes teardown_final_snapshot teardown_snapshot_within_s teardown_logs
     update_packages update_exclude update_reboot update_skip_hosts update_pooler_wait_s update_without_standby
     teardown_secrets
-    update_accept_collations update_accept_plugins update_lose_logical_slots
+    update_accept_collations update_accept_plugins update_lose_logical_slots update_lose_unlogged_rows
 """
 # The settings, their kind, and the remedy or effect. Without a text, the argument spec describes the effect.
 _ROWS = (

@@ -61,7 +61,7 @@ def test_an_update_is_refused_while_unlogged_tables_may_have_rows(found, extra, 
 def test_with_consent_the_slots_and_unlogged_tables_are_named():
     checked = {"target": "db2", "standbys": standbys(db2=["cdc"]), "unlogged_tables": ["shop.public.carts"]}
 
-    play = consent(checked, update_lose_logical_slots=True, rolling_lose_unlogged_rows=True)
+    play = consent(checked, update_lose_logical_slots=True, update_lose_unlogged_rows=True)
 
     said = str([call.arg("msg") for call in play.called("debug")])
     assert (play.error, "cdc" in said, "shop.public.carts" in said) == ("", True, True)

@@ -15,7 +15,7 @@ from primacy.cli.commands.procedure import Procedure, outage_option
 from primacy.cli.console.consent import lose_unlogged_option
 
 ONE_AT_A_TIME = "one at a time. That ends their sessions. A primary hands over to a standby before its turn."
-UNLOGGED = "rolling_lose_unlogged_rows"
+UNLOGGED = "update_lose_unlogged_rows"
 OTHER_GROUPS = ("nat", "pool", "quorum", "mon", "app")
 
 
