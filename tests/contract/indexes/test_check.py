@@ -3,12 +3,14 @@
 # ruff: noqa: S608  # statements of constants
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from failover_agent.adapters.postgres.server.index_check import MARK, marking
+from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.facts.indexes import FOREIGN, failure_of
 from failover_agent.errors import IndexesUnchecked
 from primacy.node import databases
@@ -157,6 +159,24 @@ def test_only_a_known_and_equal_version_spares_an_index_the_check(shop: Node, bu
     shop.sql("UPDATE pg_collation SET collversion = '1.1' WHERE collname = 'german'", "shop")
     assert checked() == {"of_libc", "of_icu"}
     assert checked() == set(), "and ICU's version"
+
+
+def test_a_primary_records_its_libraries_unless_others_may_have_written_the_data(shop: Node) -> None:
+    def is_recorded() -> bool:
+        origin.record_primary(shop.plan)
+        with databases.connect(shop.plan) as connection:
+            return origin.LIBRARIES in origin.read(connection)
+
+    restoring = shop.plan.state_dir / "restoring.json"
+    restoring.write_text(json.dumps(Restoring("shop", "", "", "", 1, step="ready").plain()))
+    assert not is_recorded()
+
+    shop.sql(marking(FOREIGN))
+    restoring.unlink()
+    assert not is_recorded()
+
+    shop.sql("ALTER DATABASE template0 RESET ALL")
+    assert is_recorded()
 
 
 LONG = "md5(n::text) || repeat('-', 140)"  # with a header of four bytes

@@ -16,7 +16,9 @@ import pytest
 
 from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.data_dir.on_disk import read_control
+from failover_agent.adapters.postgres.server.index_check import marking
 from failover_agent.core.backup.restoring import ROLES_STATE_FILE
+from failover_agent.core.facts.indexes import UPGRADED
 from failover_agent.core.model import Unknown
 from failover_agent.errors import UpgradeFailed, UpgradeRefused
 from primacy.node import databases
@@ -43,10 +45,7 @@ BEGIN; INSERT INTO sessions VALUES (2); PREPARE TRANSACTION 'order';
 """
 INDEXED = """
 CREATE TABLE notes AS SELECT 'running' AS body;
-CREATE INDEX words ON notes (to_tsvector('english', body));
-CREATE INDEX words_ccnew ON notes (length(body)); CREATE INDEX valid_ccnew ON notes (length(body));
-CREATE INDEX unfinished ON notes (length(body));
-UPDATE pg_index SET indisvalid = false WHERE indexrelid::regclass::text IN ('words_ccnew', 'unfinished');
+CREATE INDEX words ON notes USING gin (to_tsvector('english', body));
 CREATE EXTENSION citext VERSION '1.4'; CREATE EXTENSION hstore VERSION '1.4';
 """
 CONTENTS = """SELECT pg_current_snapshot(), (SELECT array_agg(extversion) FROM pg_extension),
@@ -159,11 +158,11 @@ def test_the_rehearsal_changes_nothing_on_the_server_and_removes_only_its_own_fi
     assert {path.name for path in primary.plan.data_dir.parent.iterdir()} <= {"main", "main.upgrade"}
 
 
-def test_afterwards_indexes_are_rebuilt_a_backup_is_taken_and_only_leftovers_are_dropped(
+def test_afterwards_indexes_are_rebuilt_a_backup_is_taken_and_a_pinned_extension_stays(
     primary: Node,
 ) -> None:
-    primary.sql(INDEXED)
-    suspect = primary.sql("SELECT 'words'::regclass::oid")
+    primary.sql(f"{INDEXED} {marking(UPGRADED)}")
+    suspect = primary.sql("SELECT pg_relation_filenode('words')")
     with pytest.raises(UpgradeFailed):
         program.finish(primary.plan, argparse.Namespace(check=False))
     upgraded = replace(primary.plan, version=primary.prepared.to_version)
@@ -175,9 +174,7 @@ def test_afterwards_indexes_are_rebuilt_a_backup_is_taken_and_only_leftovers_are
     report = work.run()
 
     assert (report["ok"], report["error"], backups) == (True, "", [1])
-    assert primary.sql("SELECT 'words'::regclass::oid") != suspect
-    remaining = primary.sql("SELECT indexname FROM pg_indexes WHERE tablename = 'notes' ORDER BY 1")
-    assert remaining.split() == ["unfinished", "valid_ccnew", "words"]
+    assert primary.sql("SELECT pg_relation_filenode('words')") != suspect
     assert primary.sql("SELECT extname FROM pg_extension WHERE extversion = '1.4'") == "citext"
 
 

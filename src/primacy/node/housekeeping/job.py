@@ -57,7 +57,8 @@ def attempt(plan: PostgresPlan, directory: Path, clock: Callable[[], float] = wa
         if is_standby or clock() < record.ended_at + record.pause_s:
             return {}
 
-        origin.record_primary(plan)
+        if not tables.STOP_FILE.exists():  # `primacy stop` counts on no further commit
+            origin.record_primary(plan)
         found = connection.execute(_DATABASES).fetchall() if has_autovacuum else []
         due = [row for row in found if row[0] not in record.done]
         left = {name: CLOSED for _, name, is_open in due if not is_open}

@@ -20,7 +20,7 @@ from primacy.node.databases import Connection
 from primacy.node.indexes.suspects import Index
 
 PAGES_AT_ONCE = 200
-MOST_CHANGED = 0.1  # of the pages, above which amcheck is faster
+MOST_CHANGED = 0.05  # of the pages, above which amcheck is faster
 _FEW = 50
 _FUNCTION = """
 CREATE OR REPLACE FUNCTION pg_temp.page(text, int4) RETURNS bytea
@@ -53,6 +53,7 @@ SELECT FROM unnest(%b::bytea[], %b::bytea[]) pair (a, b)
 _HEADER_BYTES = 24
 _LEAF, _DELETED, _HALF_DEAD = 1, 4, 16
 _HAS_NULLS, _IS_ALTERNATIVE, _IS_POSTING = 0x8000, 0x2000, 0x2000
+_TO_THE_FIRST_KEY = 3  # items: the high key, and on an inner page one without a key
 _PIVOT_COLUMNS = 0x0FFF
 _ALIGNMENT = {"c": 1, "s": 2, "i": 4, "d": 8}
 
@@ -105,13 +106,14 @@ def _runs(
 ) -> Iterator[list[Key]]:
     """Yield for each page the keys that must ascend."""
 
-    def read(some: list[int]) -> dict[int, _Page | None]:
+    def read(some: list[int], most: int | None = None) -> dict[int, _Page | None]:
         rows = connection.execute(_READ, (index.name, some), binary=True)
-        return {block: _parse(page, columns) for block, page in rows}
+        return {block: _parse(page, columns, most) for block, page in rows}
 
     pages = read(blocks)
     live = [page for page in pages.values() if page]
-    pages |= read(sorted({block for page in live for block in (page.left, page.right)} - {0, *blocks}))
+    siblings = {block for page in live for block in (page.left, page.right)}
+    pages |= read(sorted(siblings - {0, *blocks}), _TO_THE_FIRST_KEY)
     edge = _Page(0, 0, [], [])
     for page in live:
         left, right = pages.get(page.left, edge), pages.get(page.right, edge)
@@ -135,15 +137,15 @@ def _ascend(connection: Connection, columns: Sequence[_Column], runs: Iterator[l
     return True
 
 
-def _parse(page: bytes, columns: Sequence[_Column]) -> _Page | None:
-    """Return None for a page that is no longer part of the tree."""
+def _parse(page: bytes, columns: Sequence[_Column], most: int | None) -> _Page | None:
+    """Read the first `most` items, or all. Returns None for a page that is no longer part of the tree."""
     lower, _, special = struct.unpack_from("<HHH", page, 12)
     left, right, _, flags = struct.unpack_from("<IIIH", page, special)
     if flags & (_DELETED | _HALF_DEAD):
         return None
 
     pointers = struct.unpack_from(f"<{(lower - _HEADER_BYTES) // 4}I", page, _HEADER_BYTES)
-    keys = [_key(page, pointer & 0x7FFF, columns) for pointer in pointers]
+    keys = [_key(page, pointer & 0x7FFF, columns) for pointer in pointers[:most]]
     high_key = [keys.pop(0)] if right else []
     return _Page(left, right, keys if flags & _LEAF else keys[1:], high_key)  # the first has no key there
 

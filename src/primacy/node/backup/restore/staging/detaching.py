@@ -44,7 +44,8 @@ END $$
 PREPARED = "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()"
 _CUSTOM_SETTINGS = """
 SELECT ARRAY(SELECT DISTINCT name FROM pg_db_role_setting, unnest(setconfig) one, split_part(one, '=', 1) name
-              WHERE name ~ '[.]' AND name !~ '^(pgaudit|auto_explain|pg_stat_statements)[.]' ORDER BY 1)
+              WHERE name ~ '[.]' AND name !~ '^(pgaudit|auto_explain|pg_stat_statements|primacy)[.]'
+              ORDER BY 1)
 """
 
 
