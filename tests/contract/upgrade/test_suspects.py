@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -17,6 +18,7 @@ from primacy.node.upgrade.finish import Finish
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.upgrade.test_checks import Report, check, objects, refusals, target_of, value
 from tests.contract.upgrade.test_finish import upgrade
+from tests.unit.released.stored import WRITTEN
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -167,7 +169,8 @@ def test_a_node_without_the_old_versions_probe_results_suspects_every_index_that
     assert {"public.builtin_lower", "public.none_icu"} <= {one.name for one in affected}
 
 
-def test_new_duplicates_leave_the_indexes_marked_and_the_upgrade_unfinished() -> None:
+@pytest.mark.parametrize("begun_by_0_4_0", [False, True])
+def test_new_duplicates_leave_the_indexes_marked_and_the_upgrade_unfinished(begun_by_0_4_0: bool) -> None:
     with node(17, 18) as old:
         create(old, *BUILTIN)
         old.sql(f"""
@@ -176,6 +179,10 @@ def test_new_duplicates_leave_the_indexes_marked_and_the_upgrade_unfinished() ->
         """)  # noqa: S608
         new = upgrade(old)
         assert new.sql(f"SELECT {MARK}") == UPGRADED
+        if begun_by_0_4_0:
+            stored = json.dumps(WRITTEN["96dd655c"]["files"]["suspect indexes"])
+            new.sql(f"ALTER DATABASE template0 SET primacy.upgrade_suspicion = '{stored}'")
+            new.sql("ALTER DATABASE template0 RESET primacy.indexes")
 
         duplicated = finish(new, old)
         assert (duplicated["pending"], "postgres.public.names" in duplicated["error"]) == (["indexes"], True)

@@ -19,6 +19,7 @@ import psycopg
 from psycopg import sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.core.facts import indexes as mark
 from failover_agent.errors import AgentError, BackupElsewhere, PostgresFailed
 from primacy.common.logfmt import log
 from primacy.common.wait import call_with_retry
@@ -36,6 +37,7 @@ INDEXES = "indexes"
 BACKUP = "backup"
 DONE = "done"
 _PREFIX = "primacy.upgrade_"
+_SUSPICION = "suspicion"  # stored by 0.4.0, which rebuilt the indexes without the mark
 # Partitions are analyzed with their parent, which vacuumdb and autovacuum leave out.
 _TABLES = """
 SELECT oid::regclass::text FROM pg_class
@@ -106,8 +108,13 @@ class Finish:
         return self.report()
 
     def _run_pending_steps(self) -> None:
+        progress = self._progress()
+        if _SUSPICION in progress and progress.get(INDEXES) != DONE:
+            with databases.connect(self._plan) as connection:
+                origin.write(connection, {mark.SETTING: mark.UPGRADED})
+
         done = set()
-        for step, state in self._progress().items():
+        for step, state in progress.items():
             if state == DONE:
                 done.add(step)
             else:
