@@ -15,7 +15,7 @@ from primacy.common import quoting
 WHOLE_ROW = "*"
 _COPY_NOTHING = (
     *("moddatetime", "insert_username", "autoinc", "suppress_redundant_updates_trigger", "lo_manage"),
-    *("triggered_change_notification", "insert_blocker"),
+    *("triggered_change_notification", "insert_blocker", "cron_job_cache_invalidate"),
 )
 _NAME = r'(?:"(?:[^"]|"")+"|[^\W\d][\w$]*)'
 _QUALIFIED = rf"(?:ONLY\s+)?(?:({_NAME})\s*\.\s*)?({_NAME})"
