@@ -1,11 +1,14 @@
-"""A real server and real poolers log planted values. Neither the logs' filter nor the statistics keep one."""
+"""A real server, pgaudit and both poolers log planted values. No filtered log or statistics view has one."""
 
 from __future__ import annotations
 
 import contextlib
+import json
+import os
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,27 +20,30 @@ import pytest
 
 from primacy.common import session_options
 from primacy.common.redaction.log_filter import Kind, LogFilter
-from primacy.hosts.statement_statistics import reset_once
+from primacy.node.monitor.cloudwatch.known_names import KnownNames
+from rehearsal.cluster import POSTGRES, ROOT
 from tests.contract import role_files
 from tests.contract.archived_server import as_postgres
 from tests.contract.pooling import pgpool_server
 from tests.contract.pooling.pgpool_server import PRIMARY, free_port
-from tests.contract.postgres_nodes import newest_bin_dir, until
+from tests.contract.postgres_nodes import until
 from tests.support import image_programs, planted
-from tests.support.postgres_versions import major_version
+from tests.support.postgres_versions import bin_dir
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 PGBOUNCER = ("pgbouncer", "libevent-2.1-7t64", "libcares2")
+ANSIBLE = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(ROOT / "playbooks/collections")}
 VERBOSE = """
-shared_preload_libraries = 'pg_stat_statements, auto_explain'
+shared_preload_libraries = 'pg_stat_statements, auto_explain, {pgaudit}'
+pgaudit.log = 'all'
+pgaudit.log_parameter = on
 log_connections = on
 log_disconnections = on
 log_min_duration_statement = 0
 log_parameter_max_length_on_error = -1
 auto_explain.log_min_duration = 0
 """
-NAMES = {"app", "postgres"}
 
 
 @dataclass
@@ -56,8 +62,8 @@ class Server:
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:
     """With the role's settings for logs and statistics, and with much more logging."""
-    programs = newest_bin_dir()
-    version = major_version(programs)
+    version = POSTGRES  # the image has pgaudit for it
+    programs = bin_dir(version)
     with tempfile.TemporaryDirectory(prefix="values-") as name:
         place, port = Path(name), free_port()
         shutil.chown(place, "postgres")
@@ -68,7 +74,9 @@ def server() -> Iterator[Server]:
         as_postgres(
             programs / "initdb", "-N", "--auth-local=trust", "--auth-host=scram-sha-256", place / "data"
         )
-        (place / "data/postgresql.conf").write_text("\n".join(of_the_role) + VERBOSE)
+        image_programs.unpack([f"postgresql-{version}-pgaudit"], place / "pgaudit")
+        pgaudit = place / f"pgaudit/usr/lib/postgresql/{version}/lib/pgaudit.so"
+        (place / "data/postgresql.conf").write_text("\n".join(of_the_role) + VERBOSE.format(pgaudit=pgaudit))
         control = (programs / "pg_ctl", "-D", place / "data", "-l", place / "server.log")
         as_postgres(*control, "-o", f"-h {PRIMARY} -p {port} -k {place} -F", "start")
         try:
@@ -117,9 +125,9 @@ def answers(address: str) -> bool:
     return False
 
 
-def filtered(kind: Kind, log: Path) -> str:
+def filtered(server: Server, kind: Kind, log: Path) -> str:
     """As journald stores it, a line at a time."""
-    log_filter = LogFilter(kind, NAMES.__contains__)
+    log_filter = LogFilter(kind, KnownNames(server.connect).is_name)
     entries = ({"MESSAGE": line, "_PID": "7"} for line in log.read_text(errors="replace").split("\n"))
     return "\n".join(map(log_filter.allowed, entries))
 
@@ -139,11 +147,13 @@ def test_errors_through_a_pooler_leave_no_value_in_the_filtered_logs(server: Ser
         finally:
             it.send_signal(signal.SIGINT)
 
-    of_the_server, of_the_pooler = filtered("server", server.place / "server.log"), filtered("pooler", log)
+    of_the_server = filtered(server, "server", server.place / "server.log")
+    of_the_pooler = filtered(server, "pooler", log)
     assert all(planted.leaks(file.read_text(errors="replace")) for file in (log, server.place / "server.log"))
     assert planted.leaks(of_the_server) + planted.leaks(of_the_pooler) == []
     assert planted.LAST_IN_A_FILTERED_LOG in of_the_server
     assert 'violates check constraint "paid"' in of_the_server
+    assert "WRITE,UPDATE,,,UPDATE cards SET data = $1 WHERE holder <> ?" in of_the_server
     assert "user=app" in of_the_pooler
 
 
@@ -158,7 +168,23 @@ def test_the_statistics_keep_no_password(server: Server) -> None:
 
 def test_passwords_from_before_the_upgrade_are_forgotten_once(server: Server, tmp_path: Path) -> None:
     def reset() -> object:
-        return reset_once(str(server.place), server.port, str(tmp_path / "done"))["changed"]
+        """As the playbook does it."""
+        arguments = {"socket": str(server.place), "port": server.port, "done": str(tmp_path / "done")}
+        task = json.dumps({"name": "reset_statements", "arguments": arguments})
+        python = f"ansible_python_interpreter={sys.executable}"
+        module = ("-m", "primacy.primacy.host_program", "-a", task, "-e", python)
+        command = (
+            Path(sys.executable).with_name("ansible"),
+            "-i",
+            "localhost,",
+            "-c",
+            "local",
+            "all",
+            *module,
+        )
+        return "| CHANGED" in subprocess.check_output(
+            command, cwd=tmp_path, stdin=subprocess.DEVNULL, text=True, env=ANSIBLE
+        )
 
     def track_a_password() -> None:
         with server.connect() as session:
