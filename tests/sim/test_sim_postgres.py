@@ -23,6 +23,7 @@ from tests.sim.postgres import SimPostgres
 from tests.sim.promises import Promises
 from tests.sim.replication import Receiver
 from tests.sim.sched import Actor, Scheduler
+from tests.sim.sightings import Sightings
 
 T = TypeVar("T")
 
@@ -42,6 +43,8 @@ class Trio:
         self.network = Network(self.scheduler, dice)
         self.hosts: dict[str, Host] = {}
         self.receivers: dict[str, Receiver] = {}
+        self.stands: LeaseItem | None = None
+        self.sightings = Sightings(self)  # type: ignore[arg-type]
         log = w.fresh(self.lines, "db1")
         for index, name in enumerate(("db1", "db2", "db3")):
             host = self.hosts[name] = Host(self.scheduler, name, index, "az", random.Random(index))  # noqa: S311
@@ -53,7 +56,6 @@ class Trio:
             self.receivers[name] = Receiver(host, self.hosts, self.network, random.Random(name))  # noqa: S311
         self._actor = Actor(self.scheduler, "tests")
         self.promises = Promises(self)  # type: ignore[arg-type]
-        self.stands: LeaseItem | None = None
         self.mistakes: list[str] = []
         self.do(self.db1.start_primary)
         for name in ("db2", "db3"):

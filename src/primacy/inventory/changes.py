@@ -66,7 +66,7 @@ _APPLIED = """
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
     primacy_sns_topic primacy_sns_subscriptions primacy_webhook_url primacy_slack_url
     primacy_monitoring primacy_prometheus_cidrs
-    primacy_monitor_port monitor_max_mib monitor_thresholds monitor_log_retention_days
+    primacy_monitor_port monitor_max_mib monitor_thresholds monitor_log_retention_days monitor_unfiltered_logs
     nat_instance_inside_cidrs nat_instance_sysctls primacy_avoid_azs primacy_ssh_cidrs primacy_ssh_jump_args
     pgbouncer_pool_mode pgbouncer_max_clients pgbouncer_settings
     pgpool_writer pgpool_max_pool pgpool_waiting_clients pgpool_writer_patterns pgpool_cached_for_s
