@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from urllib.parse import urlsplit
+from urllib.parse import urlsplit, urlunsplit
 
 import click
 
@@ -21,10 +21,17 @@ IN_JDBC = {
 
 @click.command()
 @click.argument("endpoint", required=False)
-@click.option("--jdbc", is_flag=True, help="Print a URL for JDBC instead of libpq's URI.")
+@click.option(
+    "--driver",
+    type=click.Choice(["libpq", "jdbc", "asyncpg"]),
+    default="libpq",
+    show_default=True,
+    help="Print it for this driver. libpq's URI also suits psycopg and node-postgres.",
+)
+@click.option("--jdbc", is_flag=True, help="The same as --driver jdbc.")
 @click.option("--json", "as_json", is_flag=True, help="Print all endpoints and the password's place as JSON.")
 @click.pass_obj
-def dsn(cluster: Cluster, endpoint: str | None, jdbc: bool, as_json: bool) -> None:
+def dsn(cluster: Cluster, endpoint: str | None, driver: str, jdbc: bool, as_json: bool) -> None:
     """Print the connection string of ENDPOINT, such as writer, reader or pool.
 
     The default is the first, which usually is the writer. The password is not printed, only where it is.
@@ -32,8 +39,8 @@ def dsn(cluster: Cluster, endpoint: str | None, jdbc: bool, as_json: bool) -> No
     name = cluster.name  # also fetches the CA certificate, which the string names, from Secrets Manager
     summary = describe(cluster.inventory)["summary"]
     connections: dict[str, str] = summary["connections"]
-    if jdbc:
-        connections = {one: for_jdbc(uri) for one, uri in connections.items()}
+    if convert := {"jdbc": for_jdbc, "asyncpg": for_asyncpg}.get("jdbc" if jdbc else driver):
+        connections = {one: convert(uri) for one, uri in connections.items()}
     if endpoint and endpoint not in connections:
         hint = f"Choose from {', '.join(map(repr, connections))}."
         raise Failure("BadArgument", f"{name} has no endpoint {endpoint!r}", hint)
@@ -46,6 +53,13 @@ def dsn(cluster: Cluster, endpoint: str | None, jdbc: bool, as_json: bool) -> No
     say(chosen)
     if summary["password"]:
         note(f"the password is in {summary['password']}")
+
+
+def for_asyncpg(uri: str) -> str:
+    """Return libpq's URI without the timeout: asyncpg would send that to the server, which refuses it."""
+    parts = urlsplit(uri)
+    kept = (option for option in parts.query.split("&") if not option.startswith("connect_timeout="))
+    return urlunsplit(parts._replace(query="&".join(kept)))
 
 
 def for_jdbc(uri: str) -> str:
