@@ -70,6 +70,12 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     db2.stop()
 
 
+def test_the_status_of_an_unfinished_build_says_how_to_continue_it(site: Site) -> None:
+    asking = site.start("status")
+
+    assert ("build is unfinished" in asking.communicate(timeout=120)[1], asking.returncode) == (True, 1)
+
+
 def test_a_known_host_runs_commands_over_one_connection_with_arguments_as_text(site: Site) -> None:
     text = "größe '$HOME' `id`;\n*"
 

@@ -11,6 +11,7 @@ from primacy.cli.console.errors import Failure
 
 Json = dict[str, Any]
 PYTHON = ("/opt/failover-agent/current/venv/bin/python", "-I")
+NOT_FOUND = 127  # the exit status for a missing program
 
 
 class Refused(Failure):
@@ -22,6 +23,11 @@ class Refused(Failure):
         self.answer = dict(answer)
 
 
+def not_installed(host: str) -> Failure:
+    hint = "The cluster's build is unfinished. Run `primacy apply`, which continues it."
+    return Failure("RemoteCommandFailed", f"{host} has no agent yet", hint)
+
+
 def answer_of(done: Result, purpose: str) -> Json:
     """Return what a program printed. Raises Refused if that is an error, and Failure if it is no JSON."""
     try:
@@ -29,6 +35,8 @@ def answer_of(done: Result, purpose: str) -> Json:
     except ValueError:
         message = f"{done.host} cannot run {purpose}: {done.error_line}"
         hint = "If its agent is older than this command, run `primacy apply`."
+        if done.status == NOT_FOUND or done.error_line.endswith("command not found"):  # as sudo says it
+            raise not_installed(done.host) from None
         raise Failure("RemoteCommandFailed", message, hint) from None
     if not done.ok:
         raise Refused(answer)

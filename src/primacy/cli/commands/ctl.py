@@ -13,6 +13,7 @@ from primacy.cli.cluster import clients
 from primacy.cli.cluster.choose import STATUS_TIMEOUT_S, any_standby, choose, require_primary, status_on
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.lasting import LastingRun
+from primacy.cli.cluster.remote import NOT_FOUND, not_installed
 from primacy.cli.cluster.terminal import attach, operator
 from primacy.cli.cluster.transcript import Transcript
 from primacy.cli.commands.completion import failoverctl_args, failoverctl_command, node_names
@@ -101,11 +102,18 @@ def run(cluster: Cluster, node: str | None, args: Sequence[str], *, is_verb: boo
         host = node_for(cluster, node, args)
         argv = [*_environment_on(cluster, host, is_verb=is_verb), "failoverctl", *args]
         try:
-            return attach(cluster.link(host), argv, prompts=True)
+            return unless_missing(host, attach(cluster.link(host), argv, prompts=True))
         except SessionLost:
             if node is not None or not is_watch:
                 raise
             note(f"lost the connection to {host.name}")
+
+
+def unless_missing(host: Host, status: int) -> int:
+    """Return the exit status of failoverctl. Raises Failure if the node does not have that program."""
+    if status == NOT_FOUND:
+        raise not_installed(host.name)
+    return status
 
 
 def node_for(cluster: Cluster, node: str | None, args: Sequence[str]) -> Host:
@@ -128,7 +136,8 @@ def run_long(cluster: Cluster, host: Host, env: Sequence[str], args: Sequence[st
     transcripts = (Transcript(), Transcript())
     while True:
         try:
-            return attach(cluster.link(host), argv, prompts=True, outlives_us=True, transcripts=transcripts)
+            status = attach(cluster.link(host), argv, prompts=True, outlives_us=True, transcripts=transcripts)
+            return unless_missing(host, status)
         except SessionLost as lost:
             note(f"lost the connection to {host.name}; reconnecting")
             lasting.find_again(lost)

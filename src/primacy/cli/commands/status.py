@@ -54,7 +54,7 @@ def status(
         click.echo(json.dumps(status_on(cluster, choice.node) | more, indent=2))
         return
     argv = [*ctl.environment(choice.node, is_verb=True), "failoverctl", "status"]
-    exit_status = attach(cluster.link(choice.node), argv)
+    exit_status = ctl.unless_missing(choice.node, attach(cluster.link(choice.node), argv))
     lines = (*_how_to_start(cluster), *_lines(more), *_how_to_avoid(more["cut_off"], choice.primary))
     click.echo("\n".join(["", *map(printable, lines)]))
     sys.exit(exit_status)
