@@ -40,8 +40,8 @@ OBJECTS = {
         ALTER DATABASE stock SET temp_tablespaces = scratch; ALTER DATABASE stock SET role = app""",
 }
 # The checks of `primacy migrate check` that name these objects.
-REFUSED, REMEDY = "partitions", "DROP TABLE job"
-WARNED = {"transaction_ids", "equal_values", "databases"}
+REFUSED, REMEDY = {"partitions", "transaction_ids"}, "DROP TABLE job, outbox"
+WARNED = {"equal_values", "databases"}
 # The query, and what both generations must answer the role app.
 OBSERVED = {
     "seed": (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.node.migrate import commands
+from primacy.node.migrate import check, commands
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.state import Options
 
@@ -76,6 +76,25 @@ def test_settings_and_privileges_are_refused_until_they_suffice(move_of):
     errors = move.check(freeze_schema=True)["error"]
     assert (errors["wal_level"], errors["privileges"]) == (["wal_level on the source"], ["role mover"] * 3)
     assert move.check(databases=("shop", "shpo"))["error"] == {"database": ['database "shpo"']}
+
+
+def test_the_servers_settings_that_differ_and_its_logins_to_itself_are_listed(move_of):
+    move = move_of(settings="log_statement = ddl\narchive_cleanup_command = 'marked-secret'")
+    move.source.sql("CREATE EXTENSION postgres_fdw; CREATE SERVER loop FOREIGN DATA WRAPPER postgres_fdw")
+    move.source.sql("CREATE SERVER far FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host 'other.invalid')")
+    move.source.sql("GRANT pg_read_all_settings TO mover")
+
+    _, findings = check.check(move.node, move.options())
+
+    by_check = {one.check: one for one in findings}
+    assert "log_statement: ddl -> none" in by_check["server_settings"].value
+    assert (
+        [one.object for one in findings if one.check == "loopback"],
+        "marked-secret" in str(findings),
+    ) == (
+        in_shop("server loop"),
+        False,
+    )
 
 
 def test_only_estimates_can_be_ignored(move_of):

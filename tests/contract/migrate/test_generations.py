@@ -87,7 +87,7 @@ def test_anything_that_replication_alone_would_change_arrives_intact_or_is_refus
     for database, script in findings.OBJECTS.items():
         move.source.sql(script, database=database)
     found = move.check(generation=True)
-    assert found["error"].keys() == {findings.REFUSED}
+    assert found["error"].keys() == findings.REFUSED
     assert found["warning"].keys() >= findings.WARNED
     move.source.sql(findings.REMEDY, database="stock")
 

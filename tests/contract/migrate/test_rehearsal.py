@@ -61,7 +61,9 @@ def test_obstacles_that_only_a_trial_restore_finds_are_named_until_remedied(move
     move.source.sql(OF_SUPERUSERS)
     move.source.sql("CREATE DATABASE closed ALLOW_CONNECTIONS false")
 
-    found = move.check()
+    stored_ids = in_shop("the default of public.outbox.older", "public.outbox.tx")
+    assert move.check()["error"] == {"transaction_ids": stored_ids}
+    found = move.check(ignore=("transaction_ids",))
 
     assert found["error"] == {
         "column_order": in_shop("table public.supplier"),
@@ -72,14 +74,11 @@ def test_obstacles_that_only_a_trial_restore_finds_are_named_until_remedied(move
         "logins": in_shop("role app"),
         "reverse": in_shop("event trigger log_ddl"),
     }
-    assert found["warning"]["transaction_ids"] == in_shop(
-        "the default of public.outbox.older", "public.outbox.tx"
-    )
     assert found["warning"]["databases"] == ['database "closed"']
     move.source.sql("""ALTER FUNCTION entries SET search_path = public; ALTER ROLE app RESET ALL;
         GRANT SET ON PARAMETER session_replication_role TO mover""")
     move.target.sql("CREATE ROLE dba SUPERUSER", database="postgres")
-    move.copy(ignore=("column_order", "built_in"))
+    move.copy(ignore=("column_order", "built_in", "transaction_ids"))
     move.succeed("switch", "back", "verify")
 
 

@@ -127,6 +127,15 @@ def test_writers_that_cannot_be_stopped_refuse_the_switch(verified):
         assert refusal_of(clients.ConnectGate(work, "source").close) == "WritersNotStopped"
 
 
+def test_an_enabled_subscription_of_the_users_refuses_the_switch(verified):
+    without_publisher = "CONNECTION 'host=/nowhere' PUBLICATION feed WITH (connect = false)"
+    verified.source.sql(f"CREATE SUBSCRIPTION feed {without_publisher}; ALTER SUBSCRIPTION feed ENABLE")
+    assert_refused(verified, "WritersNotStopped")
+
+    verified.source.sql("ALTER SUBSCRIPTION feed DISABLE")
+    verified.succeed("switch")
+
+
 def test_a_superuser_who_connects_in_the_pause_is_awaited_and_not_signaled(verified):
     with verified.work() as work:
 

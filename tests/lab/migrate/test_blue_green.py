@@ -158,7 +158,7 @@ def test_all_refusals_are_named_before_any_instance_is_launched(both: BlueGreen,
     answer = both.attempt(verb, "--to-version", "15")
 
     assert "GenerationRefused: PostgreSQL 15 is older" in answer["message"]
-    assert {one["check"] for one in answer["findings"] if one["severity"] == "error"} == {findings.REFUSED}
+    assert {one["check"] for one in answer["findings"] if one["severity"] == "error"} == findings.REFUSED
     assert states(both) == {"db1": "running", "db2": "running"}
 
 

@@ -30,6 +30,7 @@ from primacy.node.upgrade.findings import Finding, listed, refusal, warning
 IGNORABLE = (
     *("wal_kept", "disk", "passwords", "sessions", "publications", "triggers", "constraints"),
     *("shared_roles", "superusers", "column_order", "built_in", "definitions", "databases"),
+    "transaction_ids",
 )
 MIB = 2**20
 _LOCALE = "SELECT to_jsonb(d), pg_encoding_to_char(encoding) FROM pg_database d WHERE datname = $1"
@@ -132,6 +133,8 @@ def _of_target(
         yield refusal("settings", f"{fact.name} of role {scope}", "is not supported on the target", hint)
 
     yield from _lock_capacity(source.session(), target.session())
+    if not options.generation:  # which has the same inventory
+        yield from settings.of_servers(source.session(), target.session())
     yield from _room(node, source, names)
     for database in names:
         yield from _locales(source.session(), target.session(), database)

@@ -17,6 +17,7 @@ _RELATION = f"SELECT n.nspname || '.' || c.relname FROM {RELATIONS}"
 _CURRENT_ID = "'txid_current|pg_current_(xact_id|snapshot)'"
 _OF_OIDS = catalog.holding("typtype = 'e' OR oid < 16384 AND typname ~ '^reg'")
 _IDS_HINT = "If a program compares stored ones with new ones, reset its position when the clients move."
+_STORED_IDS_HINT = f"The reader of an outbox would skip rows. {_IDS_HINT} Then add --ignore transaction_ids."
 # Code of a table that runs for each of its rows.
 _WITH_CODE = f"""
     {_RELATION} AND c.relkind = 'r' AND c.relowner NOT IN (SELECT oid FROM pg_roles WHERE rolsuper)
@@ -115,12 +116,18 @@ TRAPS = (
         "Partition it by LIST, or by the hash of another column.",
     ),
     Trap(
-        "warning",
+        "error",
         "transaction_ids",
         f"""SELECT 'the default of ' || adrelid::regclass || '.' || attname
               FROM pg_attrdef JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
-             WHERE pg_get_expr(adbin, adrelid) ~ {_CURRENT_ID}
-            UNION ALL SELECT 'function ' || p.oid::regprocedure
+             WHERE pg_get_expr(adbin, adrelid) ~ {_CURRENT_ID}""",
+        "stores transaction IDs, which are unrelated on the target, and probably lower",
+        _STORED_IDS_HINT,
+    ),
+    Trap(
+        "warning",
+        "transaction_ids",
+        f"""SELECT 'function ' || p.oid::regprocedure
               FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace
              WHERE {catalog.USER_SCHEMA} AND prosrc ~* {_CURRENT_ID}""",
         "uses transaction IDs, which are unrelated on the target, and probably lower",
@@ -224,10 +231,20 @@ TRAPS = (
     ),
     Trap(
         "warning",
+        "loopback",
+        """SELECT 'server ' || srvname FROM pg_foreign_server JOIN pg_foreign_data_wrapper w ON w.oid = srvfdw
+            WHERE fdwvalidator::regproc::text ~ '(postgres|dblink)_fdw_validator$'
+              AND NOT EXISTS (SELECT FROM unnest(srvoptions) o
+               WHERE o ~ '^(host|hostaddr|service)=(?!localhost$|127[.]|::1$|/)')""",
+        "logs in to the server's own host, which will be a node",
+        "It needs the cluster's port, a password, and an item for 127.0.0.1/32 in postgresql_hba_entries.",
+    ),
+    Trap(
+        "warning",
         "subscriptions",
         """SELECT 'subscription ' || subname FROM pg_subscription
             WHERE subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())""",
-        "is left behind, and what it writes to the source after the switch is lost",
+        "is left behind, and `switch` refuses while it is enabled",
         "Disable it before the switch, and create it on the target afterwards.",
     ),
     Trap(
@@ -269,7 +286,7 @@ def findings(source: Session, target: Session | None) -> Iterator[Finding]:
         value = (
             "holds transaction IDs or WAL positions, which are unrelated on the target, and probably lower"
         )
-        yield warning("transaction_ids", column + place, value, _IDS_HINT)
+        yield refusal("transaction_ids", column + place, value, _STORED_IDS_HINT)
 
     if target is not None:
         yield from _findings_for_target(source, target, place)

@@ -32,6 +32,28 @@ _OF_DATABASE = """
        AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
      ORDER BY setdatabase"""
 
+# A text may hold a secret. Those that give values their meaning are compared for each database.
+_OF_SERVER = """
+    SELECT name, source IN ('configuration file', 'command line'), current_setting(name),
+           vartype = 'string' AND name !~ '_libraries$|^pgaudit[.]'
+      FROM pg_settings WHERE source NOT IN ('client', 'session') AND name !~ '^(rds|primacy)'"""
+
+
+def of_servers(source: Session, target: Session) -> Iterator[Finding]:
+    """Yield the settings that either server's configuration has, and that differ. They are not copied."""
+    there, here = ({row[0]: row[1:] for row in session.rows(_OF_SERVER)} for session in (source, target))
+    lines = []
+    for setting in sorted((there.keys() & here.keys()) - set(MEANING)):
+        (is_set_there, old, is_hidden), (is_set_here, new, _) = there[setting], here[setting]
+        if old != new and (is_set_there or is_set_here):
+            lines.append(
+                f"\n  {setting}: "
+                + ("another text" if is_hidden else f"{old or 'empty'} -> {new or 'empty'}")
+            )
+    if lines:
+        hint = "To keep one, put it into postgresql_settings, unless the cluster manages it."
+        yield warning("server_settings", "these settings change", "".join(lines), hint)
+
 
 def effective(server: Server, database: str) -> dict[str, str]:
     """Return the values for a role without settings, unless those of the migration's role hide them."""

@@ -158,6 +158,7 @@ def _refuse_if_unsafe(work: Work) -> None:
 
     _refuse_prepared(work)
     _refuse_unstoppable(work)
+    _refuse_subscriptions(work)
     _refuse_without_backup(work)
 
 
@@ -183,6 +184,18 @@ def _refuse_unstoppable(work: Work) -> None:
     if roles := clients.unstoppable(work.source.session(), work.state.names):
         message = f"sessions of {', '.join(roles)} could come back to the source and write"
         hint = "Superusers and the migration's own role cannot be locked out. Stop these clients first."
+        raise MigrationFailed("WritersNotStopped", message, hint)
+
+
+def _refuse_subscriptions(work: Work) -> None:
+    """A subscription's worker needs no CONNECT, so it would go on writing to the side without clients."""
+    query = """SELECT subname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
+                WHERE subenabled AND datname = ANY ($1) AND subname <> $2"""
+    if names := work.publisher.session().column(query, work.state.names, replication.NAME):
+        message = f"the subscription {names[0]} would go on writing to the {work.state.clients_on}"
+        hint = (
+            "Disable it first. Afterwards, create it on the other side with its slot and copy_data = false."
+        )
         raise MigrationFailed("WritersNotStopped", message, hint)
 
 
