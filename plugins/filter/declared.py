@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
+from ansible_collections.primacy.primacy.src.primacy.common import adopted_settings, postgres_conf
 from ansible_collections.primacy.primacy.src.primacy.hosts.sizing import backup_processes
 from ansible_collections.primacy.primacy.src.primacy.inventory import (
     Refused,
@@ -40,6 +41,8 @@ class FilterModule:
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
+            "conf_adopted": adopted_settings.lines,
+            "conf_settings": postgres_conf.settings,
             "conf_audited": refusing(audit.settings),
             "backup_processes": backup_processes,
             "buffers_problem": sizing.buffers_problem,

@@ -137,6 +137,7 @@ OF_MIGRATION = {
     "move-begun": "the switch is recorded, the operator was not asked to demote the source",
     "move-fenced": "the source follows this cluster, the term is still the source's",
     "move-canceled": "the switch is canceled, the operator was not told",
+    "move-slots-installed": "the standby leader has the source's logical slots, nothing is recorded",
     "move-handed": "the term is given to this cluster, no agent was notified",
     "move-serves": "this cluster serves, the operator was not told",
     "move-returned": "the term is the source's again, the operator was not told to promote it",

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from ..common import postgres_versions, wal_senders
+from ..common import adopted_settings, postgres_versions, wal_senders
 from ..common.errors import Failure
 from ..common.programs import TookTooLong
 from ..common.psql import psql
@@ -20,28 +20,19 @@ from .make_locales import plain
 UNIT_OF_OURS = "primacy-postgresql.service"
 # A standby does not start with lower values than its primary. These are the values that we set.
 AT_LEAST = dict.fromkeys(wal_senders.SETTINGS, wal_senders.FOR_FEW_MEMBERS)
-# Settings that are specific to the old server, or that the agent controls.
-NOT_CARRIED = re.compile(
-    r"^(archive_|recovery_|restore_|primary_|synchronous_|ssl|log_|logging_|syslog_|event_|external_pid_file"
-    r"|cluster_name|stats_temp_directory|data_sync_retry|lc_messages|dynamic_shared_memory_type|unix_socket_)"
-)
 LOCALE_SETTINGS = ("lc_monetary", "lc_numeric", "lc_time")  # a server without their locale does not start
 ON_EVERY_HOST = ("C", "POSIX", "C.UTF-8")
-# For a setting that the session's own options override, it has the value in the files.
 # An entry of pg_hba.conf restricts if it keeps out a remote client that has a role's password.
-QUERY = """
+QUERY = f"""
 with hba as (
  select trim(concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address,
              netmask, auth_method)) as entry,
-        type <> 'local' and address not in ('127.0.0.1', '::1', 'localhost') and database <> '{replication}'
-        and (database <> '{all}' or user_name <> '{all}' or options::text like '%clientcert%'
+        type <> 'local' and address not in ('127.0.0.1', '::1', 'localhost') and database <> '{{replication}}'
+        and (database <> '{{all}}' or user_name <> '{{all}}' or options::text like '%clientcert%'
              or auth_method not in ('scram-sha-256', 'md5', 'password', 'trust')) as restricts
  from pg_hba_file_rules)
 select json_build_object(
- 'settings', (select coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') from pg_settings
-              left join (select lower(name), setting from pg_file_settings where applied) f (key, filed)
-              on source = 'client' and key = lower(name)
-              where source = 'configuration file' and not pending_restart or filed is not null),
+ 'settings', ({adopted_settings.CONFIGURED}),
  'superuser', (select count(*) from pg_roles where rolname = 'postgres' and rolsuper and rolcanlogin),
  'in_recovery', pg_is_in_recovery(),
  'logical_slots', (select coalesce(json_agg(slot_name), '[]') from pg_replication_slots
@@ -51,7 +42,7 @@ select json_build_object(
  'hba', (select coalesce(json_agg(entry), '[]') from hba),
  'hba_restrictions', (select coalesce(json_agg(entry), '[]') from hba
                       where restricts and current_setting('hba_file') not like '/etc/primacy/%'))
-"""
+"""  # noqa: S608  # of constants
 
 
 def control_of(path: Path, bin_dir: str) -> dict[str, str]:
@@ -215,7 +206,7 @@ def carried(settings: dict[str, str], ours: list[str]) -> dict[str, str]:
     return {
         name: value
         for name, value in sorted(settings.items())
-        if name not in ours and not NOT_CARRIED.match(name) and int_or_more(name, value)
+        if name not in ours and adopted_settings.is_carried(name, value) and int_or_more(name, value)
     }
 
 

@@ -48,8 +48,8 @@ def settings(given: Mapping[str, object] | None, declared: Declared, adopted: st
             f" {found['cron.database_name']} (cron.database_name).",
             "declare it in one database, and reach the others with cron.schedule_in_database().",
         )
-    # Otherwise a job logs in over TCP, and has no password. A user who preloads it has seen to that.
-    if homes and not conf.preloads(conf.with_libraries(given, (), adopted)[conf.PRELOAD], "pg_cron"):
+    # Otherwise a job logs in over TCP, and has no password. An inventory that preloads it sees to that.
+    if homes and not conf.preloads(conf.with_libraries(given, ())[conf.PRELOAD], "pg_cron"):
         found.setdefault("cron.use_background_workers", True)
     return found
 

@@ -73,7 +73,7 @@ class Server:
 
     def shell(self, command: str) -> None:
         """Run a command as this server's user, with its programs and its socket."""
-        path = f"{newest_bin_dir()}:{os.environ['PATH']}"
+        path = f"{self.home}:{newest_bin_dir()}:{os.environ['PATH']}"
         env = {"PATH": path, "HOME": str(self.home), "PGHOST": str(self.home), "PGDATA": str(self.data)}
         env["LOCPATH"] = f"{self.home.parent / 'locales'}:/usr/lib/locale"
         subprocess.run(("sh", "-ec", command), user=USER, group=USER, env=env, cwd=self.home, check=True)
@@ -184,6 +184,11 @@ class Operator:
         assert answer["ok"], answer
         return answer
 
+    def refusal(self, *words: str) -> dict[str, Any]:
+        answer = json.loads(self._once_accepted(words)[0])
+        assert not answer["ok"], answer
+        return answer
+
     def killed(self, point: str, *words: str) -> None:
         output, status = self._once_accepted(words, die_at=point)
         assert (output, status) == ("", -signal.SIGKILL), output
@@ -221,9 +226,9 @@ class Operator:
             self.world.agents[name].wait()
             self.world.start(name)
 
-    def move_in(self) -> None:
+    def move_in(self, **changes: object) -> None:
         self.build()
-        self.configure(self.run("prepare", stdin=self.request())["source"])
+        self.configure(self.run("prepare", stdin=self.request(**changes))["source"])
         self.await_streaming()
         self.run("compare", stdin=self.request())
 
@@ -231,7 +236,7 @@ class Operator:
         until(lambda: [m["state"] for m in self.world.status("db1")["members"]] == ["streaming"] * 2)
 
     def do(self, action: dict[str, Any]) -> Server:
-        (server,) = (server for server in self.servers if server.address == action["on"])
+        server = next(server for server in self.servers if action["on"] in (server.address, ""))
         for command in action["commands"]:
             server.shell(f"{command} >/dev/null")
         return server

@@ -126,6 +126,19 @@ def test_a_source_that_this_node_could_not_run_is_named(world: World, servers: S
     assert named["extensions"] == "library absent"
 
 
+@pytest.mark.parametrize(("dynamic", "is_refused"), [("{}", True), ('{"synchronous_mode": true}', False)])
+def test_a_wildcard_for_the_synchronous_standby_is_refused_unless_patroni_manages_it(
+    world: World, servers: Servers, dynamic: str, is_refused: bool
+) -> None:
+    primary, _ = servers
+    (primary.data / "patroni.dynamic.json").write_text(dynamic)
+    primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'")
+    primary.sql("SELECT pg_reload_conf()")
+    until(lambda: primary.sql("SHOW synchronous_standby_names") == [("*",)])
+
+    assert ("synchronous" in errors(Operator(world, servers))) == is_refused
+
+
 def test_a_healthy_source_passes_in_another_language_and_with_a_slot_that_only_a_standby_uses(
     world: World, servers: Servers
 ) -> None:

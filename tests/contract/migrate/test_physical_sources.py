@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 
+import psycopg
 import pytest
 
 from tests.contract.failover.test_agents import World, world
@@ -81,6 +82,9 @@ def test_a_switch_does_not_begin_if_the_fence_could_never_hold(world: World, ser
     accepted = operator.run("prepare", stdin=operator.request(ignore=["standbys"]))
     operator.configure(accepted["source"])
     until(lambda: operator.attempt("begin", "--dry-run")["ok"])
+
+    with psycopg.connect(host=str(primary.home), user="postgres", application_name="repmgr"):
+        assert "repmgrd" in operator.attempt("begin").get("message", "")
 
     alter(standby, f"SET primary_conninfo = 'host=a-proxy.invalid hostaddr=127.0.0.1,{primary.address}'")
     assert "would not follow" in operator.attempt("begin").get("message", "")

@@ -196,6 +196,8 @@ def test_nothing_but_the_switch_promotes_and_a_source_that_is_promoted_by_hand_i
     with clients() as acks:
         assert writers(acks, time.time()) == {"target"}
         operator.killed("move-detached", "finish")
+        until(lambda: operator.run("status")["phase"] == "finishing")
+        assert "migrate finish" in operator.run("status")["problem"]["hint"]
         operator.run("finish")
         assert {ack.node for ack in acks} == {MEMBERS[primary.name]}
     assert primary.sql("SELECT to_regrole('primacy_move_in')") == [(None,)]

@@ -30,8 +30,8 @@ chmod 755 /usr/local/bin/patronictl
 CTL = "from patroni.ctl import ctl\nctl()\n"
 
 
-def launch(cluster: Cluster) -> dict[str, str]:
-    """Start the hosts beside the application's, in a security group that is open to the VPC."""
+def launch(cluster: Cluster, debian: int = 0) -> dict[str, str]:
+    """Start the hosts in a security group that is open to the VPC, with that release's Patroni or PyPI's."""
     lab, ec2 = cluster.lab, aws.client(cluster.lab)
     found = ec2.describe_instances(InstanceIds=[lab.instance_id(cluster.app)])
     app = found["Reservations"][0]["Instances"][0]
@@ -51,7 +51,7 @@ def launch(cluster: Cluster) -> dict[str, str]:
     for name in HOSTS:
         lab.execute(name, "systemctl", "is-system-running", "--wait", check=False, timeout_s=180)
         lab.execute(name, "env", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", INSTALL, timeout_s=600)
-        patroni.copy_programs(lab, name)
+        patroni.copy_programs(lab, name, debian)
         _write(cluster, name, "ctl.py", CTL)
     return addresses(cluster)
 
@@ -60,7 +60,7 @@ def addresses(cluster: Cluster) -> dict[str, str]:
     return {host["name"]: host["private_ip"] for host in cluster.lab.hosts() if host["name"] in HOSTS}
 
 
-def start(cluster: Cluster, authority_file: Path) -> Patroni:
+def start(cluster: Cluster, authority_file: Path, parameters: dict | None = None) -> Patroni:
     """Start Patroni in synchronous mode with its default timings, and write its CA's certificate."""
     at = addresses(cluster)
     with tempfile.TemporaryDirectory() as place:
@@ -71,7 +71,7 @@ def start(cluster: Cluster, authority_file: Path) -> Patroni:
             _write(cluster, name, "server.key", key.read_text())
         authority_file.write_text((Path(place) / "ca.crt").read_text())
 
-    source = patroni.start_on(cluster, at, lambda name: _configuration(name, at))
+    source = patroni.start_on(cluster, at, lambda name: _configuration(name, at, parameters or {}))
     leader = source.healthy_leader()
     source.query(leader, f"CREATE ROLE app LOGIN PASSWORD '{PASSWORDS['app']}'")
     source.query(leader, "CREATE DATABASE app OWNER app")
@@ -79,7 +79,7 @@ def start(cluster: Cluster, authority_file: Path) -> Patroni:
     return source
 
 
-def _configuration(name: str, at: dict[str, str]) -> dict:
+def _configuration(name: str, at: dict[str, str], parameters: dict) -> dict:
     plain = patroni.configuration(name, at, "defaults")
     own = plain["postgresql"]
     del own["pg_hba"]
@@ -90,7 +90,7 @@ def _configuration(name: str, at: dict[str, str]) -> dict:
     }
     for login in own["authentication"].values():
         login["password"] = PASSWORDS[login["username"]]
-    plain["bootstrap"]["dcs"]["postgresql"]["pg_hba"] = hba(at)
+    plain["bootstrap"]["dcs"]["postgresql"] |= {"pg_hba": hba(at), "parameters": parameters}
     plain["bootstrap"]["initdb"].append({"locale": "C.UTF-8"})
     return plain
 

@@ -119,20 +119,18 @@ def build(operator: Operator) -> Patroni:
     return patroni_source.start(operator.cluster, operator.place / "source-ca.crt")
 
 
-def follow_the_hints(operator: Operator, source: Patroni) -> None:
-    findings = operator.migrate("check", *operator.from_source(source), must=False)["findings"]
+def follow_the_hints(operator: Operator, source: Patroni, findings: list[dict]) -> None:
     hints = {one["check"]: one["hint"] for one in findings if one["severity"] == "error"}
-    assert hints.keys() == {"slot", "hba", "roles", "passwords"}
+    assert hints.keys() - {"extensions", "logical_slots"} == {"slot", "hba", "roles", "passwords"}
 
     patroni_source.run(source, hints["slot"].splitlines()[0].removeprefix("Run: "))
     patroni_source.admit(source, [line.strip() for line in hints["hba"].splitlines()[1:]])
     for check, role in (("roles", "replicator"), ("passwords", "app")):
         Path(re.search(r"into (\S+)\.", hints[check])[1]).write_text(f"{PASSWORDS[role]}\n")
-    wait_for(
-        "a clean check",
-        lambda: operator.migrate("check", *operator.from_source(source), must=False)["ok"],
-        120,
-    )
+
+
+def check(operator: Operator, source: Patroni) -> dict:
+    return operator.migrate("check", *operator.from_source(source), must=False)
 
 
 def copy_while_the_schema_changes(operator: Operator, source: Patroni) -> int:
@@ -201,7 +199,8 @@ def test_a_patroni_cluster_moves_in_and_back_and_in_again_and_loses_no_commit(tm
     with fresh_lab(LAB) as lab:
         operator = Operator(Cluster(lab, inventory=inventory_of("primacy", tmp_path)), tmp_path)
         source = build(operator)
-        follow_the_hints(operator, source)
+        follow_the_hints(operator, source, check(operator, source)["findings"])
+        wait_for("a clean check", lambda: check(operator, source)["ok"], 120)
         large_object = as_app(source, "SELECT lo_from_bytea(0, repeat('large', 1000000)::bytea)")
         pauses = {}
 

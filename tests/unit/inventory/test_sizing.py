@@ -184,11 +184,14 @@ def test_libraries_come_after_the_users_own_and_before_the_audits() -> None:
     assert found["shared_preload_libraries"] == "auto_explain, pg_stat_statements, pg_stat_kcache, pgaudit"
 
 
-def test_a_pg_cron_that_already_runs_keeps_its_way_of_connecting() -> None:
+def test_only_a_pg_cron_that_the_inventory_preloads_keeps_its_way_of_connecting() -> None:
     adopted = "shared_preload_libraries = 'pg_cron'"
 
     assert extensions.settings({}, [CRON])["cron.use_background_workers"]
-    assert "cron.use_background_workers" not in extensions.settings({}, [CRON], adopted)
+    assert extensions.settings({}, [CRON], adopted)["cron.use_background_workers"]
+    assert "cron.use_background_workers" not in extensions.settings(
+        {"shared_preload_libraries": "pg_cron"}, [CRON]
+    )
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from click.testing import CliRunner
 
 from primacy.cli.cluster.connection import Cluster, Result
 from primacy.cli.cluster.inventory import Host, Inventory
-from primacy.cli.commands.migrate import physical, physical_record
+from primacy.cli.commands.migrate import physical, physical_record, preview
 from primacy.cli.console.errors import Failure, Interrupted
 from primacy.cli.main import main
 
@@ -19,6 +19,8 @@ SOURCE = {
     "locales": ["de_DE.UTF-8"],
     "settings": {"work_mem": "5120"},
 }
+BEHAVIOR = {"configured": {"app.key": "hunter2"}}
+LINES = {"postgresql_settings": {"log_statement": "ddl"}}
 PROMOTE = {"on": "", "commands": ["patronictl promote-cluster shop --force"]}
 
 
@@ -30,7 +32,7 @@ class Nodes:
         self.play_fails = False
         self.holder = "db1"
         self.answers = {
-            "check": {"findings": [], "databases": ["shop"], "source": SOURCE},
+            "check": {"findings": [], "databases": ["shop"], "source": SOURCE, "behavior": BEHAVIOR},
             "prepare": {"source": SOURCE, "created_roles": ["primacy_move_in"]},
             "compare": {"different": []},
             "status": {"clients_on": "neither"},
@@ -68,6 +70,7 @@ def nodes(monkeypatch, tmp_path):
     monkeypatch.setattr("primacy.cli.cluster.inventory.read", lambda _: inventory)
     monkeypatch.setattr(Cluster, "run", lambda _, *args: nodes.run(*args))
     monkeypatch.setattr(physical, "play", nodes.play)
+    monkeypatch.setattr(preview, "preview", lambda *_: preview.Preview([], [], LINES, ["work_mem"]))
     monkeypatch.setattr(physical_record, "render", lambda *_: (dict.fromkeys(physical_record._DECLARED), ""))
     return nodes
 
@@ -96,6 +99,43 @@ def test_an_error_that_only_one_node_finds_keeps_the_source_unchanged(nodes):
 
     assert (done.exit_code, json.loads(done.stdout)["findings"]) == (1, [finding])
     assert ({step for step, *_ in nodes.calls}, nodes.plays) == ({"check"}, [])
+
+
+@pytest.mark.guard
+def test_a_failed_check_prints_the_inventorys_lines_but_not_the_sources_settings(nodes):
+    nodes.answers["check"] |= {"ok": False, "code": "CheckFailed", "message": "1 error", "hint": ""}
+
+    text, as_json = migrate("check", *FROM).output, migrate("check", *FROM, "--json").output
+
+    assert ("postgresql_settings:\n  log_statement: ddl" in text, "hunter2" in text + as_json) == (
+        True,
+        False,
+    )
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("is_accepted", [False, True])
+def test_an_unlogged_table_that_is_newer_than_the_start_refuses_the_switch(nodes, is_accepted):
+    nodes.answers["prepare"] = {"source": SOURCE | {"may_lose_unlogged": is_accepted}, "created_roles": []}
+    migrate("start", *FROM)
+    nodes.answers["status"] = {"clients_on": "source", "nodes": [{"name": "db1", "state": "streaming"}]}
+    nodes.answers["open"] = {"unlogged": ["shop.public.cache"]}
+
+    assert (migrate("switch").exit_code == 0) == is_accepted
+
+
+def test_what_the_inventory_declares_is_not_adopted(nodes):
+    migrate("start", *FROM)
+
+    assert "work_mem" not in (nodes.secrets / "adopted.conf").read_text()
+
+
+def test_a_node_without_an_agent_is_told_apart_from_an_older_one(nodes, monkeypatch):
+    missing = Result("db1", 1, b"", f"sudo: {physical.PROGRAM[0]}: command not found")
+    monkeypatch.setattr(Cluster, "run", lambda *_: missing)
+
+    assert "build is unfinished" in json.loads(migrate("check", *FROM, "--json").stdout)["hint"]
+    assert nodes.plays == []
 
 
 def test_a_cluster_that_awaits_its_source_answers_without_waiting_for_a_primary(nodes):

@@ -1,20 +1,22 @@
 """Runs Patroni and etcd on the nodes of a lab cluster, in place of Primacy, which does not come back.
 
-Patroni comes from PyPI and etcd from this machine's Debian release; both are copied to the hosts.
+Patroni comes from PyPI or Debian, and etcd from this machine's Debian release; both are copied to the hosts.
 """
 
 from __future__ import annotations
 
+import fcntl
 import json
+import os
 import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ec2_lab.image import recipe
+from ec2_lab.image import mirror, recipe
 from rehearsal.aws import port_open
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.errors import BuildFailed
@@ -124,8 +126,8 @@ def installed(cluster: Cluster) -> Iterator[dict[str, str]]:
         yield {"patroni": VERSION, "etcd": etcd}
 
 
-def copy_programs(lab: Lab, host: str) -> None:
-    with _download().open("rb") as packed:
+def copy_programs(lab: Lab, host: str, debian: int = 0) -> None:
+    with download(recipe.RELEASES[recipe.DEBIAN].python, debian).open("rb") as packed:
         unpack = f"mkdir -p {HOME} && tar -xC {HOME} && python3 -m compileall -q {HOME}/python"
         subprocess.run(lab.command("exec", host, "--", "sh", "-c", unpack), stdin=packed, check=True)
 
@@ -189,11 +191,18 @@ def configuration(node: str, addresses: Mapping[str, str], settings: str) -> dic
     }
 
 
-def _download() -> Path:
-    """Return a tar file with etcd and with Patroni for the hosts' Python."""
-    place = ROOT / ".cache/peers" / f"patroni-{VERSION}"
-    if (archive := place / "peer.tar").exists():
-        return archive
+def download(python: str, debian: int = 0) -> Path:
+    """Return a tar file with etcd, and with Patroni for this Python: `VERSION`, or that Debian release's."""
+    place = ROOT / ".cache/peers" / f"patroni-{f'debian-{debian}' if debian else VERSION}-python-{python}"
+    place.parent.mkdir(parents=True, exist_ok=True)
+    with (place.parent / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (place / "peer.tar").exists():
+            _pack(place, python, debian)
+    return place / "peer.tar"
+
+
+def _pack(place: Path, python: str, debian: int) -> None:
     shutil.rmtree(place, ignore_errors=True)
     place.mkdir(parents=True)
 
@@ -201,16 +210,35 @@ def _download() -> Path:
         if subprocess.run(words, cwd=place, stdin=subprocess.DEVNULL).returncode:
             raise BuildFailed(f"{Path(words[0]).name} failed", hint="See its output above.")
 
-    wanted = ("--target", "python", "--python-version", recipe.RELEASES[recipe.DEBIAN].python)
-    run(
-        Path(sys.executable).with_name("uv"),
-        "pip",
-        "install",
-        "-q",
-        *wanted,
-        f"patroni[etcd3,psycopg3]=={VERSION}",
-    )
-    run("apt-get", "download", "-qq", "-o", "APT::Sandbox::User=root", "etcd-server")
-    run("dpkg-deb", "--extract", next(place.glob("etcd-server_*.deb")), "deb")
+    wanted = ("--target", "python", "--python-version", python, f"patroni[etcd3,psycopg3]=={VERSION}")
+    run(Path(sys.executable).with_name("uv"), "pip", "install", "-q", *wanted)
+    apt = ("apt-get", "-qq", "-oAPT::Sandbox::User=root")
+    run(*apt, "download", "etcd-server")
+    if debian:
+        apt_of_release = (*apt, *_apt_options(place, debian))
+        run(*apt_of_release, "update")
+        run(*apt_of_release, "download", "patroni", *(["python3-cdiff"] if debian == 12 else []))
+    for package in place.glob("*.deb"):
+        run("dpkg-deb", "--extract", package, "deb")
+
+    if debian:  # only its dependencies stay PyPI's
+        shutil.rmtree(place / "python/patroni")
+        shutil.copytree(place / "deb/usr/lib/python3/dist-packages", place / "python", dirs_exist_ok=True)
     run("tar", "--mode=a+rX", "-cf", "partial.tar", "python", "-C", "deb/usr/bin", "etcd")
-    return (place / "partial.tar").rename(archive)
+    (place / "partial.tar").rename(place / "peer.tar")
+
+
+def _apt_options(place: Path, debian: int) -> list[str]:
+    """Return the options with which apt reads a release of Debian, and leaves this machine's lists alone."""
+    release = replace(recipe.RELEASES[debian], also_from=())
+    (place / "sources.list").write_text("\n".join(mirror.debian_sources(release)))
+    (place / "lists/partial").mkdir(parents=True)
+    options = {
+        "Dir::Etc::SourceList": place / "sources.list",
+        "Dir::Etc::SourceParts": "-",
+        "Dir::State::Lists": place / "lists",
+        "Dir::State::status": os.devnull,
+        "Dir::Cache": place,
+        "Acquire::Languages": "none",
+    }
+    return [f"-o{key}={value}" for key, value in options.items()]

@@ -190,10 +190,15 @@ primacy_audit_packages: >-
   if primacy_audit | bool else [] }}
 # `primacy maintain` gives update.yml the end of its window, in seconds since 1970. Each use reads the clock again.
 primacy_window_has_closed: "{{ 0 < update_until | default(0) | int <= now().timestamp() }}"
-# The effective limit: postgresql_settings comes last in postgresql.conf, and PostgreSQL ignores the case of its names.
+# The effective limit: postgresql_settings comes last in postgresql.conf, and PostgreSQL ignores the case of its names. An adopted
+# value replaces only the default.
 primacy_max_connections: >-
   {{ postgresql_settings | default({}, true) | dict2items | selectattr('key', 'match', '(?i)max_connections$') | map(attribute='value')
-  | select | first | default(postgresql_max_connections | default(primacy_defaults.postgresql_max_connections)) | int }}
+  | select | first | default(hostvars[inventory_hostname].postgresql_max_connections) | default(primacy_adopted.max_connections)
+  | default(postgresql_max_connections) | default(primacy_defaults.postgresql_max_connections) | int }}
+primacy_adopted_file: "{{ primacy_secrets_dir }}/adopted.conf"
+primacy_adopted: >-
+  {{ lookup('ansible.builtin.file', primacy_adopted_file) | primacy.primacy.conf_settings if primacy_adopted_file is file else {} }}
 primacy_has_strict_overcommit: "{{ primacy_overcommit | default(primacy_defaults.primacy_overcommit) == 'strict' }}"
 primacy_is_sized: "{{ primacy_sizing | default(primacy_defaults.primacy_sizing) == 'auto' }}"
 # {memory_mib, vcpus} of this host's type, looked up by playbooks/internal/check_inventory.yml. 0: unknown.

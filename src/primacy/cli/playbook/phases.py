@@ -49,6 +49,7 @@ PHASES: Mapping[str, Mapping[str, str]] = {
     "internal/plan_settings": _SETTINGS,
     "internal/plan_roles": _ROLES,
     "internal/describe": {},
+    "internal/move_preview": {},
     "internal/extract": {
         "Validate the inventory": "Check the inventory",
         "Launch a temporary instance": "Launch a temporary instance",

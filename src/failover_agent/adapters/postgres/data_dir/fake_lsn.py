@@ -39,7 +39,7 @@ def advance(plan: PostgresPlan, to: int) -> None:
             continue
         changed = bytearray(content)
         _LSN.pack_into(changed, at, to)
-        _CHECKSUM.pack_into(changed, checksum_at, _crc32c(changed[:checksum_at]))
+        _CHECKSUM.pack_into(changed, checksum_at, crc32c(changed[:checksum_at]))
         if _read(plan, changed) == replace(control, fake_lsn=to):
             files.write_durably(path, bytes(changed), like=path)
             return
@@ -61,13 +61,13 @@ def _checksum_offset(content: bytes) -> int:
     """Return the offset of the first field that is the checksum of all before it; 0 if there is none."""
     checksum = 0
     for at in range(_CHECKSUM.size, _USED_BYTES, _CHECKSUM.size):
-        checksum = _crc32c(content[at - _CHECKSUM.size : at], checksum)
+        checksum = crc32c(content[at - _CHECKSUM.size : at], checksum)
         if _CHECKSUM.unpack_from(content, at) == (checksum,):
             return at
     return 0
 
 
-def _crc32c(data: bytes | bytearray, so_far: int = 0) -> int:
+def crc32c(data: bytes | bytearray, so_far: int = 0) -> int:
     remainder = so_far ^ _ALL_BITS
     for byte in data:
         remainder ^= byte

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import contextlib
 import os
+import time
+from pathlib import Path
 
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -16,6 +18,8 @@ from failover_agent.errors import DataDirectoryRefused
 from primacy.common import files
 
 _MARK = "primacy-of-primary"
+_MOVED_IN = "primacy-of-source"
+_MOVED_IN_S = 900.0  # outlasts the switch of a migration
 _IN_RECOVERY = ("in archive recovery", "shut down in recovery")
 _DECODES_ON_STANDBYS_SINCE = 16
 
@@ -32,10 +36,21 @@ def mark(plan: PostgresPlan) -> None:
                     files.write_if_other(path / _MARK, "", owner=plan.user)
 
 
+def mark_as_moved_in(plan: PostgresPlan, directory: Path) -> None:
+    """Protect a slot that a migration has brought for this standby's promotion (X11). Raises OSError."""
+    files.remove_durably(directory / _MARK)
+    files.write_durably(directory / _MOVED_IN, "", owner=plan.user)
+
+
 def is_left_over(plan: PostgresPlan, slot: Slot) -> bool:
     """True if a standby's slot is logical, and either marked or of a kind that only a primary creates."""
     if not slot.logical or slot.temporary:
         return False
+
+    with contextlib.suppress(OSError):
+        moved_at = (plan.data_dir / "pg_replslot" / slot.name / _MOVED_IN).lstat().st_mtime
+        return is_marked(plan, slot) or time.time() - moved_at > _MOVED_IN_S
+
     if (
         slot.failover
         or slot.name.startswith(f"{PREFIX}migration_")

@@ -14,7 +14,7 @@ import click
 
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.remote import Json, Refused
-from primacy.cli.commands.migrate import generations, physical, report, source, steps
+from primacy.cli.commands.migrate import generations, physical, preview, report, source, steps
 from primacy.cli.commands.migrate.remote import LATER
 from primacy.cli.console import arguments, consent
 from primacy.cli.console.errors import Failure
@@ -90,7 +90,10 @@ def subcommand(body: Body) -> click.Command:
             # `code` keeps its released values: for the controller's own errors, that is their class.
             answer = failure.answer if isinstance(failure, Refused) else {"code": type(failure).__name__}
             answer |= {"ok": False, "error": failure.name, "message": failure.message, "hint": failure.hint}
-            details = report.findings(answer.get("findings", ()))
+            details = (
+                *preview.lines(answer.get("inventory", {})),
+                *report.findings(answer.get("findings", ())),
+            )
             _print(answer, (*details, *report.differences(answer.get("differences", ()))), as_json)
             failure.is_answered = True
             raise

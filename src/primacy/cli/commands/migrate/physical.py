@@ -20,11 +20,12 @@ from primacy.cli.cluster.choose import choose
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.remote import PYTHON, Json, Refused, answer_of
 from primacy.cli.commands.migrate import physical_record as record
-from primacy.cli.commands.migrate import physical_report, report, source
+from primacy.cli.commands.migrate import physical_report, preview, report, source
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
 from primacy.cli.playbook.run_ansible import play
 from primacy.common.wait import poll
+from primacy.node.upgrade.findings import listed
 
 Outcome = tuple[Json, Iterable[str]]
 
@@ -83,8 +84,9 @@ def run(verb: str, cluster: Cluster, params: dict[str, Any]) -> Outcome:
 
 def check(cluster: Cluster, address: str | None, ignore: Sequence[str]) -> Outcome:
     answer = _check(cluster, _request(cluster, address, ignore))
-    shown = {key: answer[key] for key in ("findings", "databases")}
-    return shown, (*report.findings(answer["findings"]), f"Can be moved: {', '.join(answer['databases'])}")
+    shown = {key: answer[key] for key in ("findings", "databases", "settings", "inventory")}
+    done = f"Can be moved: {', '.join(answer['databases'])}"
+    return shown, (*preview.lines(answer["inventory"]), *report.findings(answer["findings"]), done)
 
 
 def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run: bool) -> Outcome:
@@ -98,9 +100,10 @@ def start(cluster: Cluster, address: str | None, ignore: Sequence[str], dry_run:
     request = ""
     if address is not None or not record.exists(cluster):
         request = _request(cluster, address, ignore)
-        findings = _check(cluster, request)["findings"]
+        checked = _check(cluster, request)
+        findings = checked["findings"]
         progress("Creating this cluster's roles and replication slot on the source")
-        record.save(cluster, _call(cluster, cluster.nodes[0], "prepare", stdin=request))
+        record.save(cluster, _call(cluster, cluster.nodes[0], "prepare", stdin=request), checked["declared"])
 
     progress("Configuring the nodes, which then copy the source. `primacy migrate status` shows the copy.")
     _apply(cluster)
@@ -125,12 +128,19 @@ def _check(cluster: Cluster, request: str) -> Json:
     checked = [one for one in answers if isinstance(one, dict) and "findings" in one]
     findings = list({_identity(one): one for answer in checked for one in answer["findings"]}.values())
 
+    # The source's settings may hold secrets, so they leave the answers that --json prints.
+    behaviors = [answer.pop("behavior") for answer in checked if "behavior" in answer]
+    found = preview.NOTHING
+    if behaviors:
+        found = preview.preview(cluster.inventory, cluster.nodes[0].name, behaviors[0])
+    shown = {"findings": findings + found.findings, "settings": found.settings, "inventory": found.inventory}
+
     for outcome in outcomes:
         if isinstance(outcome, Refused):
-            outcome.answer["findings"] = findings
+            outcome.answer |= shown
         if isinstance(outcome, Failure):
             raise outcome
-    return checked[0] | {"findings": findings}
+    return checked[0] | shown | {"declared": found.declared}
 
 
 def _identity(finding: Json) -> str:
@@ -211,11 +221,19 @@ def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
 
 
 def _require_databases(cluster: Cluster, state: Json) -> None:
-    """Refuse if a node that streams cannot open one of the databases."""
+    """Refuse if a node that streams cannot open one of the databases, or if one has unlogged tables."""
+    may_lose = record.read(cluster).get("may_lose_unlogged", False)
     streaming = {node["name"] for node in state["nodes"] if node["state"] == "streaming"}
     for outcome in _on_all(cluster, "open", nodes=[node for node in cluster.nodes if node.name in streaming]):
         if isinstance(outcome, Failure):
             raise outcome
+        if outcome.get("unlogged") and not may_lose:
+            message = f"the switch would empty the unlogged tables {listed(outcome['unlogged'])}"
+            hint = (
+                "Nothing was changed. On the source, run ALTER TABLE name SET LOGGED. Or repeat"
+                " `primacy migrate start --from SOURCE` with --ignore unlogged."
+            )
+            raise Failure("NotReady", message, hint)
 
 
 def back(cluster: Cluster, yes: bool, timeout_s: float, loses_unlogged: bool) -> Outcome:  # noqa: ARG001  # the agent has its own timeout
@@ -237,7 +255,7 @@ def back(cluster: Cluster, yes: bool, timeout_s: float, loses_unlogged: bool) ->
             "These indexes may be wrong on the source. Keep the clients away until you have run there:"
         )
         lines += (f"  {command}" for command in answer["reindex"])
-    return answer, lines or ["The clients are on the source."]
+    return answer, (*(lines or ["The clients are on the source."]), *answer.get("notes", ()))
 
 
 def finish(cluster: Cluster, yes: bool) -> Outcome:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Collection
 from pathlib import Path
 
 from primacy.cli.cluster import inventory
@@ -10,7 +11,7 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.errors import Failure, InventoryUnreadable
 from primacy.cli.playbook.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, render
-from primacy.common import postgres_conf
+from primacy.common import adopted_settings, postgres_conf
 from primacy.common.files import remove_durably, sync_directory, write_durably
 from primacy.inventory import defaults
 from primacy.inventory.features import MOVE_IN, is_true
@@ -21,7 +22,13 @@ LOCALES = "adopted-locales"  # it outlasts the migration, like SETTINGS
 # The password files of the cluster's own roles. A pooler's exist only if the cluster has it.
 SHARED = {"replicator": "replication", "rewinder": "rewind"}
 OF_POOLERS = {"primacy_pgbouncer": "pgbouncer-auth", "primacy_pool_watch": "pool-watch"}
-_DECLARED = ("postgresql_roles", "postgresql_databases", "primacy_app_user", "primacy_app_database")
+_DECLARED = (
+    "postgresql_roles",
+    "postgresql_databases",
+    "primacy_app_user",
+    "primacy_app_database",
+    "postgresql_wal_level",
+)
 
 
 def exists(cluster: Cluster) -> bool:
@@ -48,10 +55,14 @@ def hosts(described: Json) -> list[str]:
     return [server["host"] for server in described["agent"]["servers"]]
 
 
-def save(cluster: Cluster, prepared: Json) -> None:
-    """Record the source as a node has described it. The settings come first: the record starts the copy."""
+def save(cluster: Cluster, prepared: Json, declared: Collection[str]) -> None:
+    """Record the source as a node has described it. The settings come first: the record starts the copy.
+
+    Those that the inventory has `declared` are left out, so that they do not return when it drops them.
+    """
     described = dict(prepared["source"])
-    lines = [postgres_conf.line(name, value) for name, value in sorted(described.pop("settings").items())]
+    settings = adopted_settings.in_effect(described.pop("settings"), declared)
+    lines = [postgres_conf.line(name, value) for name, value in sorted(settings.items())]
     header = "# Carried over from the source of a physical migration; declared settings win."
     write_durably(cluster.secrets_dir / SETTINGS, "".join(f"{line.rstrip()}\n" for line in (header, *lines)))
     write_durably(cluster.secrets_dir / LOCALES, "".join(f"{name}\n" for name in described.pop("locales")))
@@ -89,13 +100,13 @@ def of_inventory(cluster: Cluster) -> Json:
         message = f"{_password_file(cluster, missing[0])} is missing or empty"
         raise Failure("NotReady", message, "Run `primacy apply` first.")
 
-    roles, owners = _declared(cluster)
-    declared = {"declared_roles": of(roles), "declared_owners": owners}
+    roles, owners, wal_level = _declared(cluster)
+    declared = {"declared_roles": of(roles), "declared_owners": owners, "wal_level": wal_level}
     return {"secrets_dir": str(cluster.secrets_dir), "own_roles": own, **declared}
 
 
-def _declared(cluster: Cluster) -> tuple[dict[str, str], dict[str, str]]:
-    """Return the password file of each declared role that has one, and each declared database's owner."""
+def _declared(cluster: Cluster) -> tuple[dict[str, str], dict[str, str], str]:
+    """Return the password file of each declared role that has one, each database's owner, and wal_level."""
     args = (cluster.nodes[0].name, *WITH_COLLECTION, *inventory_options(cluster.inventory))
     expression = "{" + ", ".join(f"'{name}': {name} | default(none)" for name in _DECLARED) + "}"
     values, output = render("", expression, args, {}, inventory.RENDER_TIMEOUT_S)
@@ -111,7 +122,8 @@ def _declared(cluster: Cluster) -> tuple[dict[str, str], dict[str, str]]:
     if databases is None:
         databases = [{"name": defaults.setting(values, "primacy_app_database"), "owner": user}]
     files = {str(role["name"]): role["password_file"] for role in roles if role.get("password_file")}
-    return files, {str(one["name"]): str(one["owner"]) for one in databases if one.get("owner")}
+    owners = {str(one["name"]): str(one["owner"]) for one in databases if one.get("owner")}
+    return files, owners, str(values["postgresql_wal_level"] or "replica")
 
 
 def _password_file(cluster: Cluster, name: str) -> Path:

@@ -63,11 +63,14 @@ def action(purpose: str, what: Json | None) -> Iterator[str]:
         yield from (f"  {command}" for command in what["commands"])
     if what.get("then"):
         yield what["then"]
+    yield from action("Before Patroni 4.1, do this instead", what.get("before_4_1"))
+    yield from what.get("notes", ())
 
 
 def after_abort(answer: Json, described: Json) -> Iterator[str]:
     """Yield what is left for the operator: only a superuser can drop roles."""
     yield from action("The source has no primary. Promote it", answer["action"])
+    yield from answer.get("notes", ())
     if described["is_patroni"]:
         yield "Keep Patroni from creating the slot again:"
         yield f"  patronictl edit-config --force --set slots.{SLOT}=null"

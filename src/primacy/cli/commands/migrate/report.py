@@ -18,7 +18,7 @@ COPIED = "replicating"  # a table's last state
 def findings(found: Sequence[Json]) -> Iterator[str]:
     """Yield every finding, with errors last, where a terminal leaves them in view."""
     for one in sorted(found, key=lambda one: one["severity"] == "error"):
-        yield f"{one['severity'].upper()} [{one['check']}] {one['message']}"
+        yield from map(str.rstrip, f"{one['severity'].upper()} [{one['check']}] {one['message']}".split("\n"))
         yield from (f"  {line}" for line in f"HINT: {one['hint']}".split("\n"))
 
 

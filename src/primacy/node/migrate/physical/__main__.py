@@ -33,6 +33,10 @@ def _check(settings: config.Config, *, prepares: bool) -> Json:
         found = survey.take(source)
         findings = check.check(check.Case(settings, request, source, found, status["system_identifier"]))
         answer: Json = {"findings": [finding.fields() for finding in findings]}
+        if not prepares:
+            answer["behavior"] = description.behavior(
+                found, settings.postgres.config_file.with_name("sizing.conf")
+            )
         if errors := sum(finding.severity == "error" for finding in findings):
             message = f"the checks found {errors} error(s)"
             return answer | {

@@ -5,12 +5,13 @@ from __future__ import annotations
 import shlex
 
 from failover_agent.core.regions.partner import SLOT_OWNER
-from failover_agent.core.regions.source import head
+from failover_agent.core.regions.source import SourceServer, head
 from failover_agent.core.replication.slots import slot_name
 from primacy.common import quoting
 from primacy.common.wait import poll
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import fence
+from primacy.node.migrate.physical import fence, logical_slots, patroni
+from primacy.node.migrate.physical.logical_slots import LogicalSlot
 from primacy.node.migrate.physical.move import Move, answering
 from primacy.node.migrate.physical.survey import Json
 
@@ -25,35 +26,45 @@ _START_IT: Json = {
 
 def demotion(move: Move, name: str) -> Json:
     """Return what makes the source, whose primary is `name`, a standby of this cluster's primary."""
-    patroni, scope = move.patroni(name)
+    config, scope = move.patroni(name)
     hosts = ",".join(move.plan.members.values())
     port = move.plan.replication_port
     slot = slot_name(SLOT_OWNER)
-    if patroni is not None:
+    signal = f"touch {shlex.quote(f'{_data_dir(move, name)}/standby.signal')}"
+    if config is not None:
         # Only with a slot does Patroni look for the primary among several hosts.
         options = f"--host {hosts} --port {port} --primary-slot-name {slot} --force"
         fields = {"host": hosts, "port": port, "primary_slot_name": slot}
-        sets = " ".join(f"--set standby_cluster.{key}={value}" for key, value in fields.items())
-        command = f"patronictl demote-cluster {shlex.quote(scope)} {options}"
-        return {"on": "", "commands": [command], "then": _for_older_patroni(scope, sets)}
+        # Left to itself, an older Patroni demotes by an immediate shutdown, which loses unflushed commits.
+        older = [
+            f"patronictl pause {shlex.quote(scope)} --wait",
+            patroni.edit_config(scope, {f"standby_cluster.{key}": value for key, value in fields.items()}),
+            signal,
+            f"patronictl restart {shlex.quote(scope)} --role primary --force",
+            f"patronictl resume {shlex.quote(scope)}",
+        ]
+        return {
+            "on": "",
+            "commands": [f"patronictl demote-cluster {shlex.quote(scope)} {options}"],
+            "before_4_1": {"on": move.addresses[name].host, "commands": older},
+        }
 
-    with move.session(name) as connection:
-        (data_dir,) = connection.execute("SHOW data_directory").fetchone() or ("",)
     login = f"user=replicator application_name={APPLICATION} sslmode=require target_session_attrs=read-write"
     conninfo = quoting.literal(f"host={hosts} port={port} {login}")
     psql = f"psql -p {move.addresses[name].port}"
     commands = [
         f'{psql} -c "ALTER SYSTEM SET primary_conninfo = {conninfo}"',
         f"{psql} -c \"ALTER SYSTEM SET primary_slot_name = '{slot}'\"",
-        f"touch {shlex.quote(f'{data_dir}/standby.signal')}",
+        signal,
     ]
     then = "Then restart PostgreSQL there. To follow, it needs the password of replicator in ~/.pgpass."
     return {"on": move.addresses[name].host, "commands": commands, "then": then}
 
 
-def _for_older_patroni(scope: str, sets: str) -> str:
-    """Return the change of the configuration that is all that demote-cluster and promote-cluster make."""
-    return f"Before Patroni 4.1, run this instead: patronictl edit-config {shlex.quote(scope)} --force {sets}"
+def _data_dir(move: Move, name: str) -> str:
+    with move.session(name) as connection:
+        (data_dir,) = connection.execute("SHOW data_directory").fetchone() or ("",)
+    return str(data_dir)
 
 
 def promotion(move: Move) -> Json | None:
@@ -73,7 +84,11 @@ def promotion(move: Move) -> Json | None:
 
         others = (*servers, *answering(move.observe(*move.plan.members)))
         if not (why := fence.why_not_promotable(leader, others, handed_at)):
-            return _promotion_of(move, leader.name)
+            has_followed = handed_at is not None and handed_at.timeline == leader.end.timeline
+            try:
+                return _promotion_of(move, leader, has_followed=has_followed)
+            except MigrationFailed:
+                return _START_IT
 
     hint = (
         "A promotion would lose these commits. Start the source's server that has them, and repeat the"
@@ -82,15 +97,61 @@ def promotion(move: Move) -> Json | None:
     raise MigrationFailed("NotReady", why, hint)
 
 
-def _promotion_of(move: Move, name: str) -> Json:
-    try:
-        patroni, scope = move.patroni(name)
-    except MigrationFailed:
-        return _START_IT
+def _promotion_of(move: Move, leader: SourceServer, *, has_followed: bool) -> Json:
+    """After a canceled switch, the source has not followed, so its own logical slots are current."""
+    config, scope = move.patroni(leader.name)
+    server = move.addresses[leader.name]
+    permanent = patroni.permanent_slots(config or {})
+    slots, lost = _returning_slots(move, leader) if has_followed else ([], {})
+    present = {*logical_slots.names_on(move, leader.name), *(slot.name for slot in slots)}
+    lost = dict.fromkeys(permanent.keys() - present, "this cluster does not have it") | lost
 
-    if patroni is not None:
-        command = f"patronictl promote-cluster {shlex.quote(scope)} --force"
-        then = _for_older_patroni(scope, "--set standby_cluster=null")
-        return {"on": "", "commands": [command], "then": then}
-    server = move.addresses[name]
-    return {"on": server.host, "commands": [f'psql -p {server.port} -c "SELECT pg_promote()"']}
+    directory = f"{_data_dir(move, leader.name)}/pg_replslot"
+    copies = [_copy(slot.without_failover() if slot.name in permanent else slot, directory) for slot in slots]
+    notes = list(logical_slots.lost(lost))
+    if config is None:
+        promote = f'psql -p {server.port} -c "SELECT pg_promote()"'
+        if copies:
+            then = f"Then restart PostgreSQL there, which loads these slots, and only then run: {promote}"
+            return {"on": server.host, "commands": copies, "then": then, "notes": notes}
+        return {"on": server.host, "commands": [promote], "notes": notes}
+
+    promoting = patroni.edit_config(scope, {"standby_cluster": None} | patroni.resume_slots(config, present))
+    resume = [f"patronictl resume {shlex.quote(scope)}"] if config.get("pause") else []
+    if not copies:
+        return {"on": "", "commands": [promoting, *resume], "notes": notes}
+
+    releasing = patroni.release_slots(config, present)
+    commands = [
+        *([patroni.edit_config(scope, releasing)] if releasing else []),
+        *copies,
+        f"patronictl restart {shlex.quote(scope)} --role standby-leader --force",
+        promoting,
+        *resume,
+    ]
+    return {"on": server.host, "commands": commands, "notes": notes}
+
+
+def _returning_slots(move: Move, leader: SourceServer) -> tuple[list[LogicalSlot], dict[str, str]]:
+    """Return this cluster's slots that the source can take, and why it cannot take the others."""
+    logical_slots.drop_on_source(move, move.addresses)
+    kept = logical_slots.names_on(move, leader.name)
+    slots = [slot for slot in logical_slots.saved(move, leader.end.timeline) if slot.name not in kept]
+    lost = logical_slots.unfit(move, slots, leader)
+    return [slot for slot in slots if slot.name not in lost], lost
+
+
+def _copy(slot: LogicalSlot, directory: str) -> str:
+    """PostgreSQL does not start with a slot's directory that lacks its file, unless it is named *.tmp."""
+    place = shlex.quote(f"{directory}/{slot.name}")
+    write = f"echo {slot.as_base64()} | base64 -d >{place}.tmp/state"
+    return f"mkdir -p {place}.tmp && {write} && mv -T {place}.tmp {place}"
+
+
+def slots_to_patroni(move: Move) -> list[str]:
+    """Return the lines that give the logical slots back to a Patroni that still has its primary."""
+    for name in move.primaries():
+        config, scope = move.patroni(name)
+        if changes := patroni.resume_slots(config or {}, logical_slots.names_on(move, name)):
+            return ["Let Patroni manage its logical slots again:", f"  {patroni.edit_config(scope, changes)}"]
+    return []

@@ -24,7 +24,7 @@ from primacy.common import scram
 from primacy.common.units import size
 from primacy.hosts import make_locales
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import description, indexes
+from primacy.node.migrate.physical import description, indexes, patroni
 from primacy.node.migrate.physical.survey import Address, Request, Source, Survey
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
 
@@ -40,8 +40,11 @@ IGNORABLE = (
     "disk",
     "reverse",
     "synchronous",
+    "jobs",
+    "loopback",
 )
 OLDEST = 14
+KEPT_FOR_SLOTS_MIB = 128  # Patroni's default
 LOGICAL = "Move by logical replication instead: omit --physical."
 # The role is missing or has no password yet, but pg_hba.conf has let it try.
 _IS_ADMITTED = re.compile(
@@ -85,7 +88,10 @@ def check(case: Case) -> list[Finding]:
         _extensions,
         _storage,
         _losses,
+        _logical_slots,
         _clients,
+        _jobs,
+        _links,
     )
     return [_as_ignored(one, case.request) for part in (*parts, *more) for one in part(case)]
 
@@ -211,18 +217,18 @@ def _slot(case: Case) -> Findings:
         hint = f"Choose what its volume can spare. {case.setting('max_slot_wal_keep_size', '50GB')}"
         yield warning("slot", "max_slot_wal_keep_size", value, hint)
 
-    patroni = case.survey.patroni
-    if patroni is None:
+    config = case.survey.patroni
+    if config is None:
         return
-    uses_slots = (patroni.get("postgresql") or {}).get("use_slots", True)
-    if SLOT not in (patroni.get("slots") or {}) or not uses_slots:
+    uses_slots = (config.get("postgresql") or {}).get("use_slots", True)
+    if SLOT not in (config.get("slots") or {}) or not uses_slots:
         turn_on = "" if uses_slots else " --set postgresql.use_slots=true"
         hint = f"Run: patronictl edit-config --force --set slots.{SLOT}.type=physical{turn_on}"
         hint += (
             "\nIf Patroni no longer runs the source, remove patroni.dynamic.json from its data directories."
         )
         yield refusal("slot", f"slot {SLOT}", "is not declared in Patroni, which would drop it", hint)
-    if patroni.get("pause"):
+    if config.get("pause"):
         yield refusal(
             "patroni", "Patroni", "is paused, and would demote no primary", "Run: patronictl resume"
         )
@@ -322,9 +328,12 @@ def _recovery(case: Case) -> Findings:
 
 def _synchronous(case: Case) -> Findings:
     """A node cannot take over from the source's primary, so it must not stand in for one of its standbys."""
-    if "*" in case.survey.settings["synchronous_standby_names"] and case.survey.patroni is None:
+    is_managed = patroni.manages_synchronous_standbys(case.survey.patroni)
+    if "*" in case.survey.settings["synchronous_standby_names"] and not is_managed:
         value = "has *, so a node here could acknowledge a commit that the source's failover then loses"
         hint = "Name the source's own standbys in it, on each of its servers."
+        if case.survey.patroni is not None:
+            hint = "Run: patronictl edit-config --force --set synchronous_mode=true"
         yield refusal("synchronous", "synchronous_standby_names", value, hint)
 
 
@@ -384,23 +393,25 @@ def _extensions(case: Case) -> Findings:
         "Add its package to postgresql_extension_packages, and run `primacy apply`. Or drop it on the source."
     )
 
-    def is_there(library: str) -> bool:
-        path = installation / "lib" / library.removeprefix("$libdir/")  # an absolute one stays as it is
-        return path.is_file() or Path(f"{path}.so").is_file()
-
     for library in description.preloaded(case.survey):
-        if not is_there(library):
+        if not _is_installed(case, library):
             yield refusal("extensions", f"library {library}", "is preloaded, and not installed here", hint)
 
     for database, row in case.survey.databases.items():
         absent = [
             name for name in row["extensions"] if not any((d / f"{name}.control").is_file() for d in controls)
         ]
-        absent = absent or [library for library in row["libraries"] if not is_there(library)]
+        absent = absent or [library for library in row["libraries"] if not _is_installed(case, library)]
         if absent:
             yield refusal(
                 "extensions", f"database {database}", f"uses {listed(absent)}, not installed here", hint
             )
+
+
+def _is_installed(case: Case, library: str) -> bool:
+    libraries = case.config.postgres.bin_dir.parent / "lib"
+    path = libraries / library.removeprefix("$libdir/")  # an absolute one stays as it is
+    return path.is_file() or Path(f"{path}.so").is_file()
 
 
 def _storage(case: Case) -> Findings:
@@ -426,18 +437,92 @@ def _losses(case: Case) -> Findings:
         hint = "To keep a table's rows or a sequence's value, run on the source: ALTER TABLE name SET LOGGED;"
         yield refusal("unlogged", f"unlogged tables {listed(unlogged)}", "are empty after the switch", hint)
 
-    slots = case.survey.servers[case.survey.primary]["slots"]
-    if logical := [slot["name"] for slot in slots if slot["type"] == "logical"]:
-        hint = "Their consumers need new slots here, and a new copy. Set postgresql_wal_level: logical."
-        yield refusal("logical_slots", f"logical slots {listed(logical)}", "do not move", hint)
+
+def _logical_slots(case: Case) -> Findings:
+    slots = [slot for slot in case.survey.servers[case.survey.primary]["slots"] if slot["type"] == "logical"]
+    if not slots:
+        return
+
+    names = f"logical slots {listed([slot['name'] for slot in slots])}"
+    if case.request.wal_level != "logical":
+        hint = "Set postgresql_wal_level: logical. Otherwise their consumers need new slots and a new copy."
+        yield refusal("logical_slots", names, "do not move", hint)
+    for plugin in sorted({slot["plugin"] for slot in slots}):
+        if not _is_installed(case, plugin):
+            hint = "Add its package to postgresql_extension_packages, and run `primacy apply`."
+            yield refusal("logical_slots", f"output plugin {plugin}", "is not installed here", hint)
+    if int(case.survey.settings.get("wal_keep_size", 0)) < KEPT_FOR_SLOTS_MIB:
+        value = "could not return with `back`, because the source keeps too little WAL"
+        yield warning("logical_slots", names, value, case.setting("wal_keep_size", "1GB"))
 
 
 def _clients(case: Case) -> Findings:
-    hint = (
-        "Clients need TLS, a role other than postgres, and an address in the VPC or in primacy_client_cidrs."
-        " Declare other rules in postgresql_hba_entries. Test the logins on the nodes before the switch."
-    )
-    yield warning("clients", "pg_hba.conf", "is not copied", hint)
-    if sessions := case.survey.cluster["unfit_sessions"]:
+    cluster = case.survey.cluster
+    if sessions := cluster["unfit_sessions"]:
         hint = "Let them use TLS, and a role other than postgres."
         yield warning("clients", f"sessions of {listed(sessions)}", "would be refused here", hint)
+    if sessions := cluster["local_sessions"]:
+        hint = "A pooler, an exporter or a script on that host does not move. Point it at the cluster."
+        yield warning("clients", f"sessions of {listed(sessions)}", "come from the source's own host", hint)
+    if subscriptions := cluster["subscriptions"]:
+        hint = "Let their publishers admit the nodes before the switch."
+        yield warning(
+            "clients", f"subscriptions {listed(subscriptions)}", "will connect from the nodes", hint
+        )
+
+
+def _jobs(case: Case) -> Findings:
+    """On a node, pg_cron runs its jobs in background workers, which need no login."""
+    jobs = case.survey.jobs
+    if not jobs or case.survey.settings.get("cron.use_background_workers") == "on":
+        return
+
+    workers = case.survey.settings["max_worker_processes"]
+    hint = (
+        f"By default, 5 run at once. They share max_worker_processes, which is {workers} until `finish`, with"
+        " parallel queries and subscriptions."
+    )
+    names = listed([job["name"] for job in jobs])
+    yield warning("jobs", f"pg_cron's jobs {names}", "will run in background workers, and not log in", hint)
+
+    if remote := [
+        job["name"] for job in jobs if not _is_local(job["host"]) and not _is_source(case, job["host"])
+    ]:
+        hint = "Schedule them on that server, or reach it through postgres_fdw."
+        yield refusal("jobs", f"jobs {listed(remote)}", "are for another server, but would run here", hint)
+    if own := [job["name"] for job in jobs if job["has_transaction"]]:
+        hint = "Remove BEGIN and COMMIT: a job's statements are one transaction."
+        yield refusal("jobs", f"jobs {listed(own)}", "control their transaction, and would fail here", hint)
+
+
+def _links(case: Case) -> Findings:
+    """Name what logs in to the source from within the source."""
+    local = [f"{name}.{one}" for name, row in case.survey.databases.items() for one in row["local_dblinks"]]
+    stale = []
+    for database, row in case.survey.databases.items():
+        for server in row["foreign_servers"]:
+            hosts = server["hosts"].split(",")
+            if any(_is_source(case, host) for host in hosts):
+                stale.append(f"{database}.{server['name']}")
+            elif any(map(_is_local, hosts)):
+                local.append(f"{database}.{server['name']}")
+
+    if local:
+        port = case.config.postgres.port
+        hint = (
+            f"They need the port {port}, a role other than postgres, its password, and an item for"
+            " 127.0.0.1/32 in postgresql_hba_entries."
+        )
+        yield warning("loopback", f"foreign servers and dblink calls {listed(local)}", "log in locally", hint)
+    if stale:
+        value = "name a server of the source, whose data gets stale after `finish`"
+        hint = "Give them the host localhost: ALTER SERVER name OPTIONS (SET host 'localhost');"
+        yield refusal("loopback", f"foreign servers {listed(stale)}", value, hint)
+
+
+def _is_local(host: str) -> bool:
+    return host in ("", "localhost", "::1") or host.startswith(("127.", "/"))
+
+
+def _is_source(case: Case, host: str) -> bool:
+    return any(host in (server.host, server.address) for server in case.survey.servers)

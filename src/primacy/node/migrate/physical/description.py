@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import re
 from dataclasses import asdict
+from pathlib import Path
 
 from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
 from primacy.common import quoting
 from primacy.hosts import collations, inspect_server
 from primacy.node.migrate.physical.survey import Json, Request, Source, Survey
 
-# Beyond `inspect_server.NOT_CARRIED`: what the agent depends on, or names the source's files.
+# Beyond `adopted_settings`: what the agent depends on, or names the source's files.
 _NOT_CARRIED = re.compile(
-    r"allow_alter_system|(config|hba|ident|promote_trigger)_file|data_directory|fsync|full_page_writes|krb_.*"
+    r"allow_alter_system|(config|hba|ident|promote_trigger)_file|data_directory|fsync|full_page_writes"
     r"|hot_standby|listen_addresses|port|max_slot_wal_keep_size|restart_after_crash|sync_replication_slots"
-    r"|synchronized_standby_slots|wal_(level|log_hints|keep_size|receiver_.*|retrieve_.*)|password_encryption"
-    r"|repmgr\..*"
+    r"|synchronized_standby_slots|wal_(level|log_hints|keep_size)|repmgr\..*"
 )
 _PRELOADS = ("shared_preload_libraries", "session_preload_libraries")
 _LEFT_BEHIND = "repmgr"
+_SECRET_OPTION = re.compile(r"(?s)^(\w*(?:passwd|secrets?))=.*")
 AUTHORITY = "/etc/primacy/tls/source-ca.crt"
 
 
@@ -38,9 +39,31 @@ def describe(request: Request, source: Source, survey: Survey) -> Json:
         "files": [{"path": AUTHORITY, "content": request.source_ca}] if request.source_ca else [],
         "networks": [f"{server.address}/32" for server in survey.servers],
         "is_patroni": survey.patroni is not None,
+        "may_lose_unlogged": "unlogged" in request.ignore,
         "locales": locales(survey),
         "equal_settings": equal,
         "settings": _carried(survey),
+    }
+
+
+def behavior(survey: Survey, sizing_file: Path) -> Json:
+    """Return what the controller compares with the inventory. Only the settings may hold a secret."""
+    cluster = survey.cluster
+    rules = [
+        row | {"options": [_SECRET_OPTION.sub(r"\1=(hidden)", option) for option in row["options"] or ()]}
+        for row in cluster["hba"]
+    ]
+    databases = survey.databases.items()
+    return {
+        **{key: cluster[key] for key in ("configured", "parameters", "logins", "attributes")},
+        "carried": _carried(survey),
+        "equal_until_finish": list(REQUIRED.values()),
+        "hba": rules,
+        "databases": list(survey.databases),
+        "extensions": [
+            {"name": one, "database": name} for name, row in databases for one in row["extensions"]
+        ],
+        "sizing": sizing_file.read_text() if sizing_file.exists() else "",
     }
 
 

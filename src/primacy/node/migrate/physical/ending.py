@@ -10,18 +10,15 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.foreign import SLOT
 from failover_agent.adapters.postgres.plan import MOVER
 from failover_agent.config import Config
-from failover_agent.errors import AgentError, BackupsOff
+from failover_agent.errors import AgentError
 from failover_agent.killpoints import crash_point
 from failover_agent.plans import postgres_plan
-from primacy.node.backup import settings as backup_settings
-from primacy.node.backup.repository import Repository
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import actions, indexes, switch
+from primacy.node.migrate.physical import actions, first_backup, indexes, logical_slots, switch
 from primacy.node.migrate.physical.move import Move
 from primacy.node.migrate.physical.survey import Json
 from primacy.node.upgrade.findings import one_line
 
-_DROP_SLOT = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s"
 _END_STREAMS = (
     "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE client_addr <<= ANY (%s::inet[])"
 )
@@ -37,7 +34,9 @@ def finish(move: Move, *, is_dry_run: bool = False) -> Json:
         if primaries := move.primaries():
             hint = "It may have commits that this cluster lacks. See `primacy explain SourcePromoted`."
             raise MigrationFailed("Refused", f"{primaries[0]} is a primary too", hint)
-        _require_backup(move)
+        if first_backup.is_awaited(move):
+            hint = "It begins by itself. Repeat this when `primacy backup status` shows it."
+            raise MigrationFailed("NotReady", "this cluster has no backup since the switch", hint)
     indexes.require_checked(move.control.cluster())
     if is_dry_run:
         return {}
@@ -64,18 +63,6 @@ def disconnect(config: Config, networks: list[str]) -> Json:
         raise MigrationFailed("NotReady", f"{config.node}: {one_line(error)}", hint) from None
 
 
-def _require_backup(move: Move) -> None:
-    """A standby cluster takes no backups, and one from before a `back` lacks the WAL of the source's turn."""
-    try:
-        backups = Repository(backup_settings.load()).catalog(all_wal=False).all_backups()
-    except BackupsOff:
-        return
-    handover = move.handover()
-    if not any(backup.ended >= (handover.at if handover else 0) for backup in backups):
-        hint = "It begins by itself. Repeat this when `primacy backup status` shows it."
-        raise MigrationFailed("NotReady", "this cluster has no backup since the switch", hint)
-
-
 def abort(move: Move, *, is_dry_run: bool = False) -> Json:
     """Keep this cluster from ever being promoted, and stop retaining WAL on the source."""
     if not move.has_begun():
@@ -98,7 +85,8 @@ def abort(move: Move, *, is_dry_run: bool = False) -> Json:
     switch.rule_out_promotion(move, "aborted")
     with contextlib.suppress(AgentError):
         move.control.order("region", step="refresh")  # or else a poll under way might create the slot again
-    return {"slots_left": _drop_slots(move), "action": actions.promotion(move)}
+    left = _drop_slots(move)
+    return {"slots_left": left, "action": actions.promotion(move), "notes": actions.slots_to_patroni(move)}
 
 
 def _abort_before_the_copy(move: Move) -> Json:
@@ -119,7 +107,7 @@ def _drop_slots(move: Move) -> list[str]:
     for name, server in move.addresses.items():
         try:
             with move.session(name) as connection:
-                connection.execute(_DROP_SLOT, (SLOT,))
+                connection.execute(logical_slots.DROP, (SLOT,))
         except MigrationFailed:
             left.append(server.host)
     return left

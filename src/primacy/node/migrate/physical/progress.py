@@ -10,6 +10,12 @@ from primacy.hosts.healthy import HEALTHY, is_parked
 from primacy.node.migrate.physical.move import Move, answering
 from primacy.node.migrate.physical.survey import Json
 
+_FINISHING = {
+    "code": "Busy",
+    "message": "`finish` is not complete, so the source may still have access",
+    "hint": "Unless it runs, run `primacy migrate finish --yes`.",
+}
+
 
 def status(move: Move) -> Json:
     cluster = move.control.cluster()
@@ -22,21 +28,23 @@ def status(move: Move) -> Json:
     ]
     is_target = partner.get("state") in ("writer", "detached")
     primaries = [one.name for one in answering(servers) if one.is_primary]
+    phase = _phase(partner, move.handover(), nodes)
+    problem = _FINISHING if phase == "finishing" else _problem(cluster)
     return {
         "physical": True,
-        "phase": _phase(partner, move.handover(), nodes),
+        "phase": phase,
         "clients_on": "target" if is_target else "source" if primaries else "neither",
         "streaming": bool(partner.get("streaming")),
         "lag_bytes": partner.get("lag_bytes"),
         "nodes": nodes,
         "servers": [{"host": move.addresses[name].host, **_server(one)} for name, one in servers.items()],
-        "problem": _second_writer(primaries) if is_target and primaries else _problem(cluster),
+        "problem": _second_writer(primaries) if is_target and primaries else problem,
     }
 
 
 def _phase(partner: Json, handover: Handover | None, nodes: list[Json]) -> str:
     if partner.get("state") == "detached":
-        return "finished"
+        return "finishing"  # once it is finished, no node knows of a migration
     if handover and handover.state == "aborted":
         return "aborted"
     is_open = handover is not None and handover.state in ("switching", "handed")

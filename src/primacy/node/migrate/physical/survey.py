@@ -14,7 +14,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 from psycopg.rows import dict_row
 
-from primacy.common import session_options
+from primacy.common import adopted_settings, session_options
 from primacy.common.database_names import CONNECTABLE
 from primacy.hosts import collations
 from primacy.node.indexes import probes
@@ -41,15 +41,32 @@ SELECT pg_is_in_recovery() AS in_recovery, version() AS version,
        (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings,
        (SELECT coalesce(json_agg(s), '[]') FROM ({STANDBYS}) s) AS standbys,
        (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'type', slot_type,
-                                                   'active', active)), '[]')
+                                                   'active', active, 'plugin', plugin)), '[]')
           FROM pg_replication_slots WHERE NOT temporary) AS slots
 """
-# Patroni passes some settings on the command line. The files also have those that this session overrides.
-_CLUSTER = """
-SELECT (SELECT coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') FROM pg_settings
-          LEFT JOIN (SELECT lower(name), setting FROM pg_file_settings WHERE applied) f (key, filed)
-            ON source = 'client' AND key = lower(name)
-         WHERE source IN ('configuration file', 'command line') OR filed IS NOT NULL) AS configured,
+_CLUSTER = f"""
+SELECT ({adopted_settings.CONFIGURED}) AS configured,
+       (SELECT json_object_agg(lower(name), json_build_object(
+                 'value', CASE WHEN source IN ('default', 'override') THEN reset_val ELSE boot_val END,
+                 'default', boot_val, 'type', vartype, 'unit', unit,
+                 'is_list', name ~ '_libraries$|^(DateStyle|search_path)$'))
+          FROM (SELECT name, source, vartype, unit, coalesce(reset_val, '') AS reset_val,
+                       coalesce(boot_val, '') AS boot_val FROM pg_settings) s) AS parameters,
+       (SELECT coalesce(json_agg(r), '[]') FROM pg_hba_file_rules r WHERE error IS NULL) AS hba,
+       (WITH RECURSIVE m (login, role) AS (
+          SELECT rolname, oid FROM pg_roles WHERE rolcanlogin
+           UNION SELECT login, roleid FROM m JOIN pg_auth_members ON member = role)
+        SELECT json_object_agg(login, roles)
+          FROM (SELECT login, array_agg(pg_get_userbyid(role)) AS roles FROM m GROUP BY 1) g) AS logins,
+       (SELECT json_object_agg(rolname, json_build_object(
+                 'SUPERUSER', rolsuper, 'CREATEDB', rolcreatedb, 'CREATEROLE', rolcreaterole,
+                 'LOGIN', rolcanlogin, 'REPLICATION', rolreplication, 'BYPASSRLS', rolbypassrls))
+          FROM pg_roles) AS attributes,
+       ARRAY(SELECT subname::text FROM pg_subscription WHERE subenabled) AS subscriptions,
+       ARRAY(SELECT DISTINCT concat(usename, ' (' || nullif(application_name, '') || ')')
+               FROM pg_stat_activity
+              WHERE backend_type = 'client backend' AND application_name !~* '^(primacy|patroni|pg_cron)'
+                AND coalesce(client_addr << '127.0.0.0/8' OR client_addr = '::1', true)) AS local_sessions,
        (SELECT json_object_agg(rolname, json_build_object('password', coalesce(rolpassword, ''),
                                                           'login', rolcanlogin, 'superuser', rolsuper))
           FROM pg_authid) AS roles,
@@ -65,15 +82,31 @@ SELECT (SELECT coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') F
                 AND NOT client_addr << '127.0.0.0/8' AND client_addr <> '::1'
                 AND (NOT ssl OR usename = 'postgres') ORDER BY 1) AS unfit_sessions
 """
-_DATABASE = """
+UNLOGGED = """
+SELECT oid::regclass::text FROM pg_class c
+ WHERE relpersistence = 'u' AND relkind IN ('r', 'S')
+   AND NOT EXISTS (SELECT FROM pg_depend JOIN pg_class owner ON owner.oid = refobjid
+                    WHERE (classid, objid, refclassid) = (c.tableoid, c.oid, c.tableoid)
+                      AND c.relkind = 'S' AND owner.relpersistence = 'u')
+"""
+_DATABASE = rf"""
 SELECT ARRAY(SELECT extname::text FROM pg_extension) AS extensions,
        ARRAY(SELECT DISTINCT probin FROM pg_proc
               WHERE prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')) AS libraries,
-       ARRAY(SELECT oid::regclass::text FROM pg_class c
-              WHERE relpersistence = 'u' AND relkind IN ('r', 'S')
-                AND NOT EXISTS (SELECT FROM pg_depend JOIN pg_class owner ON owner.oid = refobjid
-                                 WHERE (classid, objid, refclassid) = (c.tableoid, c.oid, c.tableoid)
-                                   AND c.relkind = 'S' AND owner.relpersistence = 'u')) AS unlogged
+       ARRAY({UNLOGGED}) AS unlogged,
+       (SELECT coalesce(json_agg(json_build_object('name', srvname, 'hosts', coalesce(
+                 (SELECT string_agg(option_value, ',') FROM pg_options_to_table(srvoptions)
+                   WHERE option_name IN ('host', 'hostaddr', 'service')), ''))), '[]')
+          FROM pg_foreign_server JOIN pg_foreign_data_wrapper w ON w.oid = srvfdw
+         WHERE fdwvalidator::regproc::text ~ '(postgres|dblink)_fdw_validator$') AS foreign_servers,
+       ARRAY(SELECT oid::regproc::text FROM pg_proc
+              WHERE prosrc ~* 'dblink\w*\s*\(' AND prosrc ~* 'dbname\s*='
+                AND prosrc !~* 'host(addr)?\s*=(?!\s*(localhost|127\.|::1|/))') AS local_dblinks
+"""
+_JOBS = r"""
+SELECT coalesce(to_jsonb(j) ->> 'jobname', jobid::text) AS name, nodename AS host,
+       command ~* '(^|;)\s*(begin|commit|start\s+transaction)\M' AND command !~ '[$]\w*[$]' AS has_transaction
+  FROM cron.job j WHERE active
 """
 
 
@@ -89,6 +122,7 @@ class Request:
     own_roles: dict[str, tuple[str, str]] = field(default_factory=dict, repr=False)
     declared_roles: dict[str, tuple[str, str]] = field(default_factory=dict, repr=False)
     declared_owners: dict[str, str] = field(default_factory=dict)  # by database
+    wal_level: str = "replica"  # the inventory's
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +143,7 @@ class Survey:
     databases: dict[str, Json]  # the rows of _DATABASE
     collations: list[collations.Collation]
     patroni: Json | None  # its dynamic configuration
+    jobs: list[Json]  # the rows of _JOBS
 
     @property
     def settings(self) -> dict[str, str]:
@@ -222,9 +257,10 @@ def take(source: Source) -> Survey:
             return _rows(connection, query)
 
     in_use = collations.in_use(rows, f"glibc {libc or 'unknown'}")["collations"] if is_supported else []
-    return Survey(
-        servers, primary, cluster, {name: rows(_DATABASE, name)[0] for name in names}, in_use, patroni
-    )
+    databases = {name: rows(_DATABASE, name)[0] for name in names}
+    homes = (name for name, row in databases.items() if "pg_cron" in row["extensions"])
+    jobs = [job for name in homes for job in rows(_JOBS, name)]
+    return Survey(servers, primary, cluster, databases, in_use, patroni, jobs)
 
 
 def patroni_settings(connection: Connection) -> Json | None:

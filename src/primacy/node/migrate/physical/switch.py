@@ -29,9 +29,9 @@ from primacy.common.units import size
 from primacy.common.wait import poll, wait_until
 from primacy.node.indexes.status import is_checking_indexes, refuse_unchecked_indexes
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.physical import actions, fence, indexes
+from primacy.node.migrate.physical import actions, fence, first_backup, indexes, logical_slots, patroni
 from primacy.node.migrate.physical.move import START, Move, answering
-from primacy.node.migrate.physical.survey import STANDBYS, Json
+from primacy.node.migrate.physical.survey import STANDBYS, UNLOGGED, Json
 from primacy.node.primary_change import PrimaryChange
 from primacy.node.upgrade.findings import one_line
 
@@ -43,22 +43,38 @@ CATCH_UP_S = 15.0  # for a burst of WAL to be replayed before the switch is refu
 SERVES_S = 180.0
 FOLLOWS_S = 30.0  # Patroni and PostgreSQL try again every 10 and 5 s
 NOTHING_CHANGED = "Nothing was changed."
+CHECKPOINT_BYTES = 256  # its record, and the header of a page
+NOT_CLEAN = (
+    "The source's primary was not shut down cleanly. Sessions with synchronous_commit = off may have lost"
+    " their last commits there."
+)
+_SHUTDOWN_AT = (
+    "SELECT (redo_lsn - '0/0')::bigint FROM pg_control_checkpoint() WHERE redo_lsn = checkpoint_lsn"
+)
+_REPMGRD = (
+    "SELECT 1 FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name ~ '^repmgr'"
+)
 _SETTINGS = "SELECT " + ", ".join(f"current_setting('{name}')::int" for name in REQUIRED.values())
 
 
 def open_databases(move: Move) -> Json:
-    """Log in to each database on this node. A standby streams even if it lacks a database's locale."""
+    """Log in to each database on this node. A standby streams even if it lacks a database's locale.
+
+    Returns the unlogged tables, which the source may have gained since `start`.
+    """
     name = "postgres"
+    unlogged = []
     try:
         with session.connect(move.plan, MOVER) as connection:
             names = [row[0] for row in connection.execute(CONNECTABLE)]
         for name in names:
-            session.connect(move.plan, MOVER, database=name).close()
+            with session.connect(move.plan, MOVER, database=name) as connection:
+                unlogged += [f"{name}.{table}" for (table,) in connection.execute(UNLOGGED)]
     except psycopg.Error as error:
         message = f"{move.config.node} cannot open the database {name}: {one_line(error)}"
         hint = f"{NOTHING_CHANGED} See `primacy migrate status`. For a missing locale, repeat `start --from`."
         raise MigrationFailed("NotReady", message, hint) from None
-    return {}
+    return {"unlogged": unlogged}
 
 
 def begin(move: Move, *, is_dry_run: bool = False) -> Json:
@@ -77,6 +93,7 @@ def begin(move: Move, *, is_dry_run: bool = False) -> Json:
     if primary:  # or else an earlier run has got further, and clients are waiting
         _require_ready(move, servers, primary)
         action = actions.demotion(move, primary.name)
+        notes += [*logical_slots.lost(_slots_to_move(move)[1]), first_backup.gap(move)]
     if is_dry_run:
         return {"token": "", "action": action, "notes": notes}
 
@@ -111,9 +128,7 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
         remedy = "Repeat `primacy migrate start` with it in --from, or with --ignore standbys."
         yield f"the standby at {address} is not listed, so it could not be fenced", remedy
 
-    patroni, _ = move.patroni(primary.name)
-    if patroni and patroni.get("pause"):
-        yield "Patroni is paused, and would demote no primary", "Run: patronictl resume"
+    yield from _managers(move, primary.name)
 
     status = move.control.cluster()
     if status["paused"]:
@@ -128,6 +143,47 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
     if not wait_until(lambda: _is_caught_up(move, primary.name, status["holder"]), CATCH_UP_S, 0.5):
         why = f"{status['holder']} has more than {size(move.config.lag_limit_bytes)} of WAL left to replay"
         yield why, "Wait for `primacy migrate status --wait`, or for less load."
+    yield from _of_logical_slots(move, primary.name)
+
+
+def _managers(move: Move, primary: str) -> Iterator[tuple[str, str]]:
+    config, _ = move.patroni(primary)
+    if config and config.get("pause"):
+        yield "Patroni is paused, and would demote no primary", "Run: patronictl resume"
+
+    with move.session(primary) as connection:
+        has_repmgrd = connection.execute(_REPMGRD).fetchone() is not None
+    if has_repmgrd:
+        yield "repmgrd could promote one of the source's standbys", "Stop and disable it on every server."
+
+
+def _of_logical_slots(move: Move, primary: str) -> Iterator[tuple[str, str]]:
+    if logical_slots.decodes(move, move.config.node):  # or else `start` was told to ignore the slots
+        for name, why in _slots_to_move(move)[1].items():
+            remedy = (
+                "Let its consumer catch up, which on an idle source takes a few writes. Or raise the setting."
+                " To do without the slot, drop it."
+            )
+            yield f"the logical slot {name} cannot move: {why}", remedy
+
+    config, scope = move.patroni(primary)
+    if config is not None and (
+        changes := patroni.release_slots(config, logical_slots.names_on(move, primary))
+    ):
+        why = "Patroni would drop the logical slots, and skip changes when it creates them again"
+        yield why, f"Run this, and repeat the command 10 s later:\n{patroni.edit_config(scope, changes)}"
+
+
+def _slots_to_move(move: Move) -> tuple[list[logical_slots.LogicalSlot], dict[str, str]]:
+    """Return the source's logical slots that this node can take, and why it cannot take the others."""
+    slots = logical_slots.of_source(move)
+    if not slots:
+        return [], {}
+
+    for node in answering(move.observe(move.config.node)):
+        unfit = logical_slots.unfit(move, slots, node)
+        return [slot for slot in slots if slot.name not in unfit], unfit
+    raise MigrationFailed("NotReady", f"{move.config.node} does not answer", "Repeat the command.")
 
 
 def _unlisted(move: Move) -> list[str]:
@@ -183,9 +239,17 @@ def complete(move: Move, token: str, timeout_s: float) -> Json:
     """Wait for the fence, hand the term over, and return once this cluster serves."""
     begun = move.handover()
     wrote_at = None
+    notes = []
+    unfit: dict[str, str] = {}
     if token and begun and begun.token == token:
         end, wrote_at = _await_fence(move, begun, timeout_s)
         crash_point("move-fenced")
+        notes += [] if _was_shut_down(move, end) else [NOT_CLEAN]
+        slots, unfit = _slots_to_move(move)
+        if slots:
+            logical_slots.install(move, slots, end)
+            crash_point("move-slots-installed")
+            end, _ = _await_fence(move, begun, timeout_s)
         move.record(begun, "handed", begun.term, end)
         crash_point("move-handed")
 
@@ -199,7 +263,32 @@ def complete(move: Move, token: str, timeout_s: float) -> Json:
     primary = _await_primary(move)
     pause_s = None if wrote_at is None else round(time.monotonic() - wrote_at, 2)
     crash_point("move-serves")
-    return {"primary": primary, "pause_s": pause_s, "notes": _await_copies(move)}
+    first_backup.start()
+    notes += _settle_slots(move, primary, unfit)
+    return {"primary": primary, "pause_s": pause_s, "notes": [*notes, *_await_copies(move)]}
+
+
+def _was_shut_down(move: Move, end: Fork) -> bool:
+    """True if the source's WAL ends with a shutdown checkpoint, before which all commits were flushed."""
+    for name in move.addresses:
+        with move.session(name) as connection:
+            if any(end.lsn - at <= CHECKPOINT_BYTES for (at,) in connection.execute(_SHUTDOWN_AT)):
+                return True
+    return False
+
+
+def _settle_slots(move: Move, primary: str, unfit: dict[str, str]) -> list[str]:
+    """Drop the source's logical slots, and name those that have not arrived on the primary."""
+    try:
+        with move.session(primary) as connection:
+            arrived = {slot.name for slot in logical_slots.read(connection)}
+        missing = {slot.name for slot in logical_slots.of_source(move)} - arrived
+    except MigrationFailed as error:
+        return [f"The logical slots could not be compared: {error.args[0]}. Repeat this command."]
+
+    logical_slots.drop_on_source(move, move.addresses)
+    why = f"{primary} did not have it when it was promoted"
+    return list(logical_slots.lost({name: unfit.get(name, why) for name in missing}))
 
 
 def _await_fence(move: Move, begun: Handover, timeout_s: float) -> tuple[Fork, float | None]:
@@ -321,11 +410,23 @@ def back(move: Move, *, loses_unlogged: bool = False) -> Json:
 
     reindex = indexes.to_rebuild_on_source(move.plan)
     if own.state != "standby":
-        words = {"step": "switchover", "to": NAME, "as_writer": True, "lose_unlogged_rows": loses_unlogged}
-        PrimaryChange(move.control).change("region", words)
+        _stop_writing(move, loses_unlogged=loses_unlogged)
         crash_point("move-returned")
     rule_out_promotion(move, "aborted" if before and before.state == "aborted" else "canceled")
-    return {"action": actions.promotion(move), "reindex": reindex}
+    return {"action": actions.promotion(move), "reindex": reindex, "notes": actions.slots_to_patroni(move)}
+
+
+def _stop_writing(move: Move, *, loses_unlogged: bool) -> None:
+    """A slot that cannot be saved only makes its consumer fail visibly, and must not prevent `back`."""
+    slots = None
+    with contextlib.suppress(MigrationFailed, OSError):
+        slots = logical_slots.save(move)
+
+    words = {"step": "switchover", "to": NAME, "as_writer": True, "lose_unlogged_rows": loses_unlogged}
+    PrimaryChange(move.control).change("region", words)
+    if slots:
+        with contextlib.suppress(OSError):
+            logical_slots.save_again(move, slots)
 
 
 def rule_out_promotion(move: Move, state: State) -> None:
