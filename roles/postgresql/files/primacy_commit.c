@@ -12,6 +12,7 @@
 #include "postgres.h"
 
 #include <signal.h>
+#include <unistd.h>
 
 #include "access/xact.h"
 #include "access/xlog.h"
@@ -21,6 +22,7 @@
 #include "replication/logicalworker.h"
 #include "replication/syncrep.h"
 #include "storage/ipc.h"
+#include "storage/pmsignal.h"
 #include "tcop/utility.h"
 #include "utils/guc.h"
 
@@ -100,6 +102,14 @@ release_signals(void)
 	if (!is_holding)
 		return;
 	is_holding = false;
+
+	/*
+	 * The postmaster's death ends the wait too, and PostgreSQL then merely stops answering the client. A
+	 * subscription's worker would still confirm the commit, and a procedure would continue. Crash recovery
+	 * follows in any case.
+	 */
+	if (ProcDiePending && !PostmasterIsAliveInternal())
+		_exit(2);
 
 	/*
 	 * A procedure continues after its COMMIT, and is canceled there. Any other statement has ended, and an

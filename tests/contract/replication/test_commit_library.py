@@ -16,6 +16,7 @@ from psycopg.errors import QueryCanceled
 
 from failover_agent.core.model import SyncSet
 from failover_agent.core.replication.quorum import NO_QUORUM, waits
+from tests.contract.failover.test_agents_logical import outside  # noqa: F401  # a fixture
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import SOON_S, USER, Node, empty_nodes, taken, until
 
@@ -217,6 +218,28 @@ def test_a_restarted_subscription_confirms_nothing_that_was_still_waiting(primar
     let_through(primary)
     until(lambda: primary.sql(is_confirmed) == [(True,)])
     primary.sql("DROP SUBSCRIPTION s")
+
+
+def test_a_subscription_confirms_nothing_that_was_waiting_when_the_postmaster_died(primary, outside):  # noqa: F811
+    let_through(primary)
+    outside.sql("CREATE PUBLICATION p FOR TABLE t")
+    options = "copy_data = false, synchronous_commit = on"
+    primary.sql(f"CREATE SUBSCRIPTION s CONNECTION '{outside.conninfo}' PUBLICATION p WITH ({options})")
+    until(lambda: outside.sql("SELECT active FROM pg_replication_slots") == [(True,)])
+    taken(lambda: primary.postgres.set_sync(waits(["db3"], 1)))
+    [(written,)] = outside.sql(f"{INSERT} RETURNING pg_current_wal_insert_lsn()")
+    until(lambda: has_waiting_worker(primary))
+
+    postmaster = int((primary.plan.data_dir / "postmaster.pid").read_text().split()[0])
+    os.kill(postmaster, signal.SIGKILL)
+    until(lambda: outside.sql("SELECT active FROM pg_replication_slots") == [(False,)])
+    is_confirmed = outside.sql(f"SELECT confirmed_flush_lsn > '{written}' FROM pg_replication_slots")
+
+    primary.unit.kill(SOON_S)
+    primary.postgres.start_primary([SyncSet(("db3",), 1)])
+    let_through(primary)
+    primary.sql("DROP SUBSCRIPTION s")
+    assert is_confirmed == [(False,)]
 
 
 def has_waiting_worker(node: Node) -> bool:
