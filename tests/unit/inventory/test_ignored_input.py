@@ -589,9 +589,9 @@ def test_the_keys_of_timings_and_fencing_are_those_that_the_agent_reads() -> Non
     assert set(unread.KEYS["primacy_fencing"].split()) >= set(config.FencingPart.model_fields)
 
 
-def test_only_a_likely_confusion_of_playbooks_is_a_warning(inventory: Path, check: Check) -> None:
+def test_only_a_likely_confusion_of_playbooks_is_named(inventory: Path, check: Check) -> None:
     assert has_words(check(inventory, "restore_cluster=shop").warnings, "restore_cluster another")
-    assert has_words(check(inventory, "prove_backup_to=noon", prefix="restore_").warnings, "another")
+    assert has_words(check(inventory, "prove_backup_to=noon", prefix="restore_").refusals, "another")
     assert check(inventory, "prove_backup_limit_h=9", prefix="update_").warnings == [], "as from maintain"
 
 
