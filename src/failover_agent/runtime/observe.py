@@ -73,8 +73,8 @@ class Observer:
 
         server = self._server()
         for_the_lease = context.verified(server)
-        if isinstance(for_the_lease, Server) and not for_the_lease.promoting:
-            context.keeper.set_server_state(for_the_lease)  # `TakeOver` publishes a promotion's timeline
+        if isinstance(for_the_lease, Server) and not self._awaits_publishing(for_the_lease):
+            context.keeper.set_server_state(for_the_lease)
         health = context.health_monitor.round(server, self._server_before)
 
         settings = context.settings
@@ -244,6 +244,11 @@ class Observer:
     def timeline(self) -> int:
         """Return the local PostgreSQL's timeline when it last responded."""
         return self._server_before.timeline if self._server_before else 0
+
+    def _awaits_publishing(self, server: Server) -> bool:
+        """True if only the executor may write this timeline to the lease, which lets the standbys follow."""
+        is_restored = server.state is ServerState.PRIMARY and self._context.restores.may_lack_roles_or_mark()
+        return server.promoting or is_restored
 
     def _server(self) -> Server | Unknown:
         """Return PostgreSQL's own word. Its `streaming` has yet to be verified."""

@@ -111,6 +111,11 @@ class Restores:
         """True while no client may be admitted, because restored data lacks the current roles."""
         return self.roles.is_due(self.request, self._system_identifier())
 
+    def may_lack_roles_or_mark(self) -> bool:
+        """True until restored data has the current roles (B1) and the mark for its indexes (I1)."""
+        is_ready = self.request is not None and self.request.step == "ready"
+        return is_ready or self.roles_are_due()
+
     def reapply_roles(self, progress: Progress) -> None:
         """Give a promoted server the current roles. Only the operator can waive them. Raises AgentError."""
         try:

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from failover_agent.core.backup.archiving import Archiving
+from failover_agent.core.facts import indexes
 from failover_agent.core.facts.node import i_am_the_standby_leader
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.failover.logical_loss import logical_slots_at_risk
@@ -83,7 +84,8 @@ class SlotKeeper:
         self.losses.watch(seen)
         self._learn_agents(seen)
 
-        if not isinstance(seen.server, Server) or seen.job:
+        is_busy = seen.job and not indexes.are_being_checked(seen)  # the standbys need a rebuild's WAL
+        if not isinstance(seen.server, Server) or is_busy:
             return
         if seen.server.state not in (ServerState.PRIMARY, ServerState.STANDBY):
             self.retained_wal = NOTHING_RETAINED

@@ -108,6 +108,14 @@ def test_the_holder_steps_down_at_its_word_and_not_at_its_silence(role: Role) ->
     )  # where the agents decide
 
 
+@pytest.mark.parametrize("role", ["standby", "stopped"])
+def test_its_word_does_not_wait_for_a_check_of_indexes(role: Role) -> None:
+    checking = holding.but(job="indexes 3 of 9 tables left")
+
+    assert decide(checking.but(pacemaker_request=PacemakerRequest(role, NOW))).actions == (a.StopPostgres(),)
+    assert rule(checking.but(pacemaker_request=PROMOTED)) == "busy"
+
+
 def test_a_stopped_node_runs_no_postgresql() -> None:
     told = PacemakerRequest("stopped", NOW)
     seen = following.but(lease=LeaseSeen(ORDERED, NOW, NOW))

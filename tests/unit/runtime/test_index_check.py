@@ -11,6 +11,7 @@ from tests.unit.runtime.test_restoring import EARLIER, order
 
 from failover_agent.core.facts import indexes
 from failover_agent.core.model import Pairing, Server, ServerState
+from failover_agent.errors import PostgresFailed
 
 
 def admitting(world: World) -> list[str]:
@@ -43,6 +44,35 @@ def test_no_node_admits_a_client_to_restored_data_until_the_check_passes(restore
 
     restored.postgres("db1").has_duplicates = False
     restored.run_until(lambda: len(admitting(restored)) == 3)
+
+
+@pytest.mark.guard
+def test_restored_data_is_checked_although_its_roles_took_long(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: object) -> None:
+        raise PostgresFailed("the session was lost", hint="It is a test.")
+
+    world.moments[EARLIER] = replace(world.postgres("db1").disk)
+    world.run(3)
+    world.postgres("db1").has_duplicates = True
+    monkeypatch.setattr(world.nodes["db1"].agent.context.ports.in_place_restore, "reapply_roles", refuse)
+    order(world)
+    world.run(20)
+    assert world.postgres("db1").disk.timeline > 1
+
+    monkeypatch.undo()
+
+    assert world.stays(lambda: not admitting(world), 30)
+    assert checks(world)
+
+
+def test_the_standbys_get_their_slots_during_the_check(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(world.nodes["db1"].agent.context.jobs, "doing", lambda: "indexes 3 of 9 tables left")
+    world.run(1)
+    world.postgres("db1").has_slots.clear()
+
+    world.run_until(lambda: bool(world.postgres("db1").has_slots))
 
 
 @pytest.mark.guard

@@ -183,7 +183,7 @@ def test_no_client_is_admitted_until_the_roles_are_carried_over(world, monkeypat
     order(world)
     world.run(20)
     assert (noted(world).step, world.postgres("db1").is_primary()) == ("ready", True)
-    assert not any(world.acknowledges(name) for name in world.nodes)
+    assert not any(world.answers(name) for name in world.nodes), "nor a reader on a standby"
 
     monkeypatch.undo()
     world.run_until(lambda: is_back(world), 120)

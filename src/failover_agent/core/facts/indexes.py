@@ -21,6 +21,7 @@ SETTING = "primacy.indexes"  # of the database template0, where no session uses 
 FOREIGN = "foreign"
 UPGRADED = "upgraded"
 MOVING = "moving"
+JOB = "indexes"
 
 
 def state_of(mark: str) -> str:
@@ -47,6 +48,10 @@ def are_unchecked(server: Server, item: LeaseItem) -> bool:
         return bool(state)
     is_ours = state.split()[1:2] == [item.cluster]
     return is_ours and state_when_checked(item) not in ("", state)
+
+
+def are_being_checked(s: Snapshot) -> bool:
+    return s.job.startswith(JOB)
 
 
 def my_gate_awaits_the_check(s: Snapshot) -> bool:

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import math
 
+from failover_agent.core.facts import indexes, restoring
 from failover_agent.core.facts import node as node_facts
 from failover_agent.core.facts import peers as peer_facts
-from failover_agent.core.facts import restoring
 from failover_agent.core.failover.election import lsn_on_lease_timeline, unfit
 from failover_agent.core.failover.pausing import i_held_it_last
 from failover_agent.core.failover.revocation import the_standbys_go_first
@@ -86,7 +86,7 @@ def my_job_keeps_postgres_running(s: Snapshot) -> bool:
     """True if a job waits for PostgreSQL. A clone or a rewind does so only before and after its copy."""
     rebuilds = s.job.startswith(("clone", "rewind"))
     runs = s.state() in (ServerState.STARTING, ServerState.STANDBY)
-    return s.job in ("start", "promote") or (rebuilds and runs)
+    return s.job in ("start", "promote") or indexes.are_being_checked(s) or (rebuilds and runs)
 
 
 def score(s: Snapshot) -> int:

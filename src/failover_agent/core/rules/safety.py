@@ -102,7 +102,7 @@ SAFETY = (
         "pacemaker-interrupts",
         when=(pacemaker.my_job_keeps_postgres_running, pacemaker.pacemaker_ends_my_role),
         then=do(StopPostgres()),
-        because="Pacemaker is stopping or demoting this node: ending its start or promotion",
+        because="Pacemaker is stopping or demoting this node: ending its start, promotion or index check",
     ),
     Rule(
         "busy",

@@ -37,4 +37,4 @@ class IndexCheck:
             context.journal.event("indexes-checked", result=result)
 
         if context.ports.clock.now() >= self._next_try:
-            context.jobs.start("indexes", check)
+            context.jobs.start(indexes.JOB, check)
