@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import json
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -137,6 +139,30 @@ def test_duplicates_and_stray_rows_keep_the_mark_until_they_are_corrected(shop: 
 
     assert short(check.run(shop.plan).rebuilt) == {"by_name", "by_nick"}
     assert (mark(shop), shop.sql("SELECT count(*) FROM parted WHERE word = 'Z'", "shop")) == ("", "1")
+
+
+def test_an_unpopulated_view_does_not_keep_the_mark(shop: Node) -> None:
+    view = "CREATE MATERIALIZED VIEW nicks AS SELECT 'a'::citext AS nick WITH NO DATA"
+    shop.sql(f"CREATE EXTENSION citext; {view}; CREATE UNIQUE INDEX ON nicks (nick)", "shop")
+    move(shop)
+
+    check.run(shop.plan)
+
+    assert mark(shop) == ""
+
+
+def test_a_check_that_waits_for_another_says_so(shop: Node) -> None:
+    move(shop)
+    with ThreadPoolExecutor(1) as pool, databases.connect(shop.plan) as other:
+        other.execute("SELECT pg_advisory_lock(hashtext('primacy.indexes'))")
+        has_reported = threading.Event()
+        waiting = pool.submit(check.run, shop.plan, "", lambda _: has_reported.set())
+
+        assert has_reported.wait(10)
+        assert mark(shop) == FOREIGN
+
+    waiting.result()
+    assert mark(shop) == ""
 
 
 def test_only_a_known_and_equal_version_spares_an_index_the_check(shop: Node, built_with_icu: None) -> None:

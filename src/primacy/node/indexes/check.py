@@ -26,8 +26,9 @@ from primacy.node.indexes.verdicts import Verdict, Verdicts, current_lsn
 
 JOBS = min(8, os.cpu_count() or 1)
 REPORT_S = 2.0
+LOCK_POLL_S = 0.1
 FAILURES_SHOWN = 10
-_LOCK = "SELECT pg_advisory_lock(hashtext('primacy.indexes'))"
+_LOCK = "SELECT pg_try_advisory_lock(hashtext('primacy.indexes'))"
 _OUTDATED_COLLATIONS = """
 SELECT oid::regcollation::text FROM pg_collation
  WHERE CASE WHEN oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)
@@ -51,7 +52,7 @@ class Outcome:
 def run(plan: PostgresPlan, state_after: str = "", report: Callable[[str], None] = lambda _: None) -> Outcome:
     """Check the data if it is marked. Raises IndexesUnchecked, and PostgresFailed if the server is lost."""
     with databases.connect(plan) as connection:
-        connection.execute(_LOCK)
+        _await_lock(connection, report)
         written = origin.Origin(plan)
         if written.state in ("", state_after):
             return Outcome()
@@ -74,6 +75,14 @@ def run(plan: PostgresPlan, state_after: str = "", report: Callable[[str], None]
             done |= {mark.SETTING: "", origin.SOURCE: ""}
         origin.write(connection, done)
     return outcome
+
+
+def _await_lock(connection: databases.Connection, report: Callable[[str], None]) -> None:
+    """An upgrade's last steps run the check too. The agent would end a silent wait, but not its session."""
+    began = time.monotonic()
+    while connection.execute(_LOCK).fetchone() != (True,):
+        report(f"another process has been checking for {time.monotonic() - began:.0f} s")
+        time.sleep(LOCK_POLL_S)
 
 
 class _Check:

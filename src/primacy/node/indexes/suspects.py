@@ -28,7 +28,8 @@ SELECT i.oid, t.oid::regclass::text AS table, amname = 'btree' AS is_btree, indi
        concat_ws('/', (SELECT oid FROM pg_database WHERE datname = current_database()), i.oid, i.relfilenode)
          AS build,
        (i.relpages::int8 + t.relpages + 1) * current_setting('block_size')::int AS size_bytes,
-       is_loose, CASE WHEN indisunique AND has_default_classes AND {_IS_TRUSTED.format("i.oid")} THEN format(
+       is_loose, CASE WHEN indisunique AND has_default_classes AND t.relispopulated
+                       AND {_IS_TRUSTED.format("i.oid")} THEN format(
            'SELECT FROM ONLY %%s WHERE (%%s) AND %%s GROUP BY %%s HAVING count(*) > 1', t.oid::regclass,
            coalesce(pg_get_expr(indpred, indrelid), 'true'),
            CASE WHEN to_jsonb(x) ->> 'indnullsnotdistinct' = 'true' THEN 'true'
