@@ -26,8 +26,11 @@ SELECT format('%s.%I(%s)', pronamespace::regnamespace, proname,
  WHERE lanname = 'c' AND probin = '$libdir/pg_stat_statements'
    AND proname IN ('pg_stat_statements', 'pg_stat_statements_reset') ORDER BY proname
 """
-# The constants of all other statements were replaced.
-HAS_UTILITY = r"SELECT EXISTS (SELECT FROM {} WHERE query !~* '^[\s(]*(SELECT|INSERT|UPDATE|DELETE|WITH)\M')"
+# These are tracked whatever the setting, so a reset would gain nothing. The agent's own begin with PREPARE.
+HAS_UTILITY = r"""
+SELECT EXISTS (SELECT FROM {}
+                WHERE query !~* '^[\s(]*(SELECT|INSERT|UPDATE|DELETE|MERGE|WITH|VALUES|TABLE|PREPARE)\M')
+"""
 
 
 def reset_once(socket: str, port: int, done: str = DONE) -> dict[str, object]:

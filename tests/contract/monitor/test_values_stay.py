@@ -18,8 +18,10 @@ from typing import Any
 import psycopg
 import pytest
 
+from failover_agent.adapters.postgres.access.sql import Polling
 from primacy.common import session_options
 from primacy.common.redaction.log_filter import Kind, LogFilter
+from primacy.hosts import statement_statistics
 from primacy.node.monitor.cloudwatch.known_names import KnownNames
 from rehearsal.cluster import POSTGRES, ROOT
 from tests.contract import role_files
@@ -198,6 +200,16 @@ def test_passwords_from_before_the_upgrade_are_forgotten_once(server: Server, tm
     assert "earlier release" not in server.shown("pg_stat_statements")
     track_a_password()
     assert not reset()
+
+
+def test_the_agents_polling_is_no_reason_to_reset_the_statistics(server: Server, tmp_path: Path) -> None:
+    with server.connect() as session:
+        session.execute("SELECT pg_stat_statements_reset()")
+        Polling(session).row("SELECT count(*) FROM pg_class")
+
+    result = statement_statistics.reset_once(str(server.place), server.port, str(tmp_path / "done"))
+
+    assert (result, (tmp_path / "done").exists()) == ({"changed": False}, True)
 
 
 def test_our_own_sessions_show_no_verifier_whatever_the_server_tracks(server: Server) -> None:
