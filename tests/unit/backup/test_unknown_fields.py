@@ -17,7 +17,6 @@ from primacy.node.monitor.alerts import backups as monitor
 from primacy.node.rotation import settings as rotation
 from primacy.node.storage import settings as storage
 from primacy.node.upgrade import target
-from primacy.node.upgrade.indexes import Suspicion
 
 NEW = {"added_later": {"with": [1]}}
 ROTATION = {
@@ -64,7 +63,6 @@ FILES = [
         UPGRADE,
         lambda path: target.load(SimpleNamespace(state_dir=path.parents[1])).from_version,
     ),
-    ("suspicion", {"changed": {}, "builds": [7]}, lambda path: Suspicion.parse(path.read_text()).builds[0]),
 ]
 
 

@@ -57,7 +57,7 @@ def attempt(plan: PostgresPlan, directory: Path, clock: Callable[[], float] = wa
         if is_standby or clock() < record.ended_at + record.pause_s:
             return {}
 
-        if not tables.STOP_FILE.exists():  # `primacy stop` counts on no further commit
+        if not tables.is_stopping():
             origin.record_primary(plan)
         found = connection.execute(_DATABASES).fetchall() if has_autovacuum else []
         due = [row for row in found if row[0] not in record.done]

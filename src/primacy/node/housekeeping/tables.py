@@ -94,7 +94,7 @@ def catch_up(plan: PostgresPlan, lookout: Lookout, database: str, step: Step) ->
     names: dict[int, str] = {}
 
     def work(connection: databases.Connection, oid: int) -> None:
-        if STOP_FILE.exists():
+        if is_stopping():
             raise ClusterStops
         with lookout.giving_way(connection), databases.ended_if_stalled(plan, connection, step.verb.upper()):
             for (name,) in connection.execute(_NAME, (oid,)).fetchall():
@@ -105,3 +105,8 @@ def catch_up(plan: PostgresPlan, lookout: Lookout, database: str, step: Step) ->
 
     failures = each_table.work_off(tables, partial(connect, **throttle), work)
     return [f"{step.verb} {names.get(oid, oid)}: {why}" for oid, why in failures]
+
+
+def is_stopping() -> bool:
+    """True while `primacy stop` counts on no further commit."""
+    return STOP_FILE.exists()
