@@ -31,7 +31,8 @@ def test_shared_code_imports_itself_relatively_so_that_ansible_and_the_copy_find
 
 
 def test_the_tasks_call_exactly_the_programs_that_the_module_has() -> None:
-    tasks = "".join(path.read_text() for path in ROLES.glob("*/tasks/*.yml"))
+    files = (*ROLES.glob("*/tasks/*.yml"), *ROOT.glob("playbooks/*.yml"))
+    tasks = "".join(path.read_text() for path in files)
 
     assert set(re.findall(r"host_program:\s+name: (\w+)", tasks)) == PROGRAMS.keys()
 

@@ -54,6 +54,8 @@ def test_the_clients_outage_lasts_until_the_last_zone_reaches_the_primary(
         "outage_s",
         "clients_outage_s",
         "lost_logical_slots",
+        "unlogged_tables",
+        "unlogged_unknown",
         "replaceable",
     }
 
