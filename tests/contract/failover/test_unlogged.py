@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -75,7 +76,9 @@ def promote(postgres: LocalPostgres, above: int = 0) -> bool:
 
 
 def links(node: Node) -> list[Path]:
-    return list(node.plan.data_dir.parent.rglob("pgsql_tmp.primacy-unlogged*"))
+    walk = os.walk(node.plan.data_dir.parent)  # unlike rglob, it tolerates a directory that goes meanwhile
+    entries = (Path(parent, name) for parent, directories, files in walk for name in directories + files)
+    return [path for path in entries if path.name.startswith("pgsql_tmp.primacy-unlogged")]
 
 
 def assert_kept(node: Node, digest: object) -> None:
