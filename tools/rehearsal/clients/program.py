@@ -87,9 +87,11 @@ class Client:
 
     @contextmanager
     def suspended(self) -> Iterator[None]:
-        """Suspend the command and its children during the block."""
+        """Suspend the command and its descendants during the block."""
         assert self._process is not None, "entered"
-        pids = [self._process.pid, *progress.children(self._process.pid)]
+        pids = [self._process.pid]
+        for pid in pids:  # it grows by each generation
+            pids.extend(progress.children(pid))
         try:
             for pid in pids:
                 os.kill(pid, signal.SIGSTOP)

@@ -23,6 +23,8 @@ from rehearsal.waiting import wait_for
 
 FEED_S = 0.2
 SOON_S = 300.0
+# pg_recvlogical reconnects by itself, but exits if it loses a connection that it is just setting up.
+RESTARTING = 'trap "kill \\$!; exit" TERM; while :; do "$@" & wait $!; sleep 5; done'
 LAST_ELEMENT = 0  # the run appends it after the sessions have ended
 DECODED_REQUEST = re.compile(rf"table {NAME}\.requests: INSERT: .* element\[integer\]:(\d+)")
 COPIED = """
@@ -156,7 +158,7 @@ class SlotConsumer(Client):
         password = f"PGPASSWORD={parameters.pop('password')}"
         options = (f"--dbname={make_conninfo(**parameters)}", f"--slot={slot}", "--start", "--file=-")
         intervals = ("--fsync-interval=1", "--status-interval=1")
-        argv = ("env", password, program("pg_recvlogical"), *options, *intervals)
+        argv = ("env", password, "sh", "-c", RESTARTING, "-", program("pg_recvlogical"), *options, *intervals)
         super().__init__("pg_recvlogical", application.daemon(*argv, log=log), self._decode, f"See {log}.")
         self.slot = slot
         self._application = application
