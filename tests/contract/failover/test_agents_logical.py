@@ -283,6 +283,23 @@ def test_a_former_primary_has_the_slot_again_when_it_joins_the_sync_set(
     assert db1.sql(CHANGES.format("never_read")) == [(1,)]
 
 
+def test_a_clone_gets_the_slot_of_a_consumer_that_has_long_stopped(at_least_17: None, world: World) -> None:  # noqa: F811
+    db1, db2 = start(world)
+    db1.sql("SELECT pg_create_logical_replication_slot('never_read', 'test_decoding', false, false, true)")
+    for number in range(3):
+        db1.sql(f"INSERT INTO t VALUES ({number})")
+        db1.sql("SELECT pg_switch_wal()")
+
+    world.lose_power("db2")
+    shutil.rmtree(db2.plan.data_dir)
+    world.start("db2")
+    settle(world, "db1", "db2")
+    until(lambda: db2.sql(READY_SLOTS) == [("never_read",)])
+    fail_over(world, "db1", "db2")
+
+    assert db2.sql(CHANGES.format("never_read")) == [(3,)]
+
+
 def test_marking_a_slot_leaves_its_exported_snapshot_valid(at_least_17: None, world: World) -> None:  # noqa: F811
     db1, _ = start(world)
     with psycopg.connect(writer(world), replication="database", autocommit=True) as sender:

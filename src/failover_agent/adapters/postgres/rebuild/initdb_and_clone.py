@@ -23,7 +23,7 @@ from failover_agent.adapters.postgres.plan import (
     SUPERUSER,
     PostgresPlan,
 )
-from failover_agent.adapters.postgres.rebuild import space
+from failover_agent.adapters.postgres.rebuild import slot_wal, space
 from failover_agent.adapters.postgres.rebuild.transfer import Transfer
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import DataDirectoryRefused, PostgresFailed
@@ -154,6 +154,7 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
             f"pg_basebackup from {upstream}: {done.error_line()}",
             hint=f"Check the free space next to {plan.data_dir}, and pg_hba.conf and the gate on {upstream}.",
         )
+    slot_wal.add_to_clone(plan, upstream, place, progress)
     settings.drop_foreign_settings(plan, upstream, place)
     settings.put_standby_signal(plan, place)
     take_place(plan, place)
