@@ -73,7 +73,9 @@ class Sightings:
         self._report(sighting, is_admitted_again=reading_epoch >= self._epoch)
 
     def _is_discarded(self, sighting: Sighting) -> bool:
-        return sighting.lsn > self._kept.get(sighting.line, 0)
+        """A line that is newer than the latest with clients is judged when the next one gets them."""
+        is_newer = sighting.line > max(self._kept, default=0)
+        return not is_newer and sighting.lsn > self._kept.get(sighting.line, 0)
 
     def _report(self, sighting: Sighting, *, is_admitted_again: bool) -> None:
         key = (sighting.node, sighting.line, sighting.is_outside, is_admitted_again)
