@@ -1,7 +1,7 @@
 ---
 # Writes PostgreSQL's files as they will be after a physical migration to preview__file, for `primacy migrate check`. It contacts no host.
 - name: Preview the configuration after the migration
-  hosts: "{{ preview__node }}"
+  hosts: "{{ preview__node | default([]) }}"
   any_errors_fatal: true
   gather_facts: false
   roles:
