@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent import killpoints
+from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.replication.copying import Source
 from failover_agent.errors import PostgresFailed
@@ -88,6 +89,25 @@ def test_nothing_is_changed_where_the_primary_is_quicker(cluster: Cluster) -> No
     assert source.backup == ""
     assert "from the primary" in source.because
     assert look(cluster.db2) == Server(ServerState.ABSENT)
+
+
+def test_the_primary_is_copied_while_a_logical_slot_has_no_consumer(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db1, settings = cluster.db1, settings_file(cluster)
+    db1.sql("ALTER SYSTEM SET wal_level = logical")
+    db1.unit.kill(5)
+    db1.postgres.start_primary()
+    db1.sql("SELECT pg_create_logical_replication_slot('stopped', 'test_decoding')")
+    monkeypatch.setattr(PostgresPlan, "brings_logical_slots", True)  # Debian 12's pgBackRest ends at 15
+
+    with_slot = take(cluster, settings)
+    db1.sql("SELECT pg_drop_replication_slot('stopped')")
+    without_slot = take(cluster, settings)
+
+    assert with_slot.backup == ""
+    assert "stopped" in with_slot.because
+    assert without_slot.backup
 
 
 def test_old_data_is_kept_and_no_backup_is_copied_twice(cluster: Cluster) -> None:

@@ -18,7 +18,7 @@ from failover_agent.adapters.postgres.access import source as source_server
 from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.adapters.postgres.rebuild import space
+from failover_agent.adapters.postgres.rebuild import slot_wal, space
 from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import (
     fresh_place,
@@ -95,6 +95,8 @@ class BackupCopies:
             return source
         if source.backup == self._last():
             return Source("", f"backup {source.backup} was restored here before, and is lost or unusable")
+        if unread := slot_wal.unread_slots(plan, upstream):  # C3: replay would recycle the slot's WAL
+            return Source("", f"only the primary keeps the WAL of the inactive logical slot {unread[0]}")
         restoring = Restoring(chosen["stanza"], chosen["config"], source.backup, "", primary.timeline)
         executor = Executor(restoring, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")
         with _from_the_repository():

@@ -32,6 +32,19 @@ SELECT name, size FROM pg_ls_dir('pg_wal', true, false) name,
  ORDER BY right(name, 16) DESC, name DESC
 """
 _READ = "SELECT pg_read_binary_file('pg_wal/' || %s, 0, %s, true)"
+_UNREAD = """
+SELECT slot_name FROM pg_replication_slots
+ WHERE slot_type = 'logical' AND NOT temporary AND NOT active AND wal_status <> 'lost' ORDER BY 1
+"""
+
+
+def unread_slots(plan: PostgresPlan, upstream: str) -> list[str]:
+    """Return the slots that a clone must get, and that have no consumer now. Raises PostgresFailed."""
+    if not plan.brings_logical_slots:
+        return []
+
+    with source.connected(plan, upstream, "slots") as session:
+        return [name for (name,) in session.rows(_UNREAD)]
 
 
 def add_to_clone(plan: PostgresPlan, upstream: str, place: Path, progress: Progress) -> None:
