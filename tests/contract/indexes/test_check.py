@@ -113,6 +113,25 @@ def test_exactly_the_wrong_indexes_and_those_that_cannot_be_verified_are_rebuilt
     assert mark(shop) == ""
 
 
+def test_a_database_that_refuses_connections_is_checked_and_refuses_them_again(shop: Node) -> None:
+    schema = f"""
+    CREATE TABLE t (id, word) AS {WORDS}; CREATE INDEX by_word ON t (word);
+    CREATE TABLE names (name) AS VALUES ('I'), ('i'); CREATE UNIQUE INDEX by_name ON names (lower(name))
+    """
+    shop.sql(schema, "shop")
+    shop.sql("ALTER DATABASE shop ALLOW_CONNECTIONS false")
+    move(shop)
+
+    with pytest.raises(IndexesUnchecked, match="by_name"):
+        check.run(shop.plan)
+    shop.sql("DELETE FROM names WHERE name = 'I'", "shop")
+    outcome = check.run(shop.plan)
+
+    assert (short(outcome.verified), short(outcome.rebuilt)) == ({"by_word"}, {"by_name"})
+    closed = "SELECT datname FROM pg_database WHERE NOT datallowconn ORDER BY 1"
+    assert shop.sql(closed).split() == ["shop", "template0"]
+
+
 @pytest.mark.guard
 def test_duplicates_and_stray_rows_keep_the_mark_until_they_are_corrected(shop: Node) -> None:
     schema = f"""

@@ -19,7 +19,7 @@ from psycopg import errors, sql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.facts import indexes as mark
 from failover_agent.errors import IndexesUnchecked, PostgresFailed
-from primacy.node import databases
+from primacy.node import closed_databases, databases
 from primacy.node.indexes import inspection, origin, pages, probes, suspects
 from primacy.node.indexes.suspects import Index, Partition
 from primacy.node.indexes.verdicts import Verdict, Verdicts, current_lsn
@@ -28,6 +28,7 @@ JOBS = min(8, os.cpu_count() or 1)
 REPORT_S = 2.0
 LOCK_POLL_S = 0.1
 FAILURES_SHOWN = 10
+OPENED = "primacy.opened_databases"  # JSON: the OIDs of those that refuse connections again after the check
 _LOCK = "SELECT pg_try_advisory_lock(hashtext('primacy.indexes'))"
 _OUTDATED_COLLATIONS = """
 SELECT oid::regcollation::text FROM pg_collation
@@ -57,6 +58,7 @@ def run(plan: PostgresPlan, state_after: str = "", report: Callable[[str], None]
         if written.state in ("", state_after):
             return Outcome()
 
+        opened = _open_databases(connection)
         try:
             outcome = _Check(plan, suspects.find(plan, written)).run(report)
             if not outcome.failures:
@@ -73,8 +75,20 @@ def run(plan: PostgresPlan, state_after: str = "", report: Callable[[str], None]
         done = {mark.SETTING: state_after, origin.LIBRARIES: json.dumps(origin.libraries(plan))}
         if not (state_after and written.is_moving):
             done |= {mark.SETTING: "", origin.SOURCE: ""}
-        origin.write(connection, done)
+        with connection.transaction():
+            connection.execute(closed_databases.CLOSE, (opened,))
+            origin.write(connection, done | {OPENED: ""})
     return outcome
+
+
+def _open_databases(connection: databases.Connection) -> list[int]:
+    """Their owners may admit clients later. Returns them, with those that an unfinished check has opened."""
+    with connection.transaction():
+        opened: list[int] = json.loads(origin.read(connection).get(OPENED, "[]"))
+        opened += connection.execute(closed_databases.OPEN).fetchall()[0][0]
+        if opened:
+            origin.write(connection, {OPENED: json.dumps(opened)})
+    return opened
 
 
 def _await_lock(connection: databases.Connection, report: Callable[[str], None]) -> None:

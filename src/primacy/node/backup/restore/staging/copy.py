@@ -17,6 +17,7 @@ import psycopg
 
 from failover_agent.errors import PostgresFailed, RestoreFailed
 from primacy.common import database_names, files, progress
+from primacy.node import closed_databases
 from primacy.node.backup.restore.private_server import PrivateServer
 from primacy.node.backup.restore.staging import detaching, masking, residue, script, triggers
 from primacy.node.backup.restore.staging.errors import described
@@ -33,12 +34,6 @@ _OF_THE_SOURCE = re.compile(
 )
 # An application's setting may be a secret, whatever its name. The masking script can still read it.
 _CUSTOM_SETTING = re.compile(rb"^[# \t]*\w+\.\w.*\n?", re.MULTILINE)
-_OPEN = """
-WITH opened AS (UPDATE pg_database SET datallowconn = true
-                 WHERE NOT datallowconn AND datname <> 'template0' RETURNING oid)
-SELECT ARRAY(TABLE opened)
-"""
-_CLOSE = "UPDATE pg_database SET datallowconn = false WHERE oid = ANY (%s::oid[])"
 _DATABASES = f"SELECT ARRAY({database_names.CONNECTABLE})"
 _UNREADABLE = f"""
 SELECT string_agg({database_names.PRINTABLE}, ', ') FROM pg_database WHERE NOT {database_names.IS_READABLE}
@@ -88,7 +83,7 @@ class Copy:
     def _prepare(self, activity: progress.Sign) -> dict[str, Any]:
         server = self._server
         self._refuse_unreadable_names()
-        (closed,) = server.row(_OPEN)  # a database that refuses connections has real data too
+        (closed,) = server.row(closed_databases.OPEN)  # a database that refuses connections has real data too
         (databases,) = server.row(_DATABASES)
 
         detaching.roll_back_prepared(server, databases)  # first, because they hold locks
@@ -101,7 +96,7 @@ class Copy:
         (databases,) = server.row(_DATABASES)
         self._remove_old_rows(databases, masked)
         with server.connect("postgres") as connection:
-            connection.execute(_CLOSE, (closed,))
+            connection.execute(closed_databases.CLOSE, (closed,))
 
         # Last, so that every record with an old value is in a segment that `release` deletes.
         self._first_segment = residue.begin_segment(server)
