@@ -67,10 +67,11 @@ postgresql__source_locales: >-
 # The settings of an adopted server, or of a physical migration's source.
 postgresql__adopted_file: "{{ postgresql_secrets_dir }}/adopted.conf"
 postgresql__adopted: "{{ lookup('ansible.builtin.file', postgresql__adopted_file) if postgresql__adopted_file is file else '' }}"
+postgresql__dedicated: [max_connections, shared_buffers, effective_cache_size, max_wal_size, min_wal_size, wal_keep_size]
 # The settings whose dedicated variable the inventory sets.
 postgresql__declared: >-
-  {{ ['max_connections', 'shared_buffers', 'effective_cache_size', 'max_wal_size', 'min_wal_size', 'wal_keep_size']
-  | map('regex_replace', '^', 'postgresql_') | select('in', hostvars[inventory_hostname]) | map('replace', 'postgresql_', '') | list }}
+  {{ postgresql__dedicated | map('regex_replace', '^', 'postgresql_') | select('in', hostvars[inventory_hostname])
+  | map('replace', 'postgresql_', '') | list }}
 postgresql__is_sized: "{{ primacy_is_sized | default(false) }}"
 # The dedicated variables that sizing.conf replaces, unless the inventory sets them. hostvars has no defaults of roles.
 postgresql__own_sizes: >-
