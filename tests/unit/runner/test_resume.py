@@ -97,7 +97,10 @@ def test_everything_runs_again_on_request_or_on_another_tree_and_what_never_pass
     with (project.root / "conftest.py").open("a") as file:
         file.write(edit)
 
-    assert project.full(options) == (0, "c1 c2 a1 a2 b1 b2")
+    status, ran = project.full(options)
+
+    assert status == 0
+    assert ran in ("c1 c2 a1 a2 b1 b2", "c1 c2 b1 b2 a1 a2")  # measured durations order the others
 
 
 @pytest.mark.parametrize(("year", "ran"), [(2020, "c1 c2 b1 b2"), (2090, "c1 c2 a1 a2 b1 b2")])

@@ -7,6 +7,7 @@ check to the next primary.
 from __future__ import annotations
 
 import json
+import math
 import os
 import time
 from collections.abc import Callable, Sequence
@@ -19,6 +20,7 @@ from psycopg import errors, sql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.facts import indexes as mark
 from failover_agent.errors import IndexesUnchecked, PostgresFailed
+from primacy.common import wait
 from primacy.node import closed_databases, databases
 from primacy.node.indexes import inspection, origin, pages, probes, suspects
 from primacy.node.indexes.suspects import Index, Partition
@@ -94,9 +96,10 @@ def _open_databases(connection: databases.Connection) -> list[int]:
 def _await_lock(connection: databases.Connection, report: Callable[[str], None]) -> None:
     """An upgrade's last steps run the check too. The agent would end a silent wait, but not its session."""
     began = time.monotonic()
-    while connection.execute(_LOCK).fetchone() != (True,):
+    for _ in wait.poll(math.inf, LOCK_POLL_S):
+        if connection.execute(_LOCK).fetchone() == (True,):
+            return
         report(f"another process has been checking for {time.monotonic() - began:.0f} s")
-        time.sleep(LOCK_POLL_S)
 
 
 class _Check:
