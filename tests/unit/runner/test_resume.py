@@ -100,7 +100,7 @@ def test_everything_runs_again_on_request_or_on_another_tree_and_what_never_pass
     status, ran = project.full(options)
 
     assert status == 0
-    assert ran in ("c1 c2 a1 a2 b1 b2", "c1 c2 b1 b2 a1 a2")  # measured durations order the others
+    assert ran in ("c1 c2 a1 a2 b1 b2", "c1 c2 b1 b2 a1 a2")  # their last passes may be equally old
 
 
 @pytest.mark.parametrize(("year", "ran"), [(2020, "c1 c2 b1 b2"), (2090, "c1 c2 a1 a2 b1 b2")])
