@@ -113,6 +113,25 @@ def test_the_new_primary_archives_the_wal_that_the_lost_one_had_not(
     assert not told(db1).failing
 
 
+def test_a_segment_at_whose_end_the_primary_was_killed_is_archived_after_its_restart(
+    pair: tuple[Node, Node], archive: Path
+) -> None:
+    """PostgreSQL syncs the segment first, and then marks it as ready."""
+    db1, _ = pair
+    (archive / "away").touch()
+    db1.sql("ALTER SYSTEM SET wal_keep_size = '1GB'")  # a checkpoint marks only what it wants to remove
+    written = write(db1, 2)
+    db1.postgres.kill()
+    (db1.plan.wal_dir / "archive_status" / f"{written[-1]}.ready").unlink()
+    (archive / "away").unlink()
+
+    db1.postgres.start_primary()
+    written += write(db1, 1)
+
+    until(lambda: written[-1] in archived(archive))
+    assert archived(archive) >= set(written)
+
+
 def test_a_segment_at_whose_end_the_stream_broke_is_archived_too(
     pair: tuple[Node, Node], archive: Path
 ) -> None:

@@ -40,6 +40,19 @@ def offer(
     return names
 
 
+def offer_last_complete(plan: PostgresPlan, current: str) -> None:
+    """Mark the segment before `current` if its writer was killed before it did. Raises PostgresFailed.
+
+    PostgreSQL would do that only once it wants to recycle the segment, which `wal_keep_size` delays.
+    """
+    place = plan.wal_dir / "archive_status"
+    with changing(f"a file in {place}"):
+        names = (path.name for path in plan.wal_dir.glob(f"{current[:8]}*"))
+        last = max((name for name in names if is_segment(name) and name < current), default="")
+        if last and not is_ready(plan, last) and not (place / f"{last}{DONE}").exists():
+            files.write_if_other(place / f"{last}{READY}", "", owner=plan.user)
+
+
 def is_ready(plan: PostgresPlan, name: str) -> bool:
     return (plan.wal_dir / "archive_status" / f"{name}{READY}").exists()
 

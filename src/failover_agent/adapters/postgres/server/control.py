@@ -60,6 +60,9 @@ _CONTROL = """
 SELECT greatest(timeline_id, min_recovery_end_timeline), bytes_per_wal_segment
   FROM pg_control_checkpoint(), pg_control_recovery(), pg_control_init()
 """
+_SEGMENT_IF_ARCHIVING = (
+    "SELECT pg_walfile_name(pg_current_wal_flush_lsn()) WHERE current_setting('archive_mode') <> 'off'"
+)
 _REPLAYED = "SELECT pg_last_wal_replay_lsn() - '0/0'"
 
 
@@ -190,6 +193,10 @@ class ServerControl:
             self._await_end_of_recovery("start", START_STALL_S)
         finally:
             settings.put_standby_signal(self._plan)
+
+        with contextlib.suppress(PostgresFailed):  # the server runs, and a gap in the archive raises an alert
+            if row := self._sql.do(_SEGMENT_IF_ARCHIVING, COMMAND_TIMEOUT_S):
+                archive_status.offer_last_complete(self._plan, row[0])
 
     def _start(self) -> None:
         refuse_half_rewound(self._plan)
