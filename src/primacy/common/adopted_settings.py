@@ -24,6 +24,8 @@ _OF_THE_OLD_SERVER = re.compile(
     r"|data_sync_retry|dynamic_shared_memory_type"
 )
 _JOBS = "cron.use_background_workers"
+_JOBS_AT_ONCE = "cron.max_running_jobs"
+_DEFAULT_WORKERS = 8
 # A server's configuration, by the names in pg_settings. It also has those that the session or its database
 # overrides, and those of applications and of libraries that the session has not loaded.
 CONFIGURED = """
@@ -49,6 +51,9 @@ def in_effect(adopted: Mapping[str, str], declared: Collection[str] = ()) -> dic
     libraries = quoting.list_elements(found.get("shared_preload_libraries", ""))
     if any(re.fullmatch(r"(.*/)?pg_cron(\.so)?", library) for library in libraries):
         found[_JOBS] = "on"  # otherwise a job logs in on loopback, for which a node has no rule
+        most = int(found.get("max_worker_processes", _DEFAULT_WORKERS)) - 1
+        if found.get(_JOBS_AT_ONCE, "").isdecimal():  # pg_cron rejects more, and then runs only 5
+            found[_JOBS_AT_ONCE] = str(min(int(found[_JOBS_AT_ONCE]), most))
     return {
         name: value for name, value in found.items() if name not in declared and not _OURS.fullmatch(name)
     }

@@ -17,6 +17,7 @@ import yaml
 
 from primacy.cli.commands.migrate import preview
 from primacy.common import postgres_conf
+from primacy.inventory import hba
 from tests.contract.failover.test_agents import World, world
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.support.postgres_versions import build_settings, major_version
@@ -72,10 +73,10 @@ class Inventory:
         return preview.preview(self.write(**variables), "db1", behavior | {"sizing": sizing})
 
 
-def configure(server: Server, settings: str, hba: str = HBA) -> None:
+def configure(server: Server, settings: str, rules: str = HBA) -> None:
     with (server.data / "postgresql.conf").open("a") as conf:
         conf.write(settings)
-    (server.data / "pg_hba.conf").write_text(hba)
+    (server.data / "pg_hba.conf").write_text(rules)
     server.stop()
     server.start()
 
@@ -151,14 +152,19 @@ def test_access_that_widens_or_narrows_is_listed_and_the_printed_rules_keep_it(
         "CREATE ROLE analysts; CREATE ROLE ann LOGIN IN ROLE analysts; CREATE ROLE app LOGIN CREATEDB"
     )
     primary.sql("CREATE DATABASE app")
+    primary.sql("CREATE ROLE barman LOGIN REPLICATION")
     rules = """
 local all,replication postgres trust
 hostssl all,replication postgres,replicator,rewinder,primacy_move_in 10.9.0.0/16 scram-sha-256
 host sameuser app 10.0.5.0 255.255.255.0 md5
 hostssl app +analysts 192.168.7.0/24 scram-sha-256
-hostssl all client 10.0.6.0/24 ldap ldapserver=a.invalid ldapbasedn=b ldapbindpasswd=marked-secret
+hostssl all client 10.0.6.0/24 ldap ldapserver=a.invalid ldapbasedn=b ldapbindpasswd=marked-secret ldaptls=1
+hostssl all app 10.0.7.0/24 scram-sha-256 clientcert=verify-full
+hostssl all ann 10.0.8.0/24 gss
+hostssl all ann 10.0.9.0/24 gss include_realm=0
+hostssl replication barman 10.0.10.0/24 scram-sha-256
 """
-    configure(primary, "", rules)
+    configure(primary, "ssl_ca_file = '../server.crt'\n", rules)
     behavior = checked(world, servers)["behavior"]
     inventory = Inventory(world.place)
 
@@ -168,10 +174,13 @@ hostssl all client 10.0.6.0/24 ldap ldapserver=a.invalid ldapbasedn=b ldapbindpa
 
     found = inventory.preview(behavior)
     assert set(listed(found)) >= {
-        "newly admitted: ann, app, client to all databases from 10.0.0.0/16",
+        "newly admitted: ann, app, barman, client to all databases from 10.0.0.0/16, 10.0.10.0/24",
         "no longer admitted: ann to app from 192.168.7.0/24",
         "admitted only with TLS: app to app from 10.0.5.0/24",
         "admitted by scram-sha-256 instead of ldap: client to all databases from 10.0.6.0/24",
+        "admitted by scram-sha-256 instead of scram-sha-256 and a certificate: app to all databases from"
+        " 10.0.7.0/24",
+        "no longer admitted: barman to physical replication from 10.0.10.0/24",
         "no longer admitted: postgres to all databases from 10.9.0.0/16",
     }
     assert "role app: gets NOCREATEDB at `finish`" in [one["message"] for one in found.findings]
@@ -179,7 +188,13 @@ hostssl all client 10.0.6.0/24 ldap ldapserver=a.invalid ldapbasedn=b ldapbindpa
 
     entries = found.inventory["postgresql_hba_entries"]
     again = inventory.preview(behavior, postgresql_hba_entries=entries)
-    assert all(": postgres to " in line for line in listed(again))
+    assert all(": postgres to " in line or "replication" in line for line in listed(again))
+
+    configure(primary, "", "\n".join(["local all postgres trust", *hba.lines(entries)]))
+    options = "SELECT address, options FROM pg_hba_file_rules WHERE options IS NOT NULL"
+    originals = {row["address"]: row["options"] for row in behavior["hba"] if row["options"]}
+    assert dict(primary.sql(options)) == originals
+    assert "rules with options" in [one["object"] for one in again.findings]
 
 
 def test_what_logs_in_from_the_source_itself_is_named(world: World, servers: Servers) -> None:
@@ -191,6 +206,10 @@ def test_what_logs_in_from_the_source_itself_is_named(world: World, servers: Ser
         "CREATE EXTENSION pg_cron; CREATE EXTENSION postgres_fdw",
         "SELECT cron.schedule('partitions', '0 0 1 1 *', 'DO $$BEGIN NULL; END$$')",
         "SELECT cron.schedule('batch', '0 0 1 1 *', 'BEGIN; SELECT 1; COMMIT;')",
+        "SELECT cron.schedule('wrapped', '0 0 1 1 *', 'BEGIN; DO $$BEGIN NULL; END$$; END')",
+        "SELECT cron.schedule('archive', '0 0 1 1 *', 'INSERT INTO t VALUES (1); DELETE FROM t')",
+        "SELECT cron.schedule('neighbor', '0 0 1 1 *', 'SET work_mem = ''1MB''; SELECT '';''; -- a; b')",
+        "UPDATE cron.job SET nodeport = 5440 WHERE jobname = 'neighbor'",
         "SELECT cron.schedule('elsewhere', '0 0 1 1 *', 'SELECT 1')",
         "UPDATE cron.job SET nodename = 'other.invalid' WHERE jobname = 'elsewhere'",
         "CREATE SERVER loop FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host 'localhost')",
@@ -203,12 +222,15 @@ def test_what_logs_in_from_the_source_itself_is_named(world: World, servers: Ser
     answer = checked(world, servers)
 
     named = {
-        (one["severity"], one["object"]) for one in answer["findings"] if one["check"] in ("jobs", "loopback")
+        (one["severity"], one["object"])
+        for one in answer["findings"]
+        if one["check"] in ("jobs", "loopback") or one["object"].startswith("foreign")
     }
     assert named == {
-        ("warning", "pg_cron's jobs partitions, batch, elsewhere"),
-        ("error", "jobs elsewhere"),
-        ("error", "jobs batch"),
+        ("warning", "pg_cron's jobs partitions, batch, wrapped, archive, neighbor, elsewhere"),
+        ("error", "jobs neighbor, elsewhere"),
+        ("error", "jobs batch, wrapped, archive"),
+        ("warning", "foreign servers postgres.far"),
         ("warning", "foreign servers and dblink calls postgres.public.f, postgres.loop"),
         ("error", "foreign servers postgres.old"),
     }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable
 
@@ -102,6 +103,28 @@ def test_every_trap_is_named_at_once_and_can_be_mended(world: World, servers: Se
     lines = lines.replace("10.9.0.1/", "10.9.1.1/")  # here, db1 has a second interface towards the source
     reload(standby, f"{lines}\nlocal all all trust\nhostssl all postgres all scram-sha-256\n")
     until(lambda: "hba" not in errors(operator), 30)
+
+
+def test_a_dictionary_whose_file_this_node_lacks_is_refused(world: World, servers: Servers) -> None:
+    primary, _ = servers
+    operator = Operator(world, servers)
+    primary.sql(
+        "CREATE TEXT SEARCH DICTIONARY d (TEMPLATE = thesaurus, DictFile = thesaurus_sample,"
+        " Dictionary = english_stem)"
+    )
+    assert errors(operator) == {}
+
+    primary.sql("UPDATE pg_ts_dict SET dictinitoption = replace(dictinitoption, '_sample', '_of_the_shop')")
+    assert errors(operator).keys() == {"dictionaries"}
+
+
+@pytest.mark.parametrize("key", ["permanent_slots", "permanent_replication_slots"])
+def test_patronis_older_names_for_slots_are_refused(world: World, servers: Servers, key: str) -> None:
+    """Patroni reads `slots` only if they are empty."""
+    declared = {"slots": {"primacy_move_in": {"type": "physical"}}, key: {"other": {"type": "physical"}}}
+    (servers[0].data / "patroni.dynamic.json").write_text(json.dumps(declared))
+
+    assert f"--set {key}=null" in errors(Operator(world, servers))["patroni"].hint
 
 
 def test_a_source_that_this_node_could_not_run_is_named(world: World, servers: Servers) -> None:

@@ -34,3 +34,17 @@ def test_an_earlier_file_yields_to_the_inventory_and_the_keepalives_and_lets_job
 )
 def test_a_setting_is_carried_unless_the_cluster_depends_on_its_own(name, value, is_carried):
     assert adopted_settings.is_carried(name, value) == is_carried
+
+
+@pytest.mark.parametrize(
+    ("source", "jobs"),
+    [
+        ({"cron.max_running_jobs": "20"}, "7"),
+        ({"cron.max_running_jobs": "20", "max_worker_processes": "16"}, "15"),
+        ({"cron.max_running_jobs": "3"}, "3"),
+    ],
+)
+def test_no_more_jobs_run_at_once_than_pg_cron_accepts_for_background_workers(source, jobs):
+    found = adopted_settings.in_effect({"shared_preload_libraries": "pg_cron"} | source)
+
+    assert found["cron.max_running_jobs"] == jobs

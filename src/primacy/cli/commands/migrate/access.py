@@ -9,7 +9,7 @@ import ipaddress
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from primacy.inventory.hba import POOLERS, TYPES, Rule
@@ -25,6 +25,7 @@ SOCKET = "the local socket"
 _EVERYWHERE = ("0.0.0.0/0", "::/0")
 _FIELD = re.compile(r'(?:"[^"]*"|[^\s"#])+|#.*')
 _NAME = re.compile(r'(?:"[^"]*"|[^,])+')
+_SWITCHES = ("ldaptls", "include_realm", "delegate_ident_mapping")
 _KINDS = {True: ("host", "hostssl", "hostnogssenc"), False: ("host", "hostnossl", "hostnogssenc")}  # by TLS
 
 
@@ -49,10 +50,20 @@ def of_source(rows: Sequence[Json]) -> list[Rule]:
             tuple(row["user_name"]),
             _address(row["address"] or "", row["netmask"]),
             row["auth_method"],
-            "\n".join(row["options"] or ()),
+            "\n".join(_as_written(row["auth_method"], row["options"] or ())),
         )
         for row in rows
     ]
+
+
+def _as_written(method: str, shown: Sequence[str]) -> Iterator[str]:
+    """The view omits an option that is off, adds ldapscope, and shows `true`, which the file reads as off."""
+    for option in shown:
+        name, _, value = option.partition("=")
+        if name != "ldapscope":
+            yield f"{name}={'1' if name in _SWITCHES else value}"
+    if method == "gss" and "include_realm=true" not in shown:
+        yield "include_realm=0"
 
 
 def of_nodes(text: str) -> list[Rule]:
@@ -65,7 +76,8 @@ def of_nodes(text: str) -> list[Rule]:
         kind, databases, users, *rest = fields
         address = "" if kind == "local" else rest.pop(0)
         mask = rest.pop(0) if re.fullmatch(r"[\d.]+|[\da-f]*:[\da-f:]*", rest[0]) else None
-        rules.append(Rule(kind, _names(databases), _names(users), _address(address, mask), rest[0]))
+        method, options = rest[0], "\n".join(rest[1:])
+        rules.append(Rule(kind, _names(databases), _names(users), _address(address, mask), method, options))
     return rules
 
 
@@ -116,6 +128,16 @@ def changes(
     return [Change(*key, tuple(places)) for key, places in sorted(found.items())]
 
 
+def replication_changes(theirs: Sequence[Rule], ours: Sequence[Rule], logins: Groups) -> list[Change]:
+    """Return the same for physical replication, as by pg_basebackup, which only its own keyword admits."""
+    before, after = (
+        [replace(rule, databases=("all",)) for rule in side if "replication" in rule.databases]
+        for side in (theirs, ours)
+    )
+    target = ("physical replication",)
+    return [replace(change, databases=target) for change in changes(before, after, logins, target)]
+
+
 def _alike(names: Iterable[str], key: Callable[[str], Hashable]) -> list[list[str]]:
     """Group the names that no rule tells apart: a server may have thousands."""
     found = defaultdict(list)
@@ -145,11 +167,17 @@ def _methods(rules: Sequence[Rule], role: str, database: str, groups: Groups) ->
     """Return how a login is authenticated with TLS, and without; empty where it is refused."""
     own = [r for r in rules if _has_user(r, role, groups) and _has_database(r, database, role, groups[role])]
     with_tls, without = (
-        next((rule.method for rule in own if rule.kind in (*_KINDS[has_tls], "local")), "reject")
+        next((_method(rule) for rule in own if rule.kind in (*_KINDS[has_tls], "local")), "")
         for has_tls in (True, False)
     )
+    return with_tls, without
+
+
+def _method(rule: Rule) -> str:
     same = {"reject": "", "md5": SCRAM}  # md5 asks for SCRAM if the password is stored that way
-    return same.get(with_tls, with_tls), same.get(without, without)
+    method = same.get(rule.method, rule.method)
+    has_certificate = re.search(r"(?m)^clientcert=", rule.options) and method not in ("", "cert")
+    return f"{method} and a certificate" if has_certificate else method
 
 
 def _change(before: tuple[str, str], after: tuple[str, str]) -> str:

@@ -20,7 +20,7 @@ from primacy.cli.commands.plan.secrecy import HIDDEN
 from primacy.cli.playbook.run_ansible import play
 from primacy.common import postgres_conf
 from primacy.inventory import extensions
-from primacy.node.upgrade.findings import Finding, warning
+from primacy.node.upgrade.findings import Finding, listed, warning
 
 # They have variables of their own, from which others are derived.
 _WITH_A_VARIABLE = ("max_connections",)
@@ -49,6 +49,12 @@ def preview(inventory: Sequence[str], node: str, source: Json) -> Preview:
     poolers = [f"{address}/32" for address in rendered["poolers"]]  # they apply the rules to their clients
     own_rules = [rule for rule in access.of_nodes(rendered["hba"]) if rule.address not in poolers]
     logins = access.changes(rules, own_rules, source["logins"], source["databases"])
+    replicates = {
+        role: groups
+        for role, groups in source["logins"].items()
+        if source["attributes"][role]["REPLICATION"] or source["attributes"][role]["SUPERUSER"]
+    }
+    replication = access.replication_changes(rules, own_rules, replicates)
 
     variables = _settings_to_declare(source, ours, alone)
     variables |= _extensions_to_declare(source, rendered)
@@ -56,7 +62,12 @@ def preview(inventory: Sequence[str], node: str, source: Json) -> Preview:
     if logins and not rendered["has_hba_entries"]:
         variables["postgresql_hba_entries"] = entries
 
-    findings = [*_of_settings(settings, source), *_of_access(logins), *_of_roles(rendered["roles"], source)]
+    findings = [
+        *_of_settings(settings, source),
+        *_of_access([*logins, *replication]),
+        *_of_options(entries),
+        *_of_roles(rendered["roles"], source),
+    ]
     changes = [asdict(change) for change in settings]
     return Preview([finding.fields() for finding in findings], changes, variables, rendered["declared"])
 
@@ -123,6 +134,16 @@ def _of_access(changes: list[access.Change]) -> Iterator[Finding]:
             " The role postgres logs in only on a node's socket."
         )
         yield warning("access", "these logins change", "".join(f"\n  {change}" for change in changes), hint)
+
+
+def _of_options(entries: Sequence[Json]) -> Iterator[Finding]:
+    if addresses := sorted({entry["address"] for entry in entries if "options" in entry}):
+        hint = (
+            "Compare them with the source's pg_hba.conf: passwords are hidden, and PostgreSQL does not show"
+            " every option, such as clientname, or the ldaps and the scope of an ldapurl. A map belongs in"
+            " postgresql_ident_maps. The nodes accept client certificates only from their ssl_ca_file."
+        )
+        yield warning("access", "rules with options", f"need a review, for {listed(addresses)}", hint)
 
 
 def _of_roles(declared: list[Json], source: Json) -> Iterator[Finding]:

@@ -25,7 +25,7 @@ from primacy.common.units import size
 from primacy.hosts import make_locales
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import description, indexes, patroni
-from primacy.node.migrate.physical.survey import Address, Request, Source, Survey
+from primacy.node.migrate.physical.survey import Address, Json, Request, Source, Survey
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
 
 # Their errors name a loss or a risk that the operator can judge. The others would stop the move halfway.
@@ -42,6 +42,7 @@ IGNORABLE = (
     "synchronous",
     "jobs",
     "loopback",
+    "dictionaries",
 )
 OLDEST = 14
 KEPT_FOR_SLOTS_MIB = 128  # Patroni's default
@@ -52,6 +53,17 @@ _IS_ADMITTED = re.compile(
 )
 _ASKS_ELSEWHERE = re.compile("LDAP|PAM|RADIUS")  # in every language
 _BUILD = {"block_size": "8192", "segment_size": "131072", "wal_block_size": "8192"}
+# The endings of the file that an option of a text search dictionary names.
+_DICTIONARY_FILES = {
+    "dictfile": ("dict", "ths"),
+    "afffile": ("affix",),
+    "stopwords": ("stop",),
+    "synonyms": ("syn",),
+    "rules": ("rules",),
+}
+_QUOTED_OR_COMMENT = re.compile(
+    r"""(?s)(\$\w*\$).*?\1|\b[Ee]'(?:\\.|''|[^'\\])*'|'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/"""
+)
 
 Findings = Iterator[Finding]
 
@@ -86,6 +98,7 @@ def check(case: Case) -> list[Finding]:
         _locales,
         _collations,
         _extensions,
+        _dictionaries,
         _storage,
         _losses,
         _logical_slots,
@@ -220,6 +233,9 @@ def _slot(case: Case) -> Findings:
     config = case.survey.patroni
     if config is None:
         return
+    if changes := patroni.rename_slots(config):
+        hint = f"Run this first: {patroni.edit_config(settings['cluster_name'], changes)}"
+        yield refusal("patroni", "Patroni", "has its slots under an older key, and ignores `slots`", hint)
     uses_slots = (config.get("postgresql") or {}).get("use_slots", True)
     if SLOT not in (config.get("slots") or {}) or not uses_slots:
         turn_on = "" if uses_slots else " --set postgresql.use_slots=true"
@@ -229,9 +245,10 @@ def _slot(case: Case) -> Findings:
         )
         yield refusal("slot", f"slot {SLOT}", "is not declared in Patroni, which would drop it", hint)
     if config.get("pause"):
-        yield refusal(
-            "patroni", "Patroni", "is paused, and would demote no primary", "Run: patronictl resume"
-        )
+        hint = "Run: patronictl resume"
+        if config.get("standby_cluster"):  # then that would stop the primary without a checkpoint
+            hint = "Its demotion has begun. `primacy migrate back --yes` prints how to undo that."
+        yield refusal("patroni", "Patroni", "is paused, and would demote no primary", hint)
 
 
 def _roles(case: Case) -> Findings:
@@ -384,11 +401,6 @@ def _collations(case: Case) -> Findings:
 
 
 def _extensions(case: Case) -> Findings:
-    installation = case.config.postgres.bin_dir.parent
-    controls = (
-        installation / f"../../../share/postgresql/{installation.name}/extension",  # as Debian has it
-        installation / "share/extension",
-    )
     hint = (
         "Add its package to postgresql_extension_packages, and run `primacy apply`. Or drop it on the source."
     )
@@ -398,14 +410,33 @@ def _extensions(case: Case) -> Findings:
             yield refusal("extensions", f"library {library}", "is preloaded, and not installed here", hint)
 
     for database, row in case.survey.databases.items():
-        absent = [
-            name for name in row["extensions"] if not any((d / f"{name}.control").is_file() for d in controls)
-        ]
+        absent = [name for name in row["extensions"] if not _is_shared(case, f"extension/{name}.control")]
         absent = absent or [library for library in row["libraries"] if not _is_installed(case, library)]
         if absent:
             yield refusal(
                 "extensions", f"database {database}", f"uses {listed(absent)}, not installed here", hint
             )
+
+
+def _dictionaries(case: Case) -> Findings:
+    """A standby streams without their files, but every statement that uses such a dictionary fails."""
+    for database, row in case.survey.databases.items():
+        for name, options in row["dictionaries"].items():
+            for option, file in re.findall(r"(\w+) = '(\w+)'", options):
+                paths = [f"tsearch_data/{file}.{end}" for end in _DICTIONARY_FILES.get(option, ())]
+                if paths and not any(_is_shared(case, path) for path in paths):
+                    value = f"needs the file {' or '.join(paths)}, which is missing here"
+                    hint = (
+                        "Add its package to postgresql_extension_packages, and run `primacy apply`. Or copy"
+                        " it to the directory that `pg_config --sharedir` names, also on each later node."
+                    )
+                    yield refusal("dictionaries", f"dictionary {database}.{name}", value, hint)
+
+
+def _is_shared(case: Case, file: str) -> bool:
+    installation = case.config.postgres.bin_dir.parent
+    debians = installation / f"../../../share/postgresql/{installation.name}"
+    return any((directory / file).is_file() for directory in (debians, installation / "share"))
 
 
 def _is_installed(case: Case, library: str) -> bool:
@@ -485,20 +516,29 @@ def _jobs(case: Case) -> Findings:
     names = listed([job["name"] for job in jobs])
     yield warning("jobs", f"pg_cron's jobs {names}", "will run in background workers, and not log in", hint)
 
-    if remote := [
-        job["name"] for job in jobs if not _is_local(job["host"]) and not _is_source(case, job["host"])
-    ]:
+    def is_remote(job: Json) -> bool:
+        is_here = _is_local(job["host"]) or _is_source(case, job["host"])
+        return not is_here or str(job["port"]) != case.survey.settings["port"]
+
+    if remote := [job["name"] for job in jobs if is_remote(job)]:
         hint = "Schedule them on that server, or reach it through postgres_fdw."
         yield refusal("jobs", f"jobs {listed(remote)}", "are for another server, but would run here", hint)
-    if own := [job["name"] for job in jobs if job["has_transaction"]]:
-        hint = "Remove BEGIN and COMMIT: a job's statements are one transaction."
-        yield refusal("jobs", f"jobs {listed(own)}", "control their transaction, and would fail here", hint)
+    if scripts := [job["name"] for job in jobs if _has_several_statements(job["command"])]:
+        value = "have several statements, which here would miss each other's changes, or fail at BEGIN"
+        hint = "Put each job's statements into one DO block, or into a procedure that the job calls."
+        yield refusal("jobs", f"jobs {listed(scripts)}", value, hint)
+
+
+def _has_several_statements(command: str) -> bool:
+    """pg_cron's workers do not advance the command counter between them, which only SET can do without."""
+    statements = _QUOTED_OR_COMMENT.sub(" ", command).lower().split(";")
+    return sum(words[0] != "set" for words in map(str.split, statements) if words) > 1
 
 
 def _links(case: Case) -> Findings:
-    """Name what logs in to the source from within the source."""
+    """Name what logs in to another server, or to the source itself, from within the source."""
     local = [f"{name}.{one}" for name, row in case.survey.databases.items() for one in row["local_dblinks"]]
-    stale = []
+    stale, remote = [], []
     for database, row in case.survey.databases.items():
         for server in row["foreign_servers"]:
             hosts = server["hosts"].split(",")
@@ -506,7 +546,12 @@ def _links(case: Case) -> Findings:
                 stale.append(f"{database}.{server['name']}")
             elif any(map(_is_local, hosts)):
                 local.append(f"{database}.{server['name']}")
+            else:
+                remote.append(f"{database}.{server['name']}")
 
+    if remote:
+        hint = "Let those servers admit the nodes before the switch."
+        yield warning("clients", f"foreign servers {listed(remote)}", "will be reached from the nodes", hint)
     if local:
         port = case.config.postgres.port
         hint = (

@@ -31,6 +31,12 @@ def manages_synchronous_standbys(config: Json | None) -> bool:
     return mode in ("true", "on", "yes", "1", "quorum")
 
 
+def rename_slots(config: Json) -> dict[str, Any]:
+    """Return the changes after which Patroni reads `slots`, which it ignores beside an older key."""
+    keys = [key for key in ("permanent_replication_slots", "permanent_slots") if config.get(key)]
+    return {"slots": config[keys[0]]} | dict.fromkeys(keys) if keys else {}
+
+
 def release_slots(config: Json, existing: Collection[str]) -> dict[str, Any]:
     """Return the changes after which Patroni neither drops nor creates a logical slot; none if it is so."""
     permanent = {name: one for name, one in (config.get("slots") or {}).items() if _is_logical(one)}

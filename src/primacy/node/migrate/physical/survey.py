@@ -94,6 +94,8 @@ SELECT ARRAY(SELECT extname::text FROM pg_extension) AS extensions,
        ARRAY(SELECT DISTINCT probin FROM pg_proc
               WHERE prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')) AS libraries,
        ARRAY({UNLOGGED}) AS unlogged,
+       (SELECT json_object_agg(oid::regdictionary, coalesce(dictinitoption, '')) FROM pg_ts_dict)
+         AS dictionaries,
        (SELECT coalesce(json_agg(json_build_object('name', srvname, 'hosts', coalesce(
                  (SELECT string_agg(option_value, ',') FROM pg_options_to_table(srvoptions)
                    WHERE option_name IN ('host', 'hostaddr', 'service')), ''))), '[]')
@@ -103,9 +105,8 @@ SELECT ARRAY(SELECT extname::text FROM pg_extension) AS extensions,
               WHERE prosrc ~* 'dblink\w*\s*\(' AND prosrc ~* 'dbname\s*='
                 AND prosrc !~* 'host(addr)?\s*=(?!\s*(localhost|127\.|::1|/))') AS local_dblinks
 """
-_JOBS = r"""
-SELECT coalesce(to_jsonb(j) ->> 'jobname', jobid::text) AS name, nodename AS host,
-       command ~* '(^|;)\s*(begin|commit|start\s+transaction)\M' AND command !~ '[$]\w*[$]' AS has_transaction
+_JOBS = """
+SELECT coalesce(to_jsonb(j) ->> 'jobname', jobid::text) AS name, nodename AS host, nodeport AS port, command
   FROM cron.job j WHERE active
 """
 
