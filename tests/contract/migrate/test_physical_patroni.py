@@ -127,6 +127,7 @@ def test_no_commit_is_lost_and_a_consumer_continues_in_both_directions(
         source.sql("INSERT INTO t VALUES (4)")
 
         assert received | consume(source) == rows(source) == {1, 2, 3, 4, *acknowledged}
+        source.shell(operator.run("back")["notes"][-1] + " >/dev/null")
         until(lambda: dynamic_configuration(source).get("slots") == SLOTS)
         assert "ignore_slots" not in dynamic_configuration(source)
         standby = next(server for server in servers if server is not source)
@@ -150,13 +151,36 @@ def test_what_an_operators_own_commands_lose_is_reported_or_fails_visibly(
         assert "not shut down cleanly" in answer["notes"][0]
 
         world.nodes[answer["primary"]].sql("INSERT INTO t VALUES (2)")
-        operator.run("back")
-        servers[0].shell("patronictl edit-config --force --set standby_cluster=null >/dev/null")
+        only_the_promotion = operator.run("back")["action"]["commands"][-1]
+        servers[0].shell(f"{only_the_promotion} >/dev/null")
         source = primary_of(servers)
         until(
             lambda: source.sql("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") >= [(2,)]
         )
+        until(lambda: "standby_cluster" not in dynamic_configuration(source))
         assert source.sql(LOGICAL) == []
+        assert "feed" not in dynamic_configuration(source)["slots"]  # or else Patroni is about to create it
+
+
+def test_a_demotion_that_was_left_halfway_is_undone(
+    world: World, servers: Servers, archives: dict[int, Path]
+) -> None:
+    primary, _ = servers
+    with patroni_on(servers, archives[13], {"slots": {"primacy_move_in": {"type": "physical"}}}):
+        operator = Operator(world, servers)
+        operator.move_in()
+        demotion = operator.run("begin")["action"]["before_4_1"]
+        operator.do(demotion | {"commands": demotion["commands"][:3]})
+        until(lambda: "standby_cluster" in dynamic_configuration(primary))
+        started = primary.sql("SELECT pg_postmaster_start_time()")
+
+        _, *commands = operator.refusal("begin")["hint"].splitlines()
+        assert operator.run("back")["notes"][1:] == commands
+        operator.do(demotion | {"commands": commands})
+
+        until(lambda: not dynamic_configuration(primary).keys() & {"pause", "standby_cluster"})
+        assert not (primary.data / "standby.signal").exists()
+        assert primary.sql("SELECT pg_postmaster_start_time()") == started
 
 
 def decode_on(servers: Servers) -> None:

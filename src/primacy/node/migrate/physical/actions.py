@@ -22,6 +22,8 @@ _START_IT: Json = {
     "commands": [],
     "then": "Start the source's servers. If none becomes the primary, repeat this command for the next step.",
 }
+_SLOTS_NEXT = "Once it has a primary, repeat this command, which prints how Patroni gets its slots back."
+_HAS_SIGNAL = "SELECT (pg_stat_file('standby.signal', true)).size IS NOT NULL"
 
 
 def demotion(move: Move, name: str) -> Json:
@@ -116,10 +118,12 @@ def _promotion_of(move: Move, leader: SourceServer, *, has_followed: bool) -> Js
             return {"on": server.host, "commands": copies, "then": then, "notes": notes}
         return {"on": server.host, "commands": [promote], "notes": notes}
 
-    promoting = patroni.edit_config(scope, {"standby_cluster": None} | patroni.resume_slots(config, present))
+    # The slots are declared only afterwards. If one had not been loaded, Patroni would create it too late.
+    promoting = patroni.edit_config(scope, {"standby_cluster": None})
     resume = [f"patronictl resume {shlex.quote(scope)}"] if config.get("pause") else []
+    then = _SLOTS_NEXT if copies or patroni.resume_slots(config, present) else ""
     if not copies:
-        return {"on": "", "commands": [promoting, *resume], "notes": notes}
+        return {"on": "", "commands": [promoting, *resume], "then": then, "notes": notes}
 
     releasing = patroni.release_slots(config, present)
     commands = [
@@ -129,7 +133,7 @@ def _promotion_of(move: Move, leader: SourceServer, *, has_followed: bool) -> Js
         promoting,
         *resume,
     ]
-    return {"on": server.host, "commands": commands, "notes": notes}
+    return {"on": server.host, "commands": commands, "then": then, "notes": notes}
 
 
 def _returning_slots(move: Move, leader: SourceServer) -> tuple[list[LogicalSlot], dict[str, str]]:
@@ -148,10 +152,31 @@ def _copy(slot: LogicalSlot, directory: str) -> str:
     return f"mkdir -p {place}.tmp && {write} && mv -T {place}.tmp {place}"
 
 
-def slots_to_patroni(move: Move) -> list[str]:
-    """Return the lines that give the logical slots back to a Patroni that still has its primary."""
+def undo_demotion(move: Move, primary: str) -> list[str]:
+    """Return the lines that undo a demotion that has only begun. A restart or a resume would complete it."""
+    config, scope = move.patroni(primary)
+    with move.session(primary) as connection:
+        has_signal = connection.execute(_HAS_SIGNAL).fetchone() == (True,)
+
+    commands = [f"rm {shlex.quote(f'{_data_dir(move, primary)}/standby.signal')}"] if has_signal else []
+    if config and config.get("standby_cluster"):
+        commands.append(patroni.edit_config(scope, {"standby_cluster": None}))
+    if config and config.get("pause"):
+        commands.append(f"patronictl resume {shlex.quote(scope)}")
+
+    heading = f"Keep {move.addresses[primary].host} the primary. Run there, as its user postgres:"
+    return [heading, *(f"  {command}" for command in commands)] if commands else []
+
+
+def cleanup(move: Move) -> list[str]:
+    """Return the lines that undo what a switch has left on a source that has its primary."""
+    lines = []
     for name in move.primaries():
+        lines += undo_demotion(move, name)
         config, scope = move.patroni(name)
         if changes := patroni.resume_slots(config or {}, logical_slots.names_on(move, name)):
-            return ["Let Patroni manage its logical slots again:", f"  {patroni.edit_config(scope, changes)}"]
-    return []
+            lines += [
+                "Let Patroni manage its logical slots again:",
+                f"  {patroni.edit_config(scope, changes)}",
+            ]
+    return lines

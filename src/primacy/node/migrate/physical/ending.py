@@ -86,7 +86,7 @@ def abort(move: Move, *, is_dry_run: bool = False) -> Json:
     with contextlib.suppress(AgentError):
         move.control.order("region", step="refresh")  # or else a poll under way might create the slot again
     left = _drop_slots(move)
-    return {"slots_left": left, "action": actions.promotion(move), "notes": actions.slots_to_patroni(move)}
+    return {"slots_left": left, "action": actions.promotion(move), "notes": actions.cleanup(move)}
 
 
 def _abort_before_the_copy(move: Move) -> Json:

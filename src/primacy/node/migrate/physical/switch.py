@@ -149,7 +149,9 @@ def _obstacles(move: Move, servers: fence.Seen, primary: SourceServer) -> Iterat
 def _managers(move: Move, primary: str) -> Iterator[tuple[str, str]]:
     config, _ = move.patroni(primary)
     if config and config.get("pause"):
-        yield "Patroni is paused, and would demote no primary", "Run: patronictl resume"
+        # With standby_cluster already set, `resume` alone would stop the primary without a checkpoint.
+        remedy = "\n".join(actions.undo_demotion(move, primary))
+        yield "Patroni is paused, and would demote no primary", remedy
 
     with move.session(primary) as connection:
         has_repmgrd = connection.execute(_REPMGRD).fetchone() is not None
@@ -162,7 +164,8 @@ def _of_logical_slots(move: Move, primary: str) -> Iterator[tuple[str, str]]:
         for name, why in _slots_to_move(move)[1].items():
             remedy = (
                 "Let its consumer catch up, which on an idle source takes a few writes. Or raise the setting."
-                " To do without the slot, drop it."
+                " To do without the slot, drop it on every server of the source. Remove it from Patroni's"
+                " `slots` first, or Patroni creates it again, and its consumer skips changes."
             )
             yield f"the logical slot {name} cannot move: {why}", remedy
 
@@ -413,7 +416,7 @@ def back(move: Move, *, loses_unlogged: bool = False) -> Json:
         _stop_writing(move, loses_unlogged=loses_unlogged)
         crash_point("move-returned")
     rule_out_promotion(move, "aborted" if before and before.state == "aborted" else "canceled")
-    return {"action": actions.promotion(move), "reindex": reindex, "notes": actions.slots_to_patroni(move)}
+    return {"action": actions.promotion(move), "reindex": reindex, "notes": actions.cleanup(move)}
 
 
 def _stop_writing(move: Move, *, loses_unlogged: bool) -> None:
