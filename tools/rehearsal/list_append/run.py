@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -201,6 +202,13 @@ class Run:
             self.start(follower(self))
         self.recover()
 
+    def check_archive(self) -> None:
+        """A cluster without backups answers with an error, which has no gaps."""
+        status = ("failoverctl", "backup", "status", "--json")
+        answer = self.cluster.lab.execute(self.cluster.primary(), *status, check=False, timeout_s=STALLED_S)
+        for gap in json.loads(answer).get("gaps", ()):
+            self.observe("archive-gap", f"the archive lacks {gap['first_wal']} to {gap['last_wal']}")
+
     def history(self) -> History:
         """Return the history, once the sessions have ended and the followers have what they will get."""
         application = self.application
@@ -244,6 +252,7 @@ def perform(cluster: Cluster, scenario: Scenario, directory: Path, say: Say) -> 
                 run.begin(scenario)
                 scenario.faults(run)
                 run.play("recover; answers")
+                run.check_archive()
             finally:
                 run.faults.cure_all()
         return run.history()
