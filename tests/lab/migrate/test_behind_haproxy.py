@@ -93,11 +93,15 @@ def build_the_source(operator: Operator) -> Patroni:
     cluster.lab.execute(leader, "psql", "-Xqc", SHOP, f"host=127.0.0.1 port={PORT} user=postgres dbname=shop")
     feed = "{type: logical, database: shop, plugin: test_decoding}"
     patroni_source.run(source, f"patronictl edit-config --force --set 'slots.feed={feed}'")
-    slots = (
-        "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'feed' AND confirmed_flush_lsn > '0/0'"
-    )
-    wait_for("Patroni to create the slot", lambda: source.query(leader, slots) == "1", SOON_S, every_s=2)
+    # Patroni restarts the standby to copy the slot, and ignores a change of pg_hba meanwhile.
+    wait_for("the slot", lambda: all(has_the_slot(source, host) for host in HOSTS), SOON_S, every_s=2)
     return source
+
+
+def has_the_slot(source: Patroni, host: str) -> bool:
+    query = "SELECT confirmed_flush_lsn > '0/0' FROM pg_replication_slots WHERE slot_name = 'feed'"
+    local = f"host=127.0.0.1 port={PORT} user=postgres"
+    return source.cluster.lab.execute(host, "psql", "-XAtqc", query, local, check=False).strip() == "t"
 
 
 def start_the_proxy(source: Patroni) -> None:
