@@ -98,13 +98,13 @@ class Failsafe:
         self._send(lease, item, names, passes_item=self._agreed_until(item.epoch, names) is not None)
 
     def _ask_to_resume(self, lease: LeaseState, lapsed: Lapsed) -> None:
-        """Ask every member, not only the claimants: meanwhile an operator may have promoted any."""
         item = lapsed.held_lease.item
         if any_node_may_claim(item):
             return
 
+        names = self._must_agree(lapsed, lease.id.holder.name)
         reports = self._peers.reports()
-        for name in self._members:
+        for name in names:
             answer = reports.get(name)
             why = why_not_ask(item, answer.report) if isinstance(answer, PeerReport) else "it does not answer"
             if why:
@@ -112,7 +112,13 @@ class Failsafe:
                 self._journal.holders_problem(ASKING_FOR_PROMISES, problem)
                 return
 
-        self._send(lease, item, self._members, passes_item=False)
+        self._send(lease, item, names, passes_item=False)
+
+    def _must_agree(self, lapsed: Lapsed, me: str) -> tuple[str, ...]:
+        """Return the claimants, even removed ones, and all members: an operator may have promoted any."""
+        item = lapsed.held_lease.item
+        claimants = to_ask(item, lapsed.pending.item if lapsed.pending else item, me)
+        return tuple(sorted({*claimants, *self._members}))
 
     def _send(self, lease: LeaseState, item: LeaseItem, names: tuple[str, ...], passes_item: bool) -> None:
         promise = Promise(
@@ -198,6 +204,11 @@ class Failsafe:
                 return
             self._agreed[name] = until
 
-        earliest_end = self._agreed_until(epoch, self._members)
-        if earliest_end is not None and lease.resume_by_agreement(epoch, earliest_end, self._members):
+        lapsed = lease.lapsed
+        if lapsed is None:
+            return
+
+        names = self._must_agree(lapsed, lease.id.holder.name)
+        earliest_end = self._agreed_until(epoch, names)
+        if earliest_end is not None and lease.resume_by_agreement(epoch, earliest_end, names):
             self._journal.resolved(ASKING_FOR_PROMISES)

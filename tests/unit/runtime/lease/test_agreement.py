@@ -97,6 +97,18 @@ def test_a_claim_that_a_member_recorded_before_its_reboot_keeps_the_primary_stop
     assert world.acknowledges("db1") is resumes
 
 
+def test_a_removed_node_that_the_lease_still_lets_claim_keeps_the_primary_stopped():
+    world = on_promises()
+    lapse(world)
+
+    del world._members["db3"]
+    world.start_agent("db1")
+    world.run(15)
+
+    assert not world.acknowledges("db1")
+    assert world.said("lease-resumed") == []
+
+
 def test_a_claim_is_recorded_on_disk():
     world = World("db1", "db2", failsafe=True)
     world.bring_up()
