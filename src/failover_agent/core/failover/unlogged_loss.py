@@ -23,10 +23,10 @@ class UnloggedRows:
             raise without_consent("switchover", loss)
 
 
-def without_consent(operation: str, loss: str) -> UnloggedRowsLost:
+def without_consent(operation: str, loss: str, remedy: str = UnloggedRowsLost.remedy) -> UnloggedRowsLost:
     return UnloggedRowsLost.about(
         operation,
         value=f"it {loss}",
         expected="no rows in unlogged tables, or consent",
-        hint=f"The primary stays. {UnloggedRowsLost.remedy}",
+        hint=f"The primary stays. {remedy}",
     )

@@ -198,7 +198,8 @@ def _require_consent(path: Path, settings: Settings, to: str, *, yes: bool, lose
     tables = [] if is_accepted else in_place.unlogged_tables(settings)
     loss = SwitchoverLoss(unlogged_tables=tables).unlogged_loss()
     if yes and loss:
-        raise without_consent(f"restore to {to}", loss)
+        remedy = "No backup has their rows. Dump those that you need, and add --lose-unlogged-rows."
+        raise without_consent(f"restore to {to}", loss, remedy)
     if not yes:
         also = f" This also {loss}" if loss else ""
         confirm(f"Discard everything that was committed after {to}?{also}", f"restore to {to}")

@@ -23,6 +23,7 @@ GUIDE = "docs/how-to/extract.md"
 RUNBOOK = "docs/how-to/runbook.md#commits-are-missing-after-a-failover"
 WARNINGS = {
     "unlogged": "unlogged tables are empty in every backup",
+    "copies": "a switchover is refused until you drop these copies, because they are unlogged",
     "prepared": "prepared transactions had not committed, so their changes are left out",
     "keyless": "rows that have changed since get no values back in these tables, for lack of a primary key",
     "publications": (
