@@ -8,6 +8,7 @@ worker or consumer that resumes a moment earlier is stopped all the same.
 from __future__ import annotations
 
 import math
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from failover_agent import json_values
@@ -19,6 +20,7 @@ from failover_agent.core.replication.slots import (
     PREFIX,
     DisableSubscriptions,
     DropSlot,
+    RetainedWal,
     SlotsSeen,
     Subscription,
     lost_by_promotion,
@@ -98,6 +100,8 @@ class FailoverLosses:
         ahead = [name for name in inherited if lacks is Lacks.CONSUMED and not name.startswith(PREFIX)]
         if lost := {*ahead, *lost_by_promotion(self._predecessors, found.kept)}:
             self._journal.event("slots-lost", epoch=epoch, slots=",".join(sorted(lost)))
+        if self._predecessors is not NOTHING_RETAINED and (kept := _logical_names(found.kept)):
+            self._journal.event("slots-kept", epoch=epoch, slots=",".join(sorted(kept)))
         self._predecessors = NOTHING_RETAINED
         if not lacks:
             self._report(found)
@@ -109,6 +113,16 @@ class FailoverLosses:
         if found.has_pglogical:
             self._disable_pglogical()
         self._save(replace(self._saved, lacks=Lacks.NOTHING))
+
+    def record_left_behind(self, seen: Snapshot, found: SlotsSeen, dropped: Collection[str]) -> None:
+        """Name a former primary's slots that the primary lacks. That one may never have heard of them."""
+        item, holder = seen.item(), serving_holder(seen)
+        if item is None or holder is None:
+            return
+
+        own = {slot.name for slot in found.kept.slots if slot.left_over and slot.name in dropped}
+        if missing := own - _logical_names(holder.kept):
+            self._journal.event("slots-left-behind", epoch=item.epoch, slots=",".join(sorted(missing)))
 
     def _disable(self, subscriptions: tuple[Subscription, ...]) -> None:
         if not subscriptions:
@@ -159,3 +173,7 @@ class FailoverLosses:
             self._journal.resolved(WHERE)
         except AgentError as error:
             self._journal.problem(WHERE, error)
+
+
+def _logical_names(kept: RetainedWal) -> set[str]:
+    return {slot.name for slot in kept.slots if slot.is_lasting_logical}

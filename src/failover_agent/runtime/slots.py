@@ -186,6 +186,7 @@ class SlotKeeper:
         others = (c for c in planned if not (isinstance(c, AdvanceSlot) and c.name in names))
         if self._apply(WHERE, (*given_up, *others)):
             self._record_given_up(seen, found, planned, names)
+            self.losses.record_left_behind(seen, found, [c.name for c in planned if isinstance(c, DropSlot)])
 
     def _protect_logical(
         self, seen: Snapshot, found: SlotsSeen, running: Sequence[NodeReport], *, is_settled: bool

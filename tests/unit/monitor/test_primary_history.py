@@ -69,6 +69,25 @@ def test_a_failover_names_the_logical_slots_that_it_lost(tmp_path: Path) -> None
     assert (change["lost_slots"], created["lost_slots"]) == (["cdc"], [])
 
 
+def test_the_old_primary_names_a_slot_of_which_its_successor_never_heard(tmp_path: Path) -> None:
+    world = RecordedWorld(tmp_path, mode="quorum")
+    for name in ("db2", "db3"):
+        world.postgres(name).logical = (Slot("dropped_later", 50, logical=True, synced=True),)
+    world.run(5)
+    world.lose_power("db1")
+    world.run(5)
+
+    for name in ("db2", "db3"):
+        world.postgres(name).logical = ()
+    own = (Slot(name, 50, logical=True, left_over=True) for name in ("dropped_later", "late"))
+    world.postgres("db1").logical = tuple(own)
+    world.run(5)
+    world.power_on("db1")
+    world.run(20)
+
+    assert world.history()[0]["lost_slots"] == ["late"]
+
+
 @pytest.mark.parametrize("mode", ["async", "quorum"])
 def test_a_switchover_names_who_and_why_and_is_timed_on_the_old_primary(tmp_path: Path, mode: str) -> None:
     world = RecordedWorld(tmp_path, mode=mode)

@@ -138,7 +138,7 @@ def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) ->
         **_outage(timed, left, records),
         **_versions(claim),
         "lost": lost_commits.of_change(kind, old, new, claim, {**records, old: left}),
-        "lost_slots": claim["lost_slots"].split(",") if "lost_slots" in claim else [],
+        "lost_slots": _lost_slots(claim, left),
         "phases": phases,
         "snapshots": [
             {"node": node, "rule": name.removeprefix("snapshot_"), "file": file}
@@ -250,6 +250,15 @@ def _in_pair(old: str, claim: Note, left: Note) -> Change:
     )
     found.pop("has_served", None)  # the term is this cluster's
     return found | {"kind": "region-change", "cause": role + because, "lost": lost}
+
+
+def _lost_slots(claim: Note, left: Note) -> list[str]:
+    """A slot that the new primary had at first has been dropped on purpose."""
+
+    def names(note: Note, field: str) -> set[str]:
+        return set(filter(None, note.get(field, "").split(",")))
+
+    return sorted(names(claim, "lost_slots") | (names(left, "left_slots") - names(claim, "kept_slots")))
 
 
 def _current(note: Note, held_to_the_end: bool) -> Note:

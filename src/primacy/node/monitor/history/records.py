@@ -24,6 +24,7 @@ ACTIONS = {"at_claimed", "give_up_rule", "at_lease-lost", "rejoin", "took_client
 TURN = "turn_"  # then its number: the node took the clients from another generation during the epoch
 ANNOUNCED = "+announced"  # in place of a node's name
 PHASES_OF_THE_NEW_EPOCH = ("claimed", "fenced", "promoted", "routed", "opened")
+EVENTS_OF_SLOTS = {"slots-lost": "lost_slots", "slots-kept": "kept_slots", "slots-left-behind": "left_slots"}
 EVENTS_AS_PHASES = {
     "seals-gathered": "sealed",
     "lease-lost": "lease-lost",
@@ -113,8 +114,8 @@ class Records:
             self.seen_at = at
         elif event == "revoked":
             self._set(following, {"revoked": True})
-        elif event == "slots-lost":
-            self._set(epoch, {"lost_slots": values["slots"]})
+        elif event in EVENTS_OF_SLOTS:
+            self._set(epoch, {EVENTS_OF_SLOTS[event]: values["slots"]})
         elif event == "snapshot-saved":
             self._set(following, {f"snapshot_{values['rule']}": values["file"]})
         elif event in EVENTS_AS_PHASES:
