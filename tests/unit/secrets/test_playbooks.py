@@ -23,6 +23,7 @@ def test_two_controllers_share_the_secrets_and_a_rebuild_after_teardown_gets_new
 ) -> None:
     region = with_the_example(Region(lab, tmp_path))
     stored: dict[str, Any] = {"primacy_secrets": "secrets-manager", "primacy_secrets_parameters": ["app"]}
+    stored["primacy_backup"] = False  # this region has no S3
     first, second = ({"primacy_secrets_dir": str(tmp_path / name)} for name in ("first", "second"))
     allowed = checked() | documented()["reading"] | documented()["teardown.yml"]
 
