@@ -131,7 +131,7 @@ def test_no_planted_value_leaves_the_node(watched: Watched, pooler: str) -> None
         wait_for("the alert", has_alerted, SOON_S, every_s=3)
         wait_for("the log", has_forwarded, SOON_S, every_s=3)
         primacy(cluster, "page", "--html", str(page))
-        primacy(cluster, "bundle", str(bundle), "--timeout", "150")
+        primacy(cluster, "bundle", str(bundle), "--timeout", "150", "--lines", "50000")  # all are logged
         wait_for("the server's series", lambda: "pg_locks" in watched.prometheus(), SOON_S, every_s=5)
 
     left = {
