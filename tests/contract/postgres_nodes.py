@@ -88,7 +88,7 @@ class CgroupUnit:
         self._namespace = namespace
         self._plan = plan
         self._cgroup.mkdir(exist_ok=True)
-        self.library: Path | None = None  # in place of the one that the role builds
+        self.library = commit_library.built_for(plan.bin_dir)  # now: the namespace reaches no packages
         self._log_offset = 0  # where the output of the last start begins
 
     def start(self, stall: programs.Stall) -> None:
@@ -97,7 +97,7 @@ class CgroupUnit:
         pid_file = self._plan.data_dir / "postmaster.pid"
         until(lambda: not _names_a_zombie(pid_file))
         become = f"exec setpriv --reuid={USER} --regid={USER} --init-groups"
-        preload = f"env LD_PRELOAD={self.library or commit_library.built_for(self._plan.bin_dir)}"
+        preload = f"env LD_PRELOAD={self.library}"
         server = f"{preload} {self._plan.program('postgres')} -D {self._plan.data_dir}"
         enter = f"echo $$ > {self._cgroup}/cgroup.procs"
         command = f"{enter}; {become} {server} -c config_file={self._plan.config_file}"
