@@ -12,8 +12,12 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 
+import debians_calls
+
 from .runner import fixed, machine
 from .support.unsafe import UNSAFE, Unsafe
+
+debians_calls.add()
 
 # A busy machine is no defect: an example may take as long as it takes, and a failing one can be replayed.
 settings.register_profile("primacy", deadline=None, print_blob=True)

@@ -17,11 +17,13 @@ jobs:
       options: --privileged --init
     steps:
       - name: Install Git, so that the checkout has the releases
-        run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
+        run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git pipx
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           fetch-depth: 0
           persist-credentials: false
+      - name: Install the Python of .python-version, where the user postgres can run it
+        run: UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin pipx run uv python install
       - name: Run the tests
         run: git config --global --add safe.directory "$PWD" && CI=false ./run test coverage
       - name: Show the report on the run's page

@@ -15,6 +15,8 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
+      - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
+        with: {python-version-file: .python-version}
       - name: Install the versions of requirements.lock
         run: ./run setup
       # With CI=true, the few unit tests that need root would fail the run.

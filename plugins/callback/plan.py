@@ -9,16 +9,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from ansible.module_utils.secrets import mask_secrets
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan import results
 from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan.differences import Difference
 from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan.masking import MASK, Masking
 from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan.secrecy import Censor
-
-try:
-    from ansible.module_utils.secrets import mask_secrets
-except ImportError:  # before ansible-core 2.22, nothing is masked
-    mask_secrets = str
 
 DOCUMENTATION = """
 name: plan
@@ -74,7 +70,7 @@ class CallbackModule(CallbackBase):
             self._record("failure", result, text=text)
 
     def v2_runner_item_on_failed(self, result: Any) -> None:
-        """Since ansible-core 2.22, a loop's result does not say which of its items failed."""
+        """A loop's result does not say which of its items failed."""
         self._of_failed_item.setdefault(result.host.name, _message(result))
 
     def v2_runner_on_unreachable(self, result: Any) -> None:

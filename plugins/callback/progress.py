@@ -5,14 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ansible.module_utils.secrets import mask_secrets
 from ansible.plugins.callback import default
 from ansible_collections.primacy.primacy.plugins.callback.preload import preload
 from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import emit
-
-try:
-    from ansible.module_utils.secrets import mask_secrets
-except ImportError:  # before ansible-core 2.22
-    mask_secrets = str
 
 DOCUMENTATION = """
 name: progress

@@ -6,7 +6,6 @@ Keep imports light: the commands that use this module must start quickly.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import errno
 import json
 import os
@@ -20,14 +19,12 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from ec2_lab import tunnel_endpoints
+from ec2_lab import pidfd, tunnel_endpoints
 from ec2_lab.errors import CommandFailed, LabError, NoSuchHost
 from ec2_lab.hosts.cgroups import HostCgroup, scheduling_group
 from ec2_lab.model import LabPaths
 
-CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
-CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
-
+CLONE_NEWCGROUP = 0x02000000  # portable builds of Python lack it
 # The cgroup for processes started this way. It is below `payload`, so that the host sees it too.
 CGROUP = "payload/ec2-lab-exec"
 CONNECT_TIMEOUT_S = 10.0
@@ -54,16 +51,16 @@ def run_in(paths: LabPaths, host: str, argv: Sequence[str]) -> int:
     """
     cgroup, init = _running(paths, host)
     procs = [os.open(file, os.O_WRONLY | os.O_CLOEXEC) for file in _procs_of(cgroup)]
-    inside, outside = os.pidfd_open(init), os.pidfd_open(os.getpid())
+    inside, outside = pidfd.open_process(init), pidfd.open_process(os.getpid())
     try:
         # Only children enter a PID namespace; ours is restored right after the fork.
-        _setns(inside, CLONE_NEWPID)
+        os.setns(inside, os.CLONE_NEWPID)
         try:
             child = os.fork()
             if child == 0:
                 _become(procs, inside, argv)
         finally:
-            _setns(outside, CLONE_NEWPID)
+            os.setns(outside, os.CLONE_NEWPID)
     finally:
         for fd in (*procs, inside, outside):
             os.close(fd)
@@ -156,7 +153,7 @@ def _connect(paths: LabPaths, netns: str, target: tuple[str, int], await_path: C
         raise CommandFailed(
             f"lab {paths.name} has no network namespace {namespace}", hint=f"is lab {paths.name} up?"
         ) from missing
-    _setns(fd, CLONE_NEWNET)
+    os.setns(fd, os.CLONE_NEWNET)
     os.close(fd)
     try:
         connection = socket.create_connection((address, port), timeout=CONNECT_TIMEOUT_S)
@@ -184,7 +181,8 @@ def _become(procs: list[int], inside: int, argv: Sequence[str]) -> None:
     try:
         for file in procs:  # first, so that any fault on the host also hits this process
             os.write(file, b"0")
-        _setns(inside, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET | CLONE_NEWCGROUP)
+        kinds = os.CLONE_NEWNS | os.CLONE_NEWUTS | os.CLONE_NEWIPC | os.CLONE_NEWNET | CLONE_NEWCGROUP
+        os.setns(inside, kinds)
         os.chdir("/root")
         os.execvpe(argv[0], list(argv), _environment())  # noqa: S606 -- an argument list, that is the point
     except FileNotFoundError:
@@ -290,10 +288,3 @@ def _find(paths: LabPaths, host: str) -> dict[str, str]:
             return facts
     names = ", ".join(facts["name"] for facts in known) or "none"
     raise NoSuchHost(f"no host {host} in lab {paths.name}", hint=f"hosts that were booted: {names}")
-
-
-def _setns(fd: int, kind: int) -> None:
-    libc = ctypes.CDLL(None, use_errno=True)  # os.setns comes with Python 3.12
-    if libc.setns(fd, kind) != 0:
-        error = ctypes.get_errno()
-        raise OSError(error, f"setns: {os.strerror(error)}")

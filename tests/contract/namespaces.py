@@ -8,7 +8,6 @@ Only the calling thread enters; sockets stay in the namespace they were made in.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import socket
 import subprocess
@@ -18,8 +17,6 @@ from pathlib import Path
 from primacy.common.wait import poll
 
 THERE_S = 60.0
-_CLONE_NEWNET = 0x40000000
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 def ip(*args: str) -> None:
@@ -32,17 +29,12 @@ def entered(name: str) -> Iterator[None]:
     here = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     there = os.open(f"/run/netns/{name}", os.O_RDONLY | os.O_CLOEXEC)
     try:
-        _setns(there)
+        os.setns(there, os.CLONE_NEWNET)
         yield
     finally:
-        _setns(here)
+        os.setns(here, os.CLONE_NEWNET)
         os.close(there)
         os.close(here)
-
-
-def _setns(fd: int) -> None:
-    if _libc.setns(fd, _CLONE_NEWNET) != 0:
-        raise OSError(ctypes.get_errno(), "setns")
 
 
 @contextlib.contextmanager

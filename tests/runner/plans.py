@@ -25,10 +25,12 @@ ANSIBLE_LINT = (
     "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ANSIBLE_INVENTORY_ENABLED=yaml ansible-lint --offline"
 )
 LINT_SCENARIOS = "lint/molecule"  # runs with the scenarios, because it starts Ansible for each of their files
+ON_THE_NODES = "src/failover_agent src/primacy/common src/primacy/hosts src/primacy/node plugins/modules"
 LINTERS = {
     "lint/ruff": "ruff check .",
     "lint/ruff-format": "ruff format --check .",
     "lint/mypy": "mypy",
+    "lint/mypy-nodes": f"mypy --python-version=3.11 {ON_THE_NODES}",
     "lint/imports": "lint-imports",
     "lint/yamllint": "yamllint --strict .",
     "lint/ansible-lint": f"{ANSIBLE_LINT} --exclude=molecule",

@@ -35,4 +35,4 @@ def claims(now: int) -> dict[str, Any]:
 
 
 def signed(payload: dict[str, Any], key: ec.EllipticCurvePrivateKey = KEY, **header: Any) -> bytes:
-    return jwt.encode(payload, key, "ES384", {"kid": "one"} | header).encode()
+    return jwt.encode(payload, jwt.Key.load(key, "ES384"), "ES384", {"kid": "one"} | header).encode()

@@ -4,6 +4,6 @@ galaxy_info:
   author: The Primacy developers
   description: Restores a cluster's backups as the start of a new cluster
   license: PostgreSQL
-  min_ansible_version: "2.19"
+  min_ansible_version: "2.22"
   platforms: [{name: Debian, versions: [trixie]}]
 dependencies: [{role: primacy}, {role: file_set}]

@@ -87,6 +87,7 @@ def _register(backend: Any, image_id: str, name: str, **fields: Any) -> None:
     from moto.ec2.models.amis import Ami
 
     is_public = fields["owner_id"] != ACCOUNT
+    defaults: dict[str, Any] = {"architecture": "x86_64", "root_device_name": "/dev/sda1"}
     backend.amis[image_id] = Ami(
         backend,
         image_id,
@@ -97,5 +98,5 @@ def _register(backend: Any, image_id: str, name: str, **fields: Any) -> None:
         image_location=f"{'amazon' if is_public else ACCOUNT}/{name}",
         root_device_type="ebs",
         region_name=f"{backend.region_name}a",
-        **{"architecture": "x86_64", "root_device_name": "/dev/sda1"} | fields,
+        **defaults | fields,
     )

@@ -157,7 +157,8 @@ def _token(call: Call) -> Answer:
     }
     if len(json.dumps(claims)) > PAYLOAD_MAX_BYTES:
         raise Refused("JWTPayloadSizeExceededException", "The token's payload is too large.")
-    token = jwt.encode(claims, issuer.keys[algorithm], algorithm, {"kid": _KEY_IDS[algorithm]})
+    key = jwt.Key.load(issuer.keys[algorithm], algorithm)
+    token = jwt.encode(claims, key, algorithm, {"kid": _KEY_IDS[algorithm]})
     expiration = datetime.fromtimestamp(expires, UTC).isoformat()
     return _result(call, {"WebIdentityToken": token, "Expiration": expiration})
 

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from ec2_lab import pidfd
 from ec2_lab.cli import preflight
 from ec2_lab.daemon import Process
 from ec2_lab.errors import LabError, NoSuchLab
@@ -177,13 +178,13 @@ def _end(process: Process | None) -> None:
     if process is None:
         return
     try:
-        handle = os.pidfd_open(process.pid)
+        handle = pidfd.open_process(process.pid)
     except ProcessLookupError:
         return
     try:
         for signal_number in (signal.SIGTERM, signal.SIGKILL):
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(handle, signal_number)
+                pidfd.send_signal(handle, signal_number)
             if select.select([handle], [], [], END_DEADLINE_S)[0]:
                 return
     finally:

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from ec2_lab import pidfd
 from ec2_lab.errors import CommandFailed, MachineMissing
 from ec2_lab.hosts.cgroups import HostCgroup, scheduling_group, wait_until_dead
 from ec2_lab.model import LabPaths
@@ -108,7 +109,7 @@ def _argv(plan: Launch) -> list[str]:
 
 
 def _wait_until_ready(process: subprocess.Popen[bytes], ready: socket.socket) -> int | None:
-    died = os.pidfd_open(process.pid)
+    died = pidfd.open_process(process.pid)
     try:
         while True:
             readable, _, _ = select.select([ready.fileno(), died], [], [], BOOT_TIMEOUT_S)

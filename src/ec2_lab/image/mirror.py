@@ -121,4 +121,5 @@ def download_wheels(folder: Path, python: str) -> None:
     argv += [f"--platform={name}" for name in recipe.PLATFORMS]
     hint = "the wheels come from the package index pip is configured for; see `pip config list`"
     run([*argv, "--no-deps", "--requirement", str(recipe.NODE_LOCK)], hint=hint)
+    run([*argv, "--no-deps", *recipe.packages("released-wheels")], hint=hint)
     run([*argv, *recipe.EXTRA_WHEELS], hint=hint)

@@ -7,7 +7,6 @@ thread inherit the namespace, which avoids `ip netns exec` and its mounts (sever
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import socket
 import subprocess
@@ -19,7 +18,6 @@ from typing import TypeVar
 from ec2_lab.errors import CommandFailed
 
 RUN_NETNS = Path("/run/netns")
-CLONE_NEWNET = 0x40000000
 COMMAND_TIMEOUT_S = 10.0
 BACKLOG = 128
 
@@ -27,15 +25,9 @@ T = TypeVar("T")
 
 
 def enter(name: str) -> None:
-    """Move the calling thread into a named network namespace (`os.setns` came with Python 3.12)."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    fd = os.open(RUN_NETNS / name, os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        if libc.setns(fd, CLONE_NEWNET) != 0:
-            code = ctypes.get_errno()
-            raise OSError(code, f"cannot enter network namespace {name}: {os.strerror(code)}")
-    finally:
-        os.close(fd)
+    """Move the calling thread into a named network namespace."""
+    with (RUN_NETNS / name).open("rb") as namespace:
+        os.setns(namespace, os.CLONE_NEWNET)
 
 
 def exists(name: str) -> bool:

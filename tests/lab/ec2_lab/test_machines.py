@@ -435,7 +435,7 @@ def ssh_greeting(deadline: float) -> bytes:
 
 def ask_ssh(timeout_s: float) -> bytes:
     with Path(f"/run/netns/{PATHS.router_netns}").open("rb") as namespace:
-        enter._setns(namespace.fileno(), enter.CLONE_NEWNET)
+        os.setns(namespace, os.CLONE_NEWNET)
     try:
         with socket.create_connection((SPEC.private_ip, 22), timeout=timeout_s) as connection:
             return connection.recv(64)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import subprocess
 import sys
 from collections.abc import Awaitable, Callable
@@ -128,5 +129,5 @@ def test_a_program_runs_where_there_is_no_package_of_ours() -> None:
             timeout=60,
             check=False,
         )
-        missing = [line for line in done.stderr.splitlines() if line.startswith("ModuleNotFoundError")]
-        assert missing in ([], ["ModuleNotFoundError: No module named 'psycopg'"]), done.stderr
+        missing = re.findall(r"(?m)^ModuleNotFoundError: No module named '(.+?)'", done.stderr)
+        assert missing in ([], ["psycopg"]), done.stderr

@@ -40,7 +40,6 @@ SECRET_BYTES_MAX = 65536
 LABELS_MAX = 20
 VERSIONS_MAX = 100
 PARAMETER_BYTES_MAX = {"Standard": 4096, "Advanced": 8192}
-_VALUES = {"SecretString": "secret_string", "SecretBinary": "secret_binary"}
 _WHILE_DELETED = ("DescribeSecret", "RestoreSecret", "DeleteSecret", "ListSecretVersionIds")
 
 
@@ -84,7 +83,11 @@ def _check_secret(call: Call, secret: Any) -> None:
 
 
 def _put(secret: Any, request: dict[str, Any]) -> Answer:
-    value = {ours: request[theirs] for theirs, ours in _VALUES.items() if request.get(theirs)}
+    given = {
+        "secret_string": request.get("SecretString"),
+        "secret_binary": base64.b64decode(request.get("SecretBinary", "")),
+    }
+    value = {name: content for name, content in given.items() if content}
     version_id = request.get("ClientRequestToken") or str(uuid.uuid4())
     if len(value) != 1:
         raise Refused("InvalidRequestException", "You must provide either SecretString or SecretBinary.")

@@ -13,7 +13,7 @@ from primacy.cli.console.text import note
 from primacy.inventory.installation import ALREADY_COMPARED, mismatch
 
 SITE_PACKAGES = Path(__file__).resolve().parents[3]
-INSTALL_ANSIBLE = f"{sys.executable} -m pip install --upgrade 'ansible>=12,<16' 'cryptography<51'"
+INSTALL_ANSIBLE = f"{sys.executable} -m pip install --upgrade 'ansible>=15,<16' 'cryptography<51'"
 
 
 def find_collection() -> Path | None:

@@ -122,7 +122,8 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     order["restores_roles"] = options["restore_roles"]
     if "backup" in order:
         in_place.refuse_foreign_files(configuration.load(path).postgres.data_dir, settings.user)
-    summary = _summary(plan, now_us) | {"warnings": [*plan.warnings(), *in_place.warnings(settings)]}
+    summary = _summary(plan, now_us)
+    summary["warnings"] = [*plan.warnings(), *in_place.warnings(settings)]
     summary["warnings"] += targets.warnings(typed, target)
     summary["warnings"] += _of_the_partner(cluster, summary)
     summary["restores_roles"] = options["restore_roles"]

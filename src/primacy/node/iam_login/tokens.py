@@ -65,7 +65,7 @@ def _signed_claims(token: bytes, settings: Settings, find_key: FindKey) -> dict[
     if key is None:
         raise Refused("the token's key is not among the issuer's stored keys")
     try:
-        jwt.PyJWS().decode(token, key.key, algorithms=[key.algorithm_name])
+        jwt.PyJWS().decode(token, key, algorithms=[key.algorithm_name])
     except jwt.InvalidAlgorithmError:
         raise Refused("the token's algorithm is not that of its key") from None
     except jwt.PyJWTError:

@@ -198,7 +198,7 @@ class Server:
         if "," in str(fields.get("host")):
             defaults["target_session_attrs"] = "read-write"
         fixed = {"dbname": database, "application_name": APPLICATION, "options": options}
-        return make_conninfo(**defaults | fields | fixed)
+        return make_conninfo("", **defaults | fields | fixed)
 
     def session(self, database: str = "", purpose: str = "") -> Session:
         key = (database or self.home, purpose)

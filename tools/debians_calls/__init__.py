@@ -1,0 +1,43 @@
+"""Gives a portable build of Python the system calls that Debian's has, so that tests can run the nodes' code.
+
+`tests/conftest.py` calls `add`, and so does every program in the venv of `./run`. So it imports little.
+"""
+
+import os
+import signal
+
+_preadv = os.preadv
+
+
+def _pidfd_open(pid: int, flags: int = 0) -> int:
+    from ec2_lab import pidfd
+
+    return pidfd.open_process(pid, flags)
+
+
+def _pidfd_send_signal(handle: int, number: int) -> None:
+    from ec2_lab import pidfd
+
+    pidfd.send_signal(handle, number)
+
+
+def _preadv2(fd: int, buffers: list[bytearray], offset: int, flags: int = 0) -> int:
+    if not flags:
+        return _preadv(fd, buffers, offset)
+
+    import ctypes
+
+    (buffer,) = buffers
+    memory = (ctypes.c_char * len(buffer)).from_buffer(buffer)
+    vector = (ctypes.c_size_t * 2)(ctypes.addressof(memory), len(buffer))
+    count: int = ctypes.CDLL(None, use_errno=True).preadv2(fd, vector, 1, ctypes.c_int64(offset), flags)
+    if count < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return count
+
+
+def add() -> None:
+    vars(os).setdefault("pidfd_open", _pidfd_open)
+    vars(signal).setdefault("pidfd_send_signal", _pidfd_send_signal)
+    if not hasattr(os, "RWF_NOWAIT"):
+        vars(os).update(RWF_NOWAIT=0x08, preadv=_preadv2)
