@@ -117,6 +117,9 @@ def _discarded(history: History) -> Iterator[Anomaly]:
 
 
 def _hung(history: History) -> Iterator[Anomaly]:
+    if not history.can_reset:
+        return
+
     seconds = serving_seconds(history.operations)
     for one in history.operations:
         served_s = bisect_right(seconds, one.ended) - bisect_left(seconds, one.began)

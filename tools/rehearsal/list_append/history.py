@@ -79,3 +79,4 @@ class History:
     copies: Sequence[Copy] = ()
     events: Sequence[Event] = ()
     observed: Sequence[Anomaly] = ()  # during the run, such as a recovery that made no progress
+    can_reset: bool = True  # otherwise a session waits for TCP's next retransmission

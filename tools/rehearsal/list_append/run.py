@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import IO, Literal
@@ -39,6 +39,7 @@ class Scenario:
     sessions: Sequence[str] = tuple(sessions.KINDS)  # besides one at each node's own address
     followers: Sequence[Callable[[Run], Follower]] = ()
     nodes: int = 0  # 0: any number
+    all_go_down: bool = False  # then no node remembers the connections that it would have to reset
 
 
 class Run:
@@ -255,7 +256,7 @@ def perform(cluster: Cluster, scenario: Scenario, directory: Path, say: Say) -> 
                 run.check_archive()
             finally:
                 run.faults.cure_all()
-        return run.history()
+        return replace(run.history(), can_reset=not scenario.all_go_down)
 
 
 def _if_possible(clean_up: Callable[[], None], say: Say) -> None:

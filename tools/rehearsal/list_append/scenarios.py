@@ -163,9 +163,15 @@ SCENARIOS = {
     ),
     # Only the node that boots last has every commit.
     "standby-boots-first": Scenario(
-        _playing("crash S1; commit; sleep 5; crash P; start S1; failover 45"), PLAIN, nodes=2
+        _playing("crash S1; commit; sleep 5; crash P; start S1; failover 45"),
+        PLAIN,
+        nodes=2,
+        all_go_down=True,
     ),
     "old-primary-boots-first": Scenario(
-        _playing("crash P; failover; roles; sleep 5; crash P; start S1; failover 45"), PLAIN, nodes=2
+        _playing("crash P; failover; roles; sleep 5; crash P; start S1; failover 45"),
+        PLAIN,
+        nodes=2,
+        all_go_down=True,
     ),
 }
