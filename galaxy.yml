@@ -10,7 +10,7 @@ license_file: LICENSE
 tags: [database, postgresql, aws, ec2, cloud]
 # Those that the playbooks are tested with; the PyPI package `ansible` has them all.
 dependencies:
-  amazon.aws: ">=10.1.0"
+  amazon.aws: ">=12.1.0"
   community.crypto: ">=3.0.0"
   community.general: ">=11.0.0"
   community.postgresql: ">=4.1.0"

@@ -99,7 +99,11 @@ def test_the_plugin_gives_the_hosts_groups_and_variables_of_a_released_inventory
     shutil.copy(RELEASED, inventory)
     old = listed(region, "-i", inventory)
 
-    assert new.pop("stderr") == ""
+    for variables in old["_meta"]["hostvars"].values():  # amazon.aws adds this
+        variables.get("ec2_placement", {}).pop("availability_zone_id", None)
+
+    assert (new.pop("stderr"), old.pop("stderr")) == ("", "")
+    assert new["_meta"]["hostvars"]["db1"] == old["_meta"]["hostvars"]["db1"]
     assert new["_meta"]["hostvars"]["db1"]["primacy_data_volume_id"]
     assert new["_meta"] == old["_meta"]
     assert sorted(new["all"]["children"]) == sorted(old["all"]["children"])

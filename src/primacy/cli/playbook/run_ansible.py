@@ -39,7 +39,7 @@ PLAYBOOKS = CHECKOUT / "playbooks"
 WITH_COLLECTION = (f"--playbook-dir={PLAYBOOKS}",) if (PLAYBOOKS / "collections").is_dir() else ()
 # Ours first, because host_list would take its source for a host name.
 INVENTORY_PLUGINS = (
-    "primacy.primacy.controller_packages,primacy.primacy.generation,"
+    "primacy.primacy.controller_packages,primacy.primacy.generation,primacy.primacy.released_ec2,"
     "amazon.aws.aws_ec2,host_list,script,auto,yaml,ini"
 )
 UNREADABLE_FILE = re.compile(r"^\[WARNING\]: (InventoryUnreadable: .* HINT: .*)", re.MULTILINE)
