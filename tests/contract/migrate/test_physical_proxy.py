@@ -86,6 +86,14 @@ def writer() -> Iterator[list[int]]:
         thread.join()
 
 
+def has_the_slot(server: Server) -> bool:
+    """Patroni restarts its standby to copy the slot."""
+    try:
+        return bool(server.sql(LOGICAL))
+    except psycopg.OperationalError:
+        return False
+
+
 def move_in(world: World, servers: Servers) -> Operator:
     """Give the nodes the source's settings as the role does, and a check port."""
     operator = Operator(world, servers)
@@ -127,7 +135,7 @@ def test_no_commit_is_lost_the_job_runs_and_the_consumer_misses_nothing(
     with ExitStack() as stack:
         stack.enter_context(patroni_on(servers, archives[13], {"slots": SLOTS}))
         stack.enter_context(proxy_on(first, haproxy))
-        until(lambda: bool(first.sql(LOGICAL)))
+        until(lambda: all(map(has_the_slot, servers)))
         first.sql("CREATE EXTENSION pg_cron")
         first.sql(f"SELECT cron.schedule('* * * * *', '{JOB}')")
 
