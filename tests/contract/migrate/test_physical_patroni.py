@@ -214,15 +214,18 @@ def test_a_plain_servers_slot_survives_a_killed_switch_and_returns(world: World,
     assert consume(servers[0]) >= {3}
 
 
-@pytest.mark.parametrize("setting", ["wal_keep_size = 0", "max_replication_slots = 2"])
+@pytest.mark.parametrize("setting", ["wal_keep_size = 0", "max_replication_slots = 3"])
 def test_a_slot_that_the_node_cannot_take_refuses_the_switch(
     world: World, servers: Servers, setting: str
 ) -> None:
     decode_on(servers)
     operator = move_in(world, servers, f"wal_level = logical\n{setting}")
+    servers[0].sql(
+        "SELECT pg_copy_logical_replication_slot('feed', 'second')"
+    )  # the nodes use two themselves
     assert setting.split()[0] in operator.refusal("begin")["message"]
 
-    servers[0].sql("SELECT pg_drop_replication_slot('feed')")
+    servers[0].sql("SELECT pg_drop_replication_slot('feed'), pg_drop_replication_slot('second')")
     assert operator.run("begin")["token"]
 
 
