@@ -220,9 +220,8 @@ def test_a_slot_that_the_node_cannot_take_refuses_the_switch(
 ) -> None:
     decode_on(servers)
     operator = move_in(world, servers, f"wal_level = logical\n{setting}")
-    servers[0].sql(
-        "SELECT pg_copy_logical_replication_slot('feed', 'second')"
-    )  # the nodes use two themselves
+    # The nodes use two slots themselves.
+    servers[0].sql("SELECT pg_copy_logical_replication_slot('feed', 'second')")
     assert setting.split()[0] in operator.refusal("begin")["message"]
 
     servers[0].sql("SELECT pg_drop_replication_slot('feed'), pg_drop_replication_slot('second')")

@@ -5,7 +5,7 @@ Both nodes have them at the same path: db2 sees a folder of its own there, in a 
 
 from __future__ import annotations
 
-import ctypes
+import os
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
@@ -25,7 +25,6 @@ from tests.contract.postgres_nodes import USER, Node, empty_nodes, look, until
 pytestmark = pytest.mark.lab
 
 T = TypeVar("T")
-CLONE_NEWNS = 0x00020000
 
 
 class Died(BaseException):
@@ -81,7 +80,7 @@ def pair_with_spaces(db1: Node, db2: Node, thread: ThreadPoolExecutor) -> Pair:
         folder(path)
 
     def see_its_own() -> None:
-        assert ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) == 0
+        os.unshare(os.CLONE_NEWNS)
         subprocess.run(("mount", "--make-rprivate", "/"), check=True)
         subprocess.run(("mount", "--bind", of_db2, spaces), check=True)
 
