@@ -1,5 +1,5 @@
 ---
-# Refuses invalid values, and changes that the playbook cannot make (src/primacy/inventory/changes.py). The user can allow one with
+# Refuses invalid values, and changes that the playbook cannot make (src/primacy_base/inventory/changes.py). The user can allow one with
 # -e check_may_differ=SETTING.
 
 # Our ansible.cfg excludes an inventory's `secrets` directory, but an installed collection may run without that file. New inventories use

@@ -71,7 +71,7 @@
 - name: Fetch the secrets
   ansible.builtin.import_playbook: fetch_secrets.yml
 
-# The importing playbook names itself in check_operation (src/primacy/inventory/cells.py). The secrets record a partner and the stack.
+# The importing playbook names itself in check_operation (src/primacy_base/inventory/cells.py). The secrets record a partner and the stack.
 - name: Check the operation
   hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
   any_errors_fatal: true

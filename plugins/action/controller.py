@@ -24,7 +24,7 @@ from typing import Any
 from ansible.module_utils.common.json import get_encoder
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.primacy.primacy.src.primacy.common.progress import Watch
+from ansible_collections.primacy.primacy.src.primacy_base.common.progress import Watch
 
 SOURCE = Path(__file__).resolve().parents[2] / "src"
 TIMEOUT_S = 7200

@@ -17,9 +17,9 @@ from typing import Any
 from ansible import constants, context
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import emit
-from ansible_collections.primacy.primacy.src.primacy.common.wait import wait_until
-from ansible_collections.primacy.primacy.src.primacy.controller import processes
+from ansible_collections.primacy.primacy.src.primacy_base.common import processes
+from ansible_collections.primacy.primacy.src.primacy_base.common.playbook_events import emit
+from ansible_collections.primacy.primacy.src.primacy_base.common.wait import wait_until
 
 RELEASE_S = 10
 POLL_S = 0.02

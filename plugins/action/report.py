@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import emit
+from ansible_collections.primacy.primacy.src.primacy_base.common.playbook_events import emit
 
 
 class ActionModule(ActionBase):

@@ -9,8 +9,8 @@ import os
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import emit
-from ansible_collections.primacy.primacy.src.primacy.controller import processes
+from ansible_collections.primacy.primacy.src.primacy_base.common import processes
+from ansible_collections.primacy.primacy.src.primacy_base.common.playbook_events import emit
 
 GRANTED = "granted"  # as the keeper prints it
 

@@ -11,10 +11,10 @@ from typing import Any
 
 from ansible.module_utils.secrets import mask_secrets
 from ansible.plugins.callback import CallbackBase
-from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan import results
-from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan.differences import Difference
-from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan.masking import MASK, Masking
-from ansible_collections.primacy.primacy.src.primacy.cli.commands.plan.secrecy import Censor
+from ansible_collections.primacy.primacy.src.primacy_base.plan import results
+from ansible_collections.primacy.primacy.src.primacy_base.plan.differences import Difference
+from ansible_collections.primacy.primacy.src.primacy_base.plan.masking import MASK, Masking
+from ansible_collections.primacy.primacy.src.primacy_base.plan.secrecy import Censor
 
 DOCUMENTATION = """
 name: plan

@@ -8,7 +8,7 @@ from typing import Any
 from ansible.module_utils.secrets import mask_secrets
 from ansible.plugins.callback import default
 from ansible_collections.primacy.primacy.plugins.callback.preload import preload
-from ansible_collections.primacy.primacy.src.primacy.common.playbook_events import emit
+from ansible_collections.primacy.primacy.src.primacy_base.common.playbook_events import emit
 
 DOCUMENTATION = """
 name: progress

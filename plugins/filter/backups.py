@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.primacy.primacy.src.primacy.node.backup.window import (
+from ansible_collections.primacy.primacy.src.primacy_base.common.window import (
     parse_weekly_window,
     parse_window,
     window_text,

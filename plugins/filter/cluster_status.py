@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.primacy.primacy.src.primacy.common.cluster_status import job_of
-from ansible_collections.primacy.primacy.src.primacy.inventory import agent_status
+from ansible_collections.primacy.primacy.src.primacy_base.common.cluster_status import job_of
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import agent_status
 
 
 class FilterModule:

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-from ansible_collections.primacy.primacy.src.primacy.common import adopted_settings, postgres_conf
-from ansible_collections.primacy.primacy.src.primacy.hosts.sizing import backup_processes
-from ansible_collections.primacy.primacy.src.primacy.inventory import (
+from ansible_collections.primacy.primacy.src.primacy_base.common import adopted_settings, postgres_conf
+from ansible_collections.primacy.primacy.src.primacy_base.hosts.sizing import backup_processes
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     Refused,
     audit,
     aws_s3,

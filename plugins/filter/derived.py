@@ -7,8 +7,8 @@ from functools import partial
 from typing import Any
 
 from ansible.template import accept_args_markers
-from ansible_collections.primacy.primacy.src.primacy.common import postgres_versions, wal_senders
-from ansible_collections.primacy.primacy.src.primacy.inventory import (
+from ansible_collections.primacy.primacy.src.primacy_base.common import postgres_versions, wal_senders
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     aliases,
     defaults,
     derived,

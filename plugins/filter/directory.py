@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.primacy.primacy.src.primacy.inventory import directory, directory_files
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import directory, directory_files
 
 
 class FilterModule:

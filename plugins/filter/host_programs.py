@@ -1,4 +1,4 @@
-"""Filter that copies a program of src/primacy/hosts, for a unit or script that runs it without the wheel."""
+"""Filter that copies a program of primacy_base.hosts, for a unit or script that runs without the wheel."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def host_program_files(program: str, launcher: str) -> list[dict[str, str]]:
 
     Each program has its own copy, so its files change only when its own code does.
     """
-    module, library = f"primacy.hosts.{program}", PurePosixPath(launcher).with_suffix(".d")
+    module, library = f"primacy_base.hosts.{program}", PurePosixPath(launcher).with_suffix(".d")
     sources: dict[Path, str] = {}
     _collect(module, sources)
     files = {library / path.relative_to(SOURCE): text for path, text in sorted(sources.items())}

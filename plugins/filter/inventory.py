@@ -15,7 +15,7 @@ from ansible.errors import AnsibleError
 from ansible.parsing.dataloader import DataLoader
 from ansible.utils.display import Display
 from ansible.utils.vars import load_extra_vars
-from ansible_collections.primacy.primacy.src.primacy.inventory import (
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     aliases,
     arguments,
     changes,
@@ -37,7 +37,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     upgrade,
     zones,
 )
-from ansible_collections.primacy.primacy.src.primacy.inventory import variables as inventory
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import variables as inventory
 from jinja2 import Undefined, UndefinedError
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -16,7 +16,7 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible_collections.primacy.primacy.plugins.action import playbook_lock
 from ansible_collections.primacy.primacy.plugins.filter.inventory import identity_problems
-from ansible_collections.primacy.primacy.src.primacy.inventory import defaults
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import defaults
 
 CONTROLLER = "localhost"
 RUNS_NOTHING = ("syntax", "listhosts", "listtasks", "listtags")

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible_collections.primacy.primacy.plugins.filter.declared import refusing
-from ansible_collections.primacy.primacy.src.primacy.inventory import pooler_hba, pooling
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import pooler_hba, pooling
 
 
 class FilterModule:

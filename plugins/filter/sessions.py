@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.primacy.primacy.src.primacy.common.database_names import is_readable
-from ansible_collections.primacy.primacy.src.primacy.common.session_options import options
+from ansible_collections.primacy.primacy.src.primacy_base.common.database_names import is_readable
+from ansible_collections.primacy.primacy.src.primacy_base.common.session_options import options
 
 
 class FilterModule:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.primacy.primacy.src.primacy.inventory import (
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     file_entries,
     node_policies,
     preflight,

@@ -17,7 +17,7 @@ from ansible.errors import AnsibleError, AnsibleParserError
 from ansible.module_utils.common.dict_transformations import camel_dict_to_snake_dict
 from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructable
 from ansible.template import trust_as_template
-from ansible_collections.primacy.primacy.src.primacy.inventory import (
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     access,
     installation,
     last_listing,

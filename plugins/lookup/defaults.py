@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.lookup import LookupBase
-from ansible_collections.primacy.primacy.src.primacy.inventory import defaults
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import defaults
 
 DOCUMENTATION = """
 name: defaults

@@ -1,4 +1,4 @@
-"""Ansible module: run one of the programs in src/primacy/hosts, which travel with it."""
+"""Ansible module: run one of the programs in src/primacy_base/hosts, which travel with it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 from ansible.module_utils.basic import AnsibleModule
 
 if TYPE_CHECKING:  # Ansible sends the modules that it finds in import statements
-    from ..module_utils.primacy.hosts import (  # noqa: F401
+    from ..module_utils.primacy_base.hosts import (  # noqa: F401
         collations,
         filesystem,
         healthy,
@@ -31,7 +31,7 @@ if TYPE_CHECKING:  # Ansible sends the modules that it finds in import statement
         try_server,
         verify_prometheus,
     )
-    from ..module_utils.primacy.hosts.update import host as update  # noqa: F401
+    from ..module_utils.primacy_base.hosts.update import host as update  # noqa: F401
 
 DOCUMENTATION = r"""
 module: host_program
@@ -86,13 +86,13 @@ PROGRAMS = {  # the module and the function of each
 def program(name: str) -> Callable[..., Any]:
     """Return one program. The host compiles each module that is imported, so the others are left alone."""
     module, function = PROGRAMS[name]
-    imported = import_module(f"..module_utils.primacy.hosts.{module}", __package__)
+    imported = import_module(f"..module_utils.primacy_base.hosts.{module}", __package__)
     return cast("Callable[..., Any]", getattr(imported, function))
 
 
 def run(module: AnsibleModule) -> None:
-    from ..module_utils.primacy.common.errors import Failure
-    from ..module_utils.primacy.hosts.filesystem import CannotGrow
+    from ..module_utils.primacy_base.common.errors import Failure
+    from ..module_utils.primacy_base.hosts.filesystem import CannotGrow
 
     name, timeout_s = module.params["name"], module.params["timeout_s"]
 

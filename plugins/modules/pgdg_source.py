@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.primacy.primacy.plugins.module_utils.primacy.common.errors import Failure
+from ansible_collections.primacy.primacy.plugins.module_utils.primacy_base.common.errors import Failure
 
 DOCUMENTATION = r"""
 module: pgdg_source

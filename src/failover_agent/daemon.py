@@ -19,7 +19,7 @@ from failover_agent.adapters.linux.memory import lock_pages
 from failover_agent.errors import AgentError
 from failover_agent.version import own_version
 from failover_agent.wiring import Wired, open_listeners, wire
-from primacy.common.threads import use_small_stacks
+from primacy_base.common.threads import use_small_stacks
 
 gc.freeze()  # never scan those objects later either: it could delay a failover
 gc.enable()

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from failover_agent.core.model import Unknown
 from failover_agent.core.rules.rule import Decision
 from failover_agent.errors import AgentError, PostgresFailed, from_fields
-from primacy.common import logfmt
+from primacy_base.common import logfmt
 
 PROBLEM_LASTS_S = 60.0
 

@@ -56,7 +56,7 @@ from failover_agent.runtime.fencing.fence import NoFencing
 from failover_agent.runtime.generations import OtherGeneration
 from failover_agent.runtime.primary_changes import PrimaryChanges
 from failover_agent.runtime.regions import Partner
-from primacy.common.certificates import expiries
+from primacy_base.common.certificates import expiries
 
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient

@@ -14,7 +14,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 THERE_S = 60.0
 

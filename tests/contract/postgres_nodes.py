@@ -24,9 +24,9 @@ from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.core.model import Server
 from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed
-from primacy.common import programs, progress
-from primacy.common.wait import poll
 from primacy.node.ctl.doctor.host import observe_with_retries
+from primacy_base.common import programs, progress
+from primacy_base.common.wait import poll
 from tests.runner import machine
 from tests.support import commit_library, postgres_versions
 from tests.support.certificates import Authority

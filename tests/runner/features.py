@@ -35,6 +35,7 @@ class Feature:
     scenarios: str = ""
     agent: str = ""
     primacy: str = ""
+    base: str = ""
     roles: str = ""
     playbooks: str = ""
     other: str = ""
@@ -54,6 +55,7 @@ class Feature:
         below = {
             "src/failover_agent/": self.agent,
             "src/primacy/": self.primacy,
+            "src/primacy_base/": self.base,
             "roles/": self.roles,
             "playbooks/": self.playbooks,
             "molecule/": self.scenarios,

@@ -25,7 +25,9 @@ ANSIBLE_LINT = (
     "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ANSIBLE_INVENTORY_ENABLED=yaml ansible-lint --offline"
 )
 LINT_SCENARIOS = "lint/molecule"  # runs with the scenarios, because it starts Ansible for each of their files
-ON_THE_NODES = "src/failover_agent src/primacy/common src/primacy/hosts src/primacy/node plugins/modules"
+ON_THE_NODES = (
+    "src/failover_agent src/primacy_base/common src/primacy_base/hosts src/primacy/node plugins/modules"
+)
 LINTERS = {
     "lint/ruff": "ruff check .",
     "lint/ruff-format": "ruff format --check .",

@@ -19,7 +19,7 @@ from failover_agent.core.replication.quorum import NO_QUORUM, at_start
 from failover_agent.core.replication.slots import Change, SlotsSeen
 from failover_agent.errors import LeaseMovedOn, PostgresFailed, RewindNotBegun, RewindPostponed
 from failover_agent.ports import Progress
-from primacy.common.progress import Watch
+from primacy_base.common.progress import Watch
 from tests.sim import wal as w
 from tests.sim.commits import RUNNING
 from tests.sim.cut import Cutting

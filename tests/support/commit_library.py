@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 
 from ec2_lab.image import conda_forge
-from primacy.hosts import install_library
+from primacy_base.hosts import install_library
 from tests.support.postgres_versions import CACHE, create_cache, major_version
 
 SOURCE = Path(__file__).parents[2] / "roles/postgresql/files/primacy_commit.c"

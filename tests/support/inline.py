@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from primacy.common.threads import Work
+from primacy_base.common.threads import Work
 
 
 class Inline:

@@ -8,7 +8,7 @@ from typing import Any
 
 from jinja2 import Environment
 
-from primacy.inventory import defaults
+from primacy_base.inventory import defaults
 from rehearsal.cluster import ROOT
 
 TEMPLATE = ROOT / "roles/provision/templates/node-policy.json.j2"

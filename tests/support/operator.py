@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from primacy.common.cluster_status import ClusterStatus
 from primacy.node.control_client import ControlClient, _refused
 from primacy.node.primary_change import PrimaryChange
+from primacy_base.common.cluster_status import ClusterStatus
 from tests.support.requests import give
 from tests.support.world import World
 

@@ -13,7 +13,7 @@ CHANGED_VERSION = "0.999.0"
 
 def another_release(place: Path) -> Path:
     """This repository's agent under another version."""
-    for package in ("src/failover_agent", "src/primacy"):
+    for package in ("src/failover_agent", "src/primacy", "src/primacy_base"):
         shutil.copytree(ROOT / package, place / package)
     for name in ("pyproject.toml", "LICENSE", "requirements-node.lock"):
         shutil.copy(ROOT / name, place / name)

@@ -21,7 +21,7 @@ PLACEHOLDER = re.compile(r"[{…]|^[A-Z]+$")
 @cache
 def sources() -> dict[str, str]:
     """The product's files, each on one line, with adjacent string literals joined."""
-    tops = ("src/failover_agent", "src/primacy", "plugins", "roles", "playbooks")
+    tops = ("src/failover_agent", "src/primacy", "src/primacy_base", "plugins", "roles", "playbooks")
     paths = (path for top in tops for path in (ROOT / top).rglob("*"))
     return {
         str(path.relative_to(ROOT)): " ".join(re.sub(r'"\n\s*f?"', "", path.read_text()).split())

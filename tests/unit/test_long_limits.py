@@ -1,6 +1,6 @@
 """No limit of an hour or more is on a total, unless a reason is listed: such work grows with the data.
 
-Limit its time without progress instead (`primacy.common.progress`), and name the constant STALLED_S.
+Limit its time without progress instead (`primacy_base.common.progress`), and name the constant STALLED_S.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ UNIT_LIMIT = re.compile(r"^(Timeout\w*Sec|RuntimeMaxSec)=(\d+) ?(min|h|d|)", re.
 UNITS_S = {"": 1, "min": 60, "h": HOUR_S, "d": 24 * HOUR_S}
 
 ALLOWED = {
-    "src/primacy/hosts/filesystem.py": "sent alone, so it cannot import the mechanism",
+    "src/primacy_base/hosts/filesystem.py": "sent alone, so it cannot import the mechanism",
     "roles/upgrade/tasks/look.yml": "the agents undo an upgrade after a day at most",
 }
 
@@ -66,7 +66,7 @@ def has_long_limit(name: str, text: str) -> bool:
 
 def test_only_the_listed_files_limit_a_total_to_an_hour_or_more() -> None:
     patterns = (
-        "src/primacy/**/*.py",
+        "src/primacy*/**/*.py",
         "src/failover_agent/**/*.py",
         "playbooks/*.yml",
         "playbooks/internal/*.yml",

@@ -13,27 +13,27 @@ import pytest
 from tests.support.sources import nodes_of
 
 ROOT = Path(__file__).parents[2]
-AGENT, PRIMACY = "src/failover_agent", "src/primacy"
+AGENT, PRIMACY, BASE = "src/failover_agent", "src/primacy", "src/primacy_base"
 STAND_ALONE = "verify_account.yml sends this file alone, as an instance's user data"
 
 # For each mechanism: the module that implements it, then the exceptions with their reasons.
 ALLOWED: dict[str, dict[str, str]] = {
     "fsync": {
-        f"{PRIMACY}/common/files.py": "implements it",
-        f"{PRIMACY}/hosts/authorized_keys.py": STAND_ALONE,
-        f"{PRIMACY}/hosts/filesystem.py": STAND_ALONE,
+        f"{BASE}/common/files.py": "implements it",
+        f"{BASE}/hosts/authorized_keys.py": STAND_ALONE,
+        f"{BASE}/hosts/filesystem.py": STAND_ALONE,
         "plugins/modules/file_set.py": "stages and validates a whole set before it replaces any file",
     },
     "aws_client": {
         f"{PRIMACY}/controller/aws.py": "implements it",
         f"{AGENT}/adapters/aws/client.py": "the agent's client makes one attempt, on trimmed models",
-        f"{PRIMACY}/hosts/aws_s3/transfers.py": "runs on Debian's botocore, with the caller's credentials",
+        f"{BASE}/hosts/aws_s3/transfers.py": "runs on Debian's botocore, with the caller's credentials",
         f"{PRIMACY}/node/backup/bucket.py": "S3 on a node, with the repository's endpoint and CA",
         f"{PRIMACY}/node/rotation/secret.py": "Secrets Manager on a node, which has no primacy.controller",
         "plugins/inventory/cluster.py": "must load without boto3, and checks the endpoint before any request",
     },
     "subprocess": {
-        f"{PRIMACY}/common/programs.py": "implements it",
+        f"{BASE}/common/programs.py": "implements it",
         f"{AGENT}/adapters/archive.py": "starts for every WAL segment, and is stopped by the agent's verdict",
         f"{AGENT}/adapters/fetch_wal.py": "starts for every WAL segment, and imports nothing",
         f"{AGENT}/adapters/postgres/upgrade/filtered_dump.py": "pg_upgrade runs a copy of this file alone",
@@ -43,10 +43,10 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{PRIMACY}/cli/playbook/run_ansible.py": "Ansible needs the user's directory and environment",
         f"{PRIMACY}/cli/cluster/ssh.py": "the user's ProxyCommand, on a socket",
         f"{PRIMACY}/cli/cluster/tunnel.py": "ssh runs this file alone, as its ProxyCommand",
-        f"{PRIMACY}/common/journal.py": "follows journalctl without end",
+        f"{BASE}/common/journal.py": "follows journalctl without end",
         f"{PRIMACY}/controller/preflight/controller.py": "the AWS CLI needs the user's environment",
-        f"{PRIMACY}/controller/processes.py": "a keeper outlives the task that starts it",
-        f"{PRIMACY}/hosts/filesystem.py": STAND_ALONE,
+        f"{BASE}/common/processes.py": "a keeper outlives the task that starts it",
+        f"{BASE}/hosts/filesystem.py": STAND_ALONE,
         f"{PRIMACY}/node/backup/restore/server_process.py": "starts a server",
         f"{PRIMACY}/node/backup/stanza.py": "stays in the process group that ends with the lease",
         f"{PRIMACY}/node/migrate/schema.py": "passes dumps as bytes",
@@ -57,8 +57,8 @@ ALLOWED: dict[str, dict[str, str]] = {
         "plugins/modules/pgdg_source.py": "`apt-get download` writes to its working directory",
     },
     "sleep_loop": {
-        f"{PRIMACY}/common/wait.py": "implements it",
-        f"{PRIMACY}/common/progress.py": "implements it for work that grows with the data",
+        f"{BASE}/common/wait.py": "implements it",
+        f"{BASE}/common/progress.py": "implements it for work that grows with the data",
         "plugins/action/wait_for_ssh.py": "each attempt may take all the time that is left",
         f"{AGENT}/adapters/http/peers.py": "a fixed series of pauses",
         f"{AGENT}/adapters/fetch_wal.py": "starts for every WAL segment, and imports nothing",
@@ -67,17 +67,17 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{PRIMACY}/cli/commands/migrate/steps.py": "follows a copy for as long as it takes",
         f"{PRIMACY}/controller/lock_keeper.py": "renews the lock for as long as the playbook runs",
         f"{PRIMACY}/controller/secret_store/working_copy.py": "a fixed series of pauses",
-        f"{PRIMACY}/hosts/filesystem.py": STAND_ALONE,
+        f"{BASE}/hosts/filesystem.py": STAND_ALONE,
         f"{PRIMACY}/node/ctl/restore.py": "a fixed number of attempts",
         f"{PRIMACY}/node/upgrade/extensions.py": "a fixed number of attempts",
         f"{PRIMACY}/node/upgrade/finish.py": "a standby may become the primary until the work is done",
     },
     "session_options": {},  # common/session_options.py builds them from a table
-    "isolation": {f"{PRIMACY}/common/isolation.py": "implements it"},
+    "isolation": {f"{BASE}/common/isolation.py": "implements it"},
     "quote_doubling": {
-        f"{PRIMACY}/common/quoting.py": "implements it",
-        f"{PRIMACY}/common/redaction/secrets.py": "lists the spellings in which a secret may appear",
-        f"{PRIMACY}/cli/commands/plan/secrecy.py": "lists the spellings in which a secret may appear",
+        f"{BASE}/common/quoting.py": "implements it",
+        f"{BASE}/common/redaction/secrets.py": "lists the spellings in which a secret may appear",
+        f"{BASE}/plan/secrecy.py": "lists the spellings in which a secret may appear",
     },
     "wal_senders": {},  # common/wal_senders.py has the numbers
 }
@@ -85,14 +85,15 @@ ALLOWED: dict[str, dict[str, str]] = {
 THIRD_PARTY: dict[str, set[str]] = {
     "common": set(),
     "inventory": {"cryptography", "jinja2", "yaml"},  # Ansible needs them
+    "plan": {"yaml"},
     "hosts": {"psycopg", "ldap", "botocore"},  # Debian's packages
 }
 
 
 @cache
 def modules() -> dict[str, list[ast.AST]]:
-    paths = (path for top in (AGENT, PRIMACY, "plugins") for path in sorted((ROOT / top).rglob("*.py")))
-    ours = (path for path in paths if "module_utils" not in path.parts)  # a link to src/primacy
+    paths = (path for top in (AGENT, PRIMACY, BASE, "plugins") for path in sorted((ROOT / top).rglob("*.py")))
+    ours = (path for path in paths if "module_utils" not in path.parts)  # a link to src/primacy_base
     return {str(path.relative_to(ROOT)): nodes_of(path) for path in ours}
 
 
@@ -191,7 +192,7 @@ def absolute_imports(nodes: list[ast.AST]) -> Iterator[str]:
 @pytest.mark.parametrize("package", THIRD_PARTY)
 def test_only_the_standard_library_and_listed_packages_are_imported_by(package: str) -> None:
     """Ansible imports these packages under other names, so even `primacy` is not available to them."""
-    inside = (nodes for path, nodes in modules().items() if path.startswith(f"{PRIMACY}/{package}/"))
+    inside = (nodes for path, nodes in modules().items() if path.startswith(f"{BASE}/{package}/"))
 
     assert {name for nodes in inside for name in absolute_imports(nodes)} - sys.stdlib_module_names == (
         THIRD_PARTY[package]

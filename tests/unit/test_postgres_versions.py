@@ -10,11 +10,11 @@ import yaml
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.upgrade import filtered_dump
 from failover_agent.errors import DataDirectoryRefused
-from primacy.common import postgres_versions
-from primacy.common.postgres_versions import NEWEST, OLDEST, SUPPORTED, WAL_MAGIC, FormatUnknown
 from primacy.node.backup.extract import catalog_rows, drops
 from primacy.node.backup.restore import wal_records
 from primacy.node.verify import pages
+from primacy_base.common import postgres_versions
+from primacy_base.common.postgres_versions import NEWEST, OLDEST, SUPPORTED, WAL_MAGIC, FormatUnknown
 
 ROOT = Path(__file__).parents[2]
 SEGMENT_BYTES = 1 << 20

@@ -24,7 +24,7 @@ RELEASE = release_of(ROOT, FILES)
 @pytest.fixture(scope="module")
 def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     copy = tmp_path_factory.mktemp("checkout")
-    for package in ("src/failover_agent", "src/primacy"):
+    for package in ("src/failover_agent", "src/primacy", "src/primacy_base"):
         shutil.copytree(ROOT / package, copy / package, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "requirements-node.lock"):
         shutil.copy(ROOT / name, copy)
@@ -39,7 +39,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
         ("pyproject.toml", '"fabric>=', '"fabric~=', False),
         ("pyproject.toml", "\nec2-lab =", "\nlab =", False),
         ("src/primacy/cli/main.py", "\n", "\n\n", False),
-        ("src/primacy/hosts/reload_corosync.py", "\n", "\n\n", False),
+        ("src/primacy_base/hosts/reload_corosync.py", "\n", "\n\n", False),
         ("src/primacy/node/ctl/settings.json", "\n", "\n\n", False),
         ("src/primacy/node/ctl/errors/aws.toml", "\n", "\n\n", False),
         ("pyproject.toml", '"click>=', '"click~=', True),
@@ -48,7 +48,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
         ("requirements-node.lock", "==", "==1", True),
         ("src/failover_agent/daemon.py", "\n", "\n\n", True),
         ("src/failover_agent/adapters/aws/data/endpoints.json", "{", "{ ", True),
-        ("src/primacy/hosts/healthy.py", "\n", "\n\n", True),
+        ("src/primacy_base/hosts/healthy.py", "\n", "\n\n", True),
     ],
 )
 def test_only_what_nodes_run_changes_the_release(
@@ -66,25 +66,24 @@ def test_only_what_nodes_run_changes_the_release(
 @pytest.mark.parametrize(
     "reference",
     [
-        "from primacy.hosts.tool import first",
-        "from ..hosts.tool.first import main",
-        "import primacy.hosts.tool.first",
-        "runpy.run_module('primacy.hosts.tool.first')",
+        "from primacy_base.hosts.tool import first",
+        "import primacy_base.hosts.tool.first",
+        "runpy.run_module('primacy_base.hosts.tool.first')",
     ],
 )
 def test_the_wheel_has_the_host_modules_that_node_programs_need(tmp_path: Path, reference: str) -> None:
     needed = {
-        "node/program.py": reference,
-        "hosts/__init__.py": "",
-        "hosts/tool/__init__.py": "",
-        "hosts/tool/first.py": "from ..second import main",
-        "hosts/second.py": "",
+        "primacy/node/program.py": reference,
+        "primacy_base/hosts/__init__.py": "",
+        "primacy_base/hosts/tool/__init__.py": "",
+        "primacy_base/hosts/tool/first.py": "from ..second import main",
+        "primacy_base/hosts/second.py": "",
     }
-    for name, text in {**needed, "hosts/tool/unused.py": ""}.items():
-        (tmp_path / "src/primacy" / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / "src/primacy" / name).write_text(text)
+    for name, text in {**needed, "primacy_base/hosts/tool/unused.py": ""}.items():
+        (tmp_path / "src" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "src" / name).write_text(text)
 
-    assert set(sources(tmp_path)) == {Path("src/primacy", name) for name in needed}
+    assert set(sources(tmp_path)) == {Path("src", name) for name in needed}
 
 
 def test_the_wheel_installs_only_commands_whose_code_it_has() -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from primacy.common.session_options import options, settings
+from primacy_base.common.session_options import options, settings
 
 ROOT = Path(__file__).parents[2]
 CLIENT = r"\b(psql|pg_dump|pg_dumpall|pg_restore|pg_amcheck|vacuumdb|reindexdb)\b"
@@ -36,14 +36,14 @@ EXCEPTIONS = {
     "src/primacy/node/migrate/schema.py": "uses Server.conninfo",
     "src/primacy/node/backup/restore/read_back.py": "uses PrivateServer.conninfo",
     "src/primacy/node/backup/restore/staging/script.py": "uses PrivateServer.conninfo",
-    "src/primacy/hosts/pool_watch/login.py": "an ordinary role",
-    "src/primacy/hosts/pool_watch/pooler.py": "PgBouncer's console",
+    "src/primacy_base/hosts/pool_watch/login.py": "an ordinary role",
+    "src/primacy_base/hosts/pool_watch/pooler.py": "PgBouncer's console",
     "src/primacy/node/migrate/stall.py": "only names programs",
     "src/primacy/node/migrate/physical/actions.py": "only prints commands for the operator",
     "src/primacy/node/upgrade/check.py": "only names programs",
     "src/primacy/node/upgrade/rehearsal.py": "uses pg_upgrade's PGOPTIONS",
-    "src/primacy/hosts/plain_server.py": "writes the options of remove__backup into a script",
-    "src/primacy/hosts/try_server.py": "a new, empty server, whose settings it tries",
+    "src/primacy_base/hosts/plain_server.py": "writes the options of remove__backup into a script",
+    "src/primacy_base/hosts/try_server.py": "a new, empty server, whose settings it tries",
 }
 # Sessions of an application's role, or without SQL.
 UNPRIVILEGED = re.compile(r"app_host_user|service=|replication=yes|--version")
@@ -54,7 +54,7 @@ def files(*patterns: str) -> dict[str, str]:
     return {str(path.relative_to(ROOT)): path.read_text() for path in found}
 
 
-PYTHON = files("src/failover_agent/**/*.py", "src/primacy/**/*.py", "plugins/*/*.py", "roles/*/files/*.py")
+PYTHON = files("src/failover_agent/**/*.py", "src/primacy*/**/*.py", "plugins/*/*.py", "roles/*/files/*.py")
 ANSIBLE = files(
     "playbooks/*.yml", "playbooks/internal/*.yml", "roles/*/tasks/*.yml", "roles/*/handlers/*.yml"
 )

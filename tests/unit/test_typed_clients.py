@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-CHECKED = ("src/primacy", "src/failover_agent", "plugins", "tools")
+CHECKED = ("src/primacy", "src/primacy_base", "src/failover_agent", "plugins", "tools")
 SERVICES = (
     "cloudformation|stacks|cloudwatch|dynamodb|ec2|elb|elbv2|iam|kms|logs|route53|s3|manager|secrets_manager"
     "|quotas|sns|ssm|sts"

@@ -115,7 +115,7 @@ def test_an_identifier_says_what_it_holds():
     vague = {
         f"{module.relative_to(ROOT)}: {bound_name(node)}"
         for module in MODULES
-        if module.is_relative_to(ROOT / "src/primacy") or module.is_relative_to(AGENT)
+        if any(map(module.is_relative_to, (ROOT / "src/primacy", ROOT / "src/primacy_base", AGENT)))
         for node in nodes_of(module)
         if bound_name(node).strip("_").lower() in VAGUE
     }

@@ -15,6 +15,7 @@ STUBS = "Released entry points"  # the docstring of packages that only keep a mo
 SECTIONS = {
     "The agent": "src/failover_agent",
     "The other programs": "src/primacy",
+    "The layer below both": "src/primacy_base",
     "The simulated region": "src/ec2_lab",
     "Tools": "tools",
 }
@@ -28,13 +29,13 @@ first line of each module says what it does, and `git grep -w L3` finds the code
 ```mermaid
 flowchart TD
     subgraph on_controller [The controller]
-        cli[primacy.cli] --> controller[primacy.controller] --> inventory[primacy.inventory]
+        cli[primacy.cli] --> controller[primacy.controller] --> inventory[primacy_base.inventory]
     end
     subgraph on_nodes [Database nodes]
         node[primacy.node] --> agent[failover_agent]
     end
     subgraph on_hosts [Any host]
-        hosts[primacy.hosts] --> common[primacy.common]
+        hosts[primacy_base.hosts] --> common[primacy_base.common]
     end
     controller --> node
     node --> hosts
@@ -44,7 +45,7 @@ flowchart TD
 
 An arrow means "may import, with everything below it". `lint-imports` enforces this, and the layers within
 each package, from `pyproject.toml`. A release for the nodes contains `failover_agent`, `primacy.node`,
-`primacy.common`, and the modules of `primacy.hosts` that they import.
+`primacy_base.common`, and the modules of `primacy_base.hosts` that they import.
 
 `python -m manual` generates the packages' tables from their docstrings. The tables omit stubs such as
 `failover_agent.storage`, which start a program of `primacy` under the module name that installed units use.

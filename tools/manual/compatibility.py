@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from manual.table import table
-from primacy.inventory.cells import CELLS, OPERATIONS, Cell
-from primacy.inventory.features import FEATURES
-from primacy.inventory.matrix import hint
+from primacy_base.inventory.cells import CELLS, OPERATIONS, Cell
+from primacy_base.inventory.features import FEATURES
+from primacy_base.inventory.matrix import hint
 
 PAGE = """\
 # Which operations and features go together

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from manual.entries import entry
-from primacy.common.typed_commands import for_controller
 from primacy.node.ctl.topics import all_topics
+from primacy_base.common.typed_commands import for_controller
 
 PAGE = """\
 # Errors

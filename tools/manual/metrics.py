@@ -15,12 +15,12 @@ from failover_agent.adapters.http import metrics
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
 from manual.table import table
-from primacy.hosts.pool_watch import waiting
-from primacy.hosts.update import pending as updates
 from primacy.node import monitor
 from primacy.node.backup import record
 from primacy.node.monitor.alerts import metrics as joined
 from primacy.node.monitor.alerts import partner
+from primacy_base.hosts.pool_watch import waiting
+from primacy_base.hosts.update import pending as updates
 
 PAGE = """\
 # Metrics

@@ -21,7 +21,7 @@ from manual import (
     safety_rules,
     settings,
 )
-from primacy.common.typed_commands import for_controller
+from primacy_base.common.typed_commands import for_controller
 
 ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / "docs/reference"

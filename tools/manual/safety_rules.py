@@ -48,7 +48,7 @@ PAGE = """\
 # Safety rule index
 
 This table shows where each [safety rule](../development/safety-rules.md) is implemented and tested;
-`git grep -w L3` finds the lines. Directories are relative to `src/failover_agent`, `src/primacy` or the
+`git grep -w L3` finds the lines. Directories are relative to their package in `src`, or to the
 repository. `test_search.py` is the exhaustive search in `tests/model`. The
 [simulation](../development/simulation.md) lists the planted bugs.
 
@@ -83,8 +83,10 @@ def citations(directories: Iterable[str]) -> dict[str, list[Path]]:
 
 
 def _directory(path: Path) -> str:
-    """Return at most two levels of the file's directory, not counting our two packages."""
-    return "/".join(re.sub(r"^src/(failover_agent|primacy)/", "", path.parent.as_posix()).split("/")[:2])
+    """Return at most two levels of the file's directory, not counting our three packages."""
+    return "/".join(
+        re.sub(r"^src/(failover_agent|primacy|primacy_base)/", "", path.parent.as_posix()).split("/")[:2]
+    )
 
 
 def _code(names: Iterable[str]) -> str:

@@ -20,12 +20,12 @@ from failover_agent.config import LivenessPart, TimingsPart
 from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES
 from manual.entries import entry
-from primacy.inventory import aliases, changes, overrides
-from primacy.inventory.defaults import data_dir, literals
 from primacy.node.monitor.alerts.table import ALERTS
+from primacy_base.inventory import aliases, changes, overrides
+from primacy_base.inventory.defaults import data_dir, literals
 
 ROOT = Path(__file__).parents[2]
-THRESHOLDS = ROOT / "src/primacy/inventory/thresholds.txt"
+THRESHOLDS = ROOT / "src/primacy_base/inventory/thresholds.txt"
 ROLES = ROOT / "roles"
 FIRST = ("primacy", "failover_agent", "postgresql")  # the others follow by name
 INTERNAL = ("file_set", "rolling", "unit_set")

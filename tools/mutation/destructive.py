@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-SOURCES = ("src/primacy/**/*.py", "plugins/modules/*.py", "roles/*/tasks/**/*.yml", "playbooks/**/*.yml")
+SOURCES = ("src/primacy*/**/*.py", "plugins/modules/*.py", "roles/*/tasks/**/*.yml", "playbooks/**/*.yml")
 STEPS = re.compile(
     r"""
       \.(terminate_instances|stop_instances|detach_volume|schedule_key_deletion|delete(_\w+)?)\b  # AWS
@@ -40,7 +40,7 @@ DECIDING = (
     "src/primacy/cli/commands/maintain/losses.py",
     "src/primacy/cli/commands/maintain/repairs.py",
     "src/primacy/cli/commands/migrate/steps.py",
-    "src/primacy/cli/commands/plan/secrecy.py",
+    "src/primacy_base/plan/secrecy.py",
     "src/primacy/cli/commands/power.py",
     "src/primacy/cli/commands/power_side.py",
     "src/primacy/cli/commands/procedure.py",
@@ -50,7 +50,7 @@ DECIDING = (
     "src/primacy/cli/commands/teardown.py",
     "src/primacy/cli/commands/upgrade.py",
     "src/primacy/cli/console/consent.py",
-    "src/primacy/common/ownership.py",
+    "src/primacy_base/common/ownership.py",
     "src/primacy/controller/backup_bucket.py",
     "src/primacy/controller/copies.py",
     "src/primacy/controller/machines.py",
@@ -58,8 +58,8 @@ DECIDING = (
     "src/primacy/controller/ownership/*.py",
     "src/primacy/controller/protection.py",
     "src/primacy/controller/retire_lease.py",
-    "src/primacy/hosts/filesystem.py",
-    "src/primacy/inventory/upgrade.py",
+    "src/primacy_base/hosts/filesystem.py",
+    "src/primacy_base/inventory/upgrade.py",
     "src/primacy/node/backup/__main__.py",
     "src/primacy/node/backup/markers.py",
     "src/primacy/node/backup/restore/in_place.py",

@@ -15,7 +15,7 @@ import yaml
 from ec2_lab.image.recipe import PGDG, POSTGRES, release_of
 from ec2_lab.preview import image as preview
 from failover_agent.paths import CONTROL_SOCKET
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 from rehearsal import dead_ends
 from rehearsal.errors import BuildFailed, CommandFailed
 from rehearsal.lab import Lab

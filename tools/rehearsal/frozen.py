@@ -38,6 +38,7 @@ INPUTS = (
     "roles",
     "src/failover_agent",
     "src/primacy",
+    "src/primacy_base",
     "tools/ansible_speedups",
 )
 PREFIX = "run-"  # only regions with this prefix are ever deleted

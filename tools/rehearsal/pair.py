@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ec2_lab.model import REGIONS
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 from rehearsal import dead_ends
 from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec, Say, is_healthy
 from rehearsal.errors import BuildFailed

@@ -12,7 +12,7 @@
 - name: Keep the secrets directory out of Git
   ansible.builtin.import_tasks: ignore.yml
 
-# src/primacy/inventory/identity.py has refused the directory if it is another cluster's.
+# src/primacy_base/inventory/identity.py has refused the directory if it is another cluster's.
 - name: Record the cluster that the secrets belong to
   ansible.builtin.copy:
     content: "{{ cluster_secrets__record | to_json }}"

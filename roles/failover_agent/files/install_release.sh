@@ -18,7 +18,7 @@ install_wheel() {
         --no-compile "$@" --constraint constraints.txt "./$brought"
     ln -sfn venv/bin bin
     # The timers' programs cannot write here, and would compile their modules at every start.
-    venv/bin/python -m compileall -q venv/lib/python3*/site-packages/failover_agent venv/lib/python3*/site-packages/primacy
+    venv/bin/python -m compileall -q venv/lib/python3*/site-packages/failover_agent venv/lib/python3*/site-packages/primacy*/
     venv/bin/python - <<'IMPORT'
 import botocore.session
 import primacy.node.ctl.main

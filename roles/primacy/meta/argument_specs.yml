@@ -1,6 +1,6 @@
 ---
 # Inventory settings that belong to no single role. A second description item gives the effect of a change, where that does not follow
-# from the role that reads the setting or from src/primacy/inventory/changes.py.
+# from the role that reads the setting or from src/primacy_base/inventory/changes.py.
 # docs/reference/settings.md is generated from this file; the entry point has no tasks.
 argument_specs:
   inventory:

@@ -1,5 +1,5 @@
 ---
-# Sets primacy__summary (src/primacy/inventory/summary.py).
+# Sets primacy__summary (src/primacy_base/inventory/summary.py).
 - name: Look for a run of primacy maintain
   primacy.primacy.controller:
     program: last_run

@@ -1,5 +1,5 @@
 ---
-# Runs the step update__step of src/primacy/hosts/update/host.py. Its answer is update__result.
+# Runs the step update__step of src/primacy_base/hosts/update/host.py. Its answer is update__result.
 - name: "Run the step {{ update__step }}"
   primacy.primacy.host_program:
     name: update

@@ -20,7 +20,7 @@ from failover_agent.core.model import LeaseSeen
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import Action, Snapshot
 from failover_agent.errors import SnapshotUnreadable
-from primacy.common.files import write_durably
+from primacy_base.common.files import write_durably
 
 KEPT_FILES = 50
 WAITING_MAX = 16

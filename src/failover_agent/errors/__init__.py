@@ -9,4 +9,4 @@ from failover_agent.errors.cloud import *
 from failover_agent.errors.cluster import *
 from failover_agent.errors.node import *
 from failover_agent.errors.regions import *
-from primacy.common.errors import *
+from primacy_base.common.errors import *

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from primacy.common.errors import AgentError
+from primacy_base.common.errors import AgentError
 
 # Permissions and connectivity.
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from primacy.common.errors import AgentError
+from primacy_base.common.errors import AgentError
 
 
 class PartnerUnreachable(AgentError):

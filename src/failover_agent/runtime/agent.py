@@ -45,8 +45,8 @@ from failover_agent.runtime.pacemaker.answers import answer
 from failover_agent.runtime.regions.answers import answer_partner
 from failover_agent.runtime.status import cluster_status
 from failover_agent.runtime.work import LongWork
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.threads import Threads, Workers
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.threads import Threads, Workers
 
 __all__ = ["Agent", "Ports", "Settings"]
 

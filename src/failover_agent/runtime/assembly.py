@@ -42,7 +42,7 @@ from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.upgrades import Upgrades
 from failover_agent.runtime.verification import Verification
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 
 def _claimants(settings: Settings) -> tuple[str, ...]:

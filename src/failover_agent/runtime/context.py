@@ -75,7 +75,7 @@ from failover_agent.runtime.stream_first import StreamFirst
 from failover_agent.runtime.upgrades import Upgrades
 from failover_agent.runtime.upstreams import Upstreams
 from failover_agent.runtime.verification import Verification
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 
 class NoPooler:

@@ -18,7 +18,7 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Peers
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 ROUND_S = 1.0  # shorter than the time after which a peer closes an idle connection
 SILENT_S = 4.0  # a node's pooler keeps its sessions for this long without an answer, as over a restart

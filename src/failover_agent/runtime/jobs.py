@@ -10,7 +10,7 @@ from failover_agent.core.monitoring.work import Work
 from failover_agent.errors import AgentError, NoRoomForClone
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Progress
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 REST_S = 1.0  # after a failed job, before the next may start
 COOLDOWN_S = 30.0  # after releasing the lease because PostgreSQL failed here: other nodes go first

@@ -30,7 +30,7 @@ from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.ports import Peers, Postgres
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 WHERE = "terminating the streams of retired instances"
 

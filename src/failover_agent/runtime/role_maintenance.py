@@ -13,7 +13,7 @@ from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Postgres
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 EVERY_S = 10.0
 APART_S = 3.0  # a standby that changes its upstream connects within this time

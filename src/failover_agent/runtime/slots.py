@@ -35,7 +35,7 @@ from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Postgres, StateFiles
 from failover_agent.runtime.consumers import Consumers
 from failover_agent.runtime.failover_losses import FailoverLosses
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 EVERY_S = 2.0
 WHERE = "keeping replication slots"

@@ -28,7 +28,7 @@ from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.observe import Observer
 from failover_agent.runtime.regions.answers import partner_status
-from primacy.common.cluster_status import (
+from primacy_base.common.cluster_status import (
     ArchiveStatus,
     ClusterStatus,
     EndpointStatus,

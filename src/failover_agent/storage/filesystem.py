@@ -1,5 +1,5 @@
-"""Starts `primacy.hosts.filesystem` under its name in every release."""
+"""Starts `primacy_base.hosts.filesystem` under its name in every release."""
 
 import runpy
 
-runpy.run_module("primacy.hosts.filesystem", run_name="__main__", alter_sys=True)
+runpy.run_module("primacy_base.hosts.filesystem", run_name="__main__", alter_sys=True)

@@ -14,7 +14,7 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.arguments import MainGroup
 from primacy.cli.console.version import print_version
 from primacy.cli.playbook import vault
-from primacy.common.lazy import LazyImports
+from primacy_base.common.lazy import LazyImports
 
 COMMANDS = {
     "access": "access:access",

@@ -12,16 +12,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.errors import Failure
 from primacy.controller import aws, program
-from primacy.inventory import definitions
+from primacy_base.common.errors import Failure
+from primacy_base.inventory import definitions
 
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient
     from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef
 
 COLLECTION = Path(__file__).resolve().parents[3]  # a playbook runs the collection's copy of this module
-CODE = ("playbooks", "plugins", "roles", "src/failover_agent", "src/primacy")
+CODE = ("playbooks", "plugins", "roles", "src/failover_agent", "src/primacy", "src/primacy_base")
 KEPT_INVENTORIES = 500
 # The starts of the names that say when and where to replace a host, and how to reach one.
 IGNORED = (

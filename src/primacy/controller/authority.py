@@ -20,9 +20,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from primacy.common.errors import Failure
-from primacy.common.files import write_durably
 from primacy.controller import program
+from primacy_base.common.errors import Failure
+from primacy_base.common.files import write_durably
 
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
 PEM = serialization.Encoding.PEM

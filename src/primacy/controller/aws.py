@@ -13,10 +13,10 @@ from botocore import exceptions
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from primacy.common.aws_clients import ClientFactory, by_service
-from primacy.common.errors import Failure
-from primacy.common.wait import call_with_retry
 from primacy.controller import mfa
+from primacy_base.common.aws_clients import ClientFactory, by_service
+from primacy_base.common.errors import Failure
+from primacy_base.common.wait import call_with_retry
 
 if TYPE_CHECKING:
     from boto3.session import Session

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import DENIED, once_visible, unless
 from primacy.controller.ownership.guard import complete_tags, refuse_foreign
+from primacy_base.common.ownership import Owner, Resource, Tags, tag_list, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

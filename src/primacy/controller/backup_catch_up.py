@@ -14,13 +14,13 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, NamedTuple
 
-from primacy.common import copy_receipt
-from primacy.common.errors import Failure
-from primacy.common.wait import call_with_retry, poll, wait_until
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import DENIED, once_visible, unless
 from primacy.controller.backup_bucket import unless_missing
 from primacy.controller.backup_destination import POLICY_HINT
+from primacy_base.common import copy_receipt
+from primacy_base.common.errors import Failure
+from primacy_base.common.wait import call_with_retry, poll, wait_until
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

@@ -14,14 +14,14 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import CLUSTER, REGION, Owner, Resource
 from primacy.controller import aws, backup_bucket, backup_role, diff, program
 from primacy.controller.aws import DENIED, Client, once_visible, unless
 from primacy.controller.backup_bucket import settle, unless_missing
 from primacy.controller.backup_catch_up import PREFIX, CatchUp, Target
 from primacy.controller.backup_destination import Destination
 from primacy.controller.ownership.guard import complete_tags, is_foreign, refuse_foreign
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import CLUSTER, REGION, Owner, Resource
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

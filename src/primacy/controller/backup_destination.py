@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
 from primacy.controller import aws
 from primacy.controller.backup_bucket import tls_only, unless_missing
+from primacy_base.common.errors import Failure
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

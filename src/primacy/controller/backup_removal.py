@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws, backup_bucket, backup_catch_up, backup_copy, backup_role, program
 from primacy.controller.aws import DENIED, Client, unless
 from primacy.controller.ownership.guard import is_foreign
+from primacy_base.common.ownership import Owner
 
 
 def remove(client: Client, owner: Owner, iam_prefix: str) -> dict[str, list[str]]:

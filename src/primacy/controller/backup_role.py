@@ -7,12 +7,12 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.ownership import REGION, Owner, Resource, tag_list, tags_from
 from primacy.controller import diff
 from primacy.controller.aws import once_visible, unless
 from primacy.controller.backup_destination import KEY_USES, OWNER_OVERRIDE, REPLICATION
 from primacy.controller.delete_iam_roles import delete_role
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
+from primacy_base.common.ownership import REGION, Owner, Resource, tag_list, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_iam import IAMClient

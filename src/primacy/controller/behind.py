@@ -9,9 +9,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Sequence
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import BEHIND, tag_list
 from primacy.controller import aws, program
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import BEHIND, tag_list
 
 GONE = "InvalidInstanceID.NotFound"
 HINT = "check the instance's tags, and that your credentials allow ec2:CreateTags and ec2:DeleteTags."

@@ -21,8 +21,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-PACKAGES = ("failover_agent", "primacy/common", "primacy/node")
-ON_DEMAND = "primacy/hosts"  # only the modules that PACKAGES import; roles deliver the others themselves
+PACKAGES = ("failover_agent", "primacy_base/common", "primacy/node")
+ON_DEMAND = "primacy_base/hosts"  # only the modules that PACKAGES import; roles deliver the others themselves
 # Shipped but not hashed: no agent should restart for the text of `failoverctl explain`, or of a README.
 DOCUMENTATION = ("ctl/settings.json", "ctl/errors/*.toml", "*.md")
 CONSTRAINTS = "requirements-node.lock"
@@ -36,7 +36,7 @@ def sources(repository: Path) -> list[Path]:
     while unread:
         unread = {path for importer in unread for path in _on_demand_imports(src, importer)} - found
         found |= unread
-    return sorted(path.relative_to(repository) for path in (*found, *src.glob("primacy/__init__.py")))
+    return sorted(path.relative_to(repository) for path in (*found, *src.glob("primacy*/__init__.py")))
 
 
 def _is_source(path: Path) -> bool:
@@ -55,7 +55,7 @@ def _on_demand_imports(src: Path, importer: Path) -> Iterator[Path]:
             targets += [base.joinpath(*(node.module or "").split("."), alias.name) for alias in node.names]
         elif isinstance(node, ast.Import):
             targets += [src.joinpath(*alias.name.split(".")) for alias in node.names]
-        elif isinstance(node, ast.Constant) and re.fullmatch(r"primacy(\.\w+)+", str(node.value)):
+        elif isinstance(node, ast.Constant) and re.fullmatch(r"primacy_base(\.\w+)+", str(node.value)):
             targets.append(src.joinpath(*str(node.value).split("."), "__main__"))  # for `python -m`
     for name in {name for target in targets for name in (target, *target.parents)}:
         if name.is_relative_to(src / ON_DEMAND):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from primacy.common.errors import Failure
+from primacy_base.common.errors import Failure
 
 CODES = ("InsufficientInstanceCapacity", "InsufficientVolumeCapacity")
 Machine = Mapping[str, str]  # name, role, az

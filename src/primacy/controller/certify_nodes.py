@@ -26,9 +26,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from primacy.common.files import write_durably
 from primacy.controller import program
 from primacy.controller.authority import CLOCK_SKEW, PEM, Authority, new_key, read_authority, read_key
+from primacy_base.common.files import write_durably
 
 # Folder: (hosts, organizational unit). Agents and monitors each accept only their own unit.
 KINDS = {

@@ -12,9 +12,6 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Resource, Standing, tag_list, tags_from
-from primacy.common.wait import poll
 from primacy.controller import aws, diff, program, released_policy
 from primacy.controller.aws import items, unless
 from primacy.controller.cloudwatch_layout import (
@@ -27,6 +24,9 @@ from primacy.controller.cloudwatch_layout import (
 )
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.node.monitor.cloudwatch import names
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, Resource, Standing, tag_list, tags_from
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_cloudwatch import CloudWatchClient

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner
-from primacy.common.wait import poll
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import code_of, items, once_visible, unless, where
 from primacy.controller.network.vpc import CONNECT, GROUP, Part, Vpc, listed, tagged
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

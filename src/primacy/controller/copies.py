@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import CLUSTER, ROLE, tag_of
 from primacy.controller import aws, read_cluster
 from primacy.controller.aws import where
-from primacy.inventory.copies import TAG
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import CLUSTER, ROLE, tag_of
+from primacy_base.inventory.copies import TAG
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

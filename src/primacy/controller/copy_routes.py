@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.files import write_durably
-from primacy.common.ownership import CLUSTER, tag_of
 from primacy.controller import aws
+from primacy_base.common.files import write_durably
+from primacy_base.common.ownership import CLUSTER, tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

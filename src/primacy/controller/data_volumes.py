@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import tag_list, tag_of
-from primacy.common.wait import poll
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import where
 from primacy.controller.read_cluster import DATA_DEVICE
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import tag_list, tag_of
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

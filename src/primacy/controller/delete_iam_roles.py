@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from primacy.common.wait import call_with_retry
 from primacy.controller import aws, program
+from primacy_base.common.wait import call_with_retry
 
 if TYPE_CHECKING:
     from mypy_boto3_iam import IAMClient

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws, lease_table, program
 from primacy.controller.aws import DENIED, Client, items, unless
 from primacy.controller.ownership.guard import is_foreign
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient

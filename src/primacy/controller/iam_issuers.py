@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from primacy.common.errors import Failure
 from primacy.controller import aws, program
 from primacy.controller.aws import Client
+from primacy_base.common.errors import Failure
 
 if TYPE_CHECKING:
     from mypy_boto3_iam import IAMClient

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Standing, tag_list, tags_from
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import items, once_visible, unless
 from primacy.controller.ownership import attached
 from primacy.controller.ownership.iam import REMEDY, find_profile, find_role, inline_policy
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, Standing, tag_list, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_iam import IAMClient

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, cast
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
 from primacy.controller import aws, program
 from primacy.controller.aws import code_of, unless, where
+from primacy_base.common.errors import Failure
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

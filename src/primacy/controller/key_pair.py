@@ -12,12 +12,12 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Standing, tag_list, tag_of, tags_from
 from primacy.controller import diff, read_cluster
 from primacy.controller.aws import where
 from primacy.controller.iam_roles import Change
 from primacy.controller.ownership.iam import REMEDY
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, Standing, tag_list, tag_of, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -9,12 +9,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Tags, tag_list
 from primacy.controller import aws, images, program
 from primacy.controller.aws import once_visible, where
 from primacy.controller.read_cluster import DATA_DEVICE
-from primacy.inventory import storage
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Tags, tag_list
+from primacy_base.inventory import storage
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

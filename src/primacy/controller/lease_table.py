@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Literal, ParamSpec, TypeVar
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
-from primacy.common.wait import call_with_retry
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import Client, code_of, items, unless
 from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, Resource, Tags, tag_list, tags_from
+from primacy_base.common.wait import call_with_retry
 
 if TYPE_CHECKING:
     from mypy_boto3_cloudformation import (

@@ -18,10 +18,11 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from primacy.common.errors import Failure
-from primacy.controller import aws, processes, replicas
+from primacy.controller import aws, replicas
 from primacy.controller.aws import code_of
 from primacy.controller.playbook_lock import TTL_S, Lock, Run, Seen
+from primacy_base.common import processes
+from primacy_base.common.errors import Failure
 
 RENEW_S = TTL_S / 4
 RETRY_S = 2

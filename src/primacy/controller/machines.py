@@ -14,9 +14,6 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import REPLACED, ROLE, SPARE, Owner, Tags, tag_list, tag_of, tags_from
-from primacy.common.shrinking import size_for_copies_gib
 from primacy.controller import (
     aws,
     capacity,
@@ -33,6 +30,9 @@ from primacy.controller.capacity import Machine
 from primacy.controller.iam_roles import Change
 from primacy.controller.launch import METADATA, Launch, launch, profile_arn
 from primacy.controller.ownership import attached
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import REPLACED, ROLE, SPARE, Owner, Tags, tag_list, tag_of, tags_from
+from primacy_base.common.shrinking import size_for_copies_gib
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -7,7 +7,7 @@ import shlex
 
 import botocore.session
 
-from primacy.common.errors import Failure
+from primacy_base.common.errors import Failure
 
 
 def refuse_prompt() -> None:

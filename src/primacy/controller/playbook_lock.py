@@ -11,8 +11,8 @@ from dataclasses import asdict, dataclass, fields
 from email.utils import parsedate_to_datetime
 from typing import TYPE_CHECKING
 
-from primacy.controller import processes
 from primacy.controller.aws import unless
+from primacy_base.common import processes
 
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient

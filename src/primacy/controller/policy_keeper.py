@@ -15,10 +15,11 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from primacy.common.errors import Failure
-from primacy.common.policy_expiry import expiring
-from primacy.common.wait import wait_until
-from primacy.controller import aws, processes
+from primacy.controller import aws
+from primacy_base.common import processes
+from primacy_base.common.errors import Failure
+from primacy_base.common.policy_expiry import expiring
+from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
     from mypy_boto3_iam import IAMClient

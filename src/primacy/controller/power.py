@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, tag_of
-from primacy.common.wait import poll
 from primacy.controller import aws, cloudwatch, read_cluster
 from primacy.controller.network import routes
 from primacy.controller.network.dependents import Dependents
 from primacy.controller.network.vpc import Vpc
 from primacy.controller.stop_instance import HungStops
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, tag_of
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef

@@ -10,8 +10,8 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
-from primacy.common.errors import Failure
 from primacy.controller import diff
+from primacy_base.common.errors import Failure
 
 WARNING = "[WARNING]: "  # plugins/action/controller.py shows the lines that begin with it
 PROGRESS = "[PROGRESS]: "  # likewise, and it restarts the program's time limit

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from primacy.common.ownership import CLUSTER, tag_of
 from primacy.controller import aws, program
 from primacy.controller.read_cluster import prefix_of
+from primacy_base.common.ownership import CLUSTER, tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

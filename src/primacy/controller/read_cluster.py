@@ -1,4 +1,4 @@
-"""Read the cluster's AWS resources that cannot be changed, for `primacy.inventory.differences`.
+"""Read the cluster's AWS resources that cannot be changed, for `primacy_base.inventory.differences`.
 
 Instances that Primacy did not launch, such as pooler hosts, are left out.
 """
@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 from cryptography import x509
 
-from primacy.common.ownership import CLUSTER, REPLACED, ROLE, SPARE, tag_of
 from primacy.controller import aws, program
 from primacy.controller.aws import Client, code_of, where
+from primacy_base.common.ownership import CLUSTER, REPLACED, ROLE, SPARE, tag_of
 
 if TYPE_CHECKING:
     from boto3.session import Session

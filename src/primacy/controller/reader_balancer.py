@@ -13,13 +13,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, ParamSpec, TypedDict, TypeVar, cast
 
-from primacy.common.errors import Failure
-from primacy.common.files import write_durably
-from primacy.common.ownership import Owner, Resource, tag_list, tags_from
-from primacy.common.wait import poll
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import unless, where
 from primacy.controller.ownership.guard import is_foreign, is_ours, objection
+from primacy_base.common.errors import Failure
+from primacy_base.common.files import write_durably
+from primacy_base.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner
 from primacy.controller import program
 from primacy.controller.aws import DENIED, unless
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner
 
 Answer = TypeVar("Answer")
 

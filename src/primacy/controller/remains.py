@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws, backup_bucket, backup_copy, cloudwatch, lease_table, program
 from primacy.controller.aws import Client
 from primacy.controller.ownership import keys
 from primacy.controller.ownership.guard import is_foreign, is_ours
 from primacy.controller.secret_store import published
 from primacy.controller.secret_store.account import find_secret
+from primacy_base.common.ownership import Owner
 
 AGAIN = "repeat the command with -e"
 EMPTY = "To delete it with all old versions, choose Empty and then Delete in the S3 console."

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import CLUSTER, REPLACED, ROLE, SPARE, Tags, tag_list, tag_of
-from primacy.common.wait import wait_until
 from primacy.controller import aws, program, protection, read_cluster
 from primacy.controller.aws import once_visible, where
 from primacy.controller.read_cluster import DATA_DEVICE
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import CLUSTER, REPLACED, ROLE, SPARE, Tags, tag_list, tag_of
+from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

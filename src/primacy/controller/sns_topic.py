@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any
 
-from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.controller import aws, diff, program
 from primacy.controller.iam_roles import Change
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
-from primacy.inventory import events
+from primacy_base.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy_base.inventory import events
 
 REMEDY = "choose another primacy_cluster, or set primacy_sns_topic to that topic's ARN."
 

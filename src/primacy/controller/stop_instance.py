@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.wait import now, poll
 from primacy.controller import aws, program
+from primacy_base.common.errors import Failure
+from primacy_base.common.wait import now, poll
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from primacy.common.errors import Failure
-from primacy.common.wait import wait_until
 from primacy.controller import aws, program
 from primacy.controller.replacement import STATES
+from primacy_base.common.errors import Failure
+from primacy_base.common.wait import wait_until
 
 TERMINATE_S = 900.0
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws, diff, program
 from primacy.controller.ownership import keys
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_kms import KMSClient

@@ -13,7 +13,7 @@ from typing import Any, cast
 
 from failover_agent.core.requests import PATH, OperatorRequest
 from failover_agent.errors import CARRIED_OUT, AgentError, NoAgent
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 
 QUICK_S = 10.0
 ORDER_S = 110.0  # a switchover is the longest

@@ -12,9 +12,9 @@ import psycopg
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
-from primacy.common import wait
-from primacy.common.redaction.messages import described
 from primacy.node.verify import stall
+from primacy_base.common import wait
+from primacy_base.common.redaction.messages import described
 
 Connection = psycopg.Connection[Any]
 APPLICATION = "primacy-upgrade"

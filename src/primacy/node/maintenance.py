@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from primacy.common.records import from_json
 from primacy.node.items import Item
+from primacy_base.common.records import from_json
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

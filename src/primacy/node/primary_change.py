@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover_agent.errors import PeerRefused, StillWaiting, WriterUnreachable
-from primacy.common import wait
-from primacy.common.progress import Watch
-from primacy.common.units import duration
 from primacy.node.control_client import ControlClient, Refused
 from primacy.node.writer_check import WriterCheck
+from primacy_base.common import wait
+from primacy_base.common.progress import Watch
+from primacy_base.common.units import duration
 
 NEWS_S = 5.0
 STALLED_S = 45.0  # more than max_standby_streaming_delay, for which a query may hold up replay

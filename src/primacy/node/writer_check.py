@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from failover_agent.errors import WriterUnreachable
-from primacy.common import wait
-from primacy.common.units import duration
 from primacy.node.control_client import ControlClient, Refused
+from primacy_base.common import wait
+from primacy_base.common.units import duration
 
 PATIENCE_S = 60.0  # AWS takes seconds to move a route; longer means that something needs an operator
 NOT_CHECKED = "no other node could check that clients reach the primary at the writer's address"

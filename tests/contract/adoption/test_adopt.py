@@ -15,8 +15,8 @@ import pytest
 from failover_agent.adapters.postgres import PostgresPlan
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.errors import DataDirectoryRefused
-from primacy.hosts import inspect_server
 from primacy.node.ctl import adopt
+from primacy_base.hosts import inspect_server
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.support.postgres_versions import major_version
 from tests.unit.roles.programs import ROLES

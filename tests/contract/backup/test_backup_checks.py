@@ -14,13 +14,13 @@ from click.testing import CliRunner
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
-from primacy.common.errors import Failure
 from primacy.node.backup import __main__ as program
 from primacy.node.backup import restore_test, settings
 from primacy.node.backup.markers import RestoreMarkers
 from primacy.node.backup.restore import times
 from primacy.node.backup.settings import Settings
 from primacy.node.ctl import main as ctl
+from primacy_base.common.errors import Failure
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
 from tests.unit.backup.test_turns import Referee
 

@@ -11,7 +11,7 @@ import pytest
 
 from primacy.node.backup import repository
 from primacy.node.backup.settings import Settings
-from primacy.node.backup.window import Window
+from primacy_base.common.window import Window
 from rehearsal.benchmarks.archive import agent, archive_command
 from rehearsal.waiting import wait_for
 from tests.contract.archived_server import CLUSTER, archived_server

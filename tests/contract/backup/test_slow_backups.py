@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from failover_agent.errors import BackupFailed
-from primacy.common import progress
 from primacy.node.backup import runner, watchdog
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.settings import Settings
+from primacy_base.common import progress
 from rehearsal.benchmarks.archive import agent
 from rehearsal.waiting import wait_for
 from tests.contract.archived_server import CLUSTER, archived_server

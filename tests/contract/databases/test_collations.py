@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from primacy.common.errors import Failure
-from primacy.hosts import collations
+from primacy_base.common.errors import Failure
+from primacy_base.hosts import collations
 from tests.contract.databases.owned_server import Owned, owned, planted
 from tests.support.postgres_versions import build_has_own_libc, major_version
 from tests.unit.roles.programs import ROLES

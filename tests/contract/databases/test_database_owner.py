@@ -17,7 +17,6 @@ from failover_agent.errors import LedgerFailed, RestoreFailed
 from primacy.cli.commands import last_commits
 from primacy.cli.commands.bundle import collect
 from primacy.cli.commands.migrate import generations
-from primacy.hosts import collations, plain_server
 from primacy.node.backup.markers import READ, RestoreMarkers
 from primacy.node.backup.restore import in_place
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
@@ -27,6 +26,7 @@ from primacy.node.ctl.doctor import unprotected_commits
 from primacy.node.migrate.server import Server as Migrated
 from primacy.node.rotation import logins
 from primacy.node.rotation.settings import Settings as RotationSettings
+from primacy_base.hosts import collations, plain_server
 from tests.contract.archived_server import CLUSTER
 from tests.contract.databases.owned_server import Owned, owned, planted, task
 from tests.support.postgres_plan import PLAN
@@ -186,7 +186,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
     hba = owned.place / "old/pg_hba.conf"
     hba.write_text("local all postgres trust\nhost all,replication all all reject\nlocal all all trust\n")
     # A whole step would change this machine's packages.
-    step = "from primacy.hosts.update.services import Server\n"
+    step = "from primacy_base.hosts.update.services import Server\n"
     step += f"Server('{owned.server.bin_dir}', 5432).collations()"
     listed = owned.isolated(sys.executable, "-c", step)
     roles = {

@@ -39,7 +39,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 LDAP_SYNC = """
 import json, sys
 sys.path[:0] = ["src", sys.argv[2]]
-from primacy.hosts import ldap_sync
+from primacy_base.hosts import ldap_sync
 ldap_sync.search = lambda _: ({"kim": {"primacy_directory"}}, [])
 sys.exit(ldap_sync.sync(json.loads(sys.argv[1])) or None)
 """

@@ -12,7 +12,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.inventory import databases, roles
+from primacy_base.inventory import databases, roles
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.support.postgres_versions import major_version
 

@@ -6,10 +6,10 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.postgres.access import session
-from primacy.common import session_options
-from primacy.hosts.update import services as update_services
 from primacy.node.backup import markers, runner
 from primacy.node.backup.settings import Settings
+from primacy_base.common import session_options
+from primacy_base.hosts.update import services as update_services
 from tests.contract.upgrade.linked_nodes import create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

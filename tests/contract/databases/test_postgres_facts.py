@@ -1,4 +1,4 @@
-"""What `primacy.common` knows about PostgreSQL holds for a real one, of any PRIMACY_TEST_POSTGRES."""
+"""What `primacy_base.common` knows about PostgreSQL holds for a real one, of any PRIMACY_TEST_POSTGRES."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.postgres.upgrade import filtered_dump
-from primacy.common import postgres_conf, postgres_versions
 from primacy.node.upgrade import scratch
+from primacy_base.common import postgres_conf, postgres_versions
 from tests.contract.archived_server import as_postgres
 from tests.contract.postgres_nodes import newest_bin_dir
 

@@ -19,8 +19,8 @@ from typing import Any
 import pytest
 import yaml
 
-from primacy.common.postgres_versions import SUPPORTED
-from primacy.hosts import plain_server
+from primacy_base.common.postgres_versions import SUPPORTED
+from primacy_base.hosts import plain_server
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.contract.role_files import render
 from tests.support.certificates import Authority

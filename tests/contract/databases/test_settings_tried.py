@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from primacy.hosts import try_server
+from primacy_base.hosts import try_server
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.role_files import GIVEN, TEMPLATES, render
 from tests.support.certificates import Authority

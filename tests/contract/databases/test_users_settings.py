@@ -18,7 +18,7 @@ from failover_agent.adapters.postgres.rebuild import initdb_and_clone
 from failover_agent.adapters.probes.sessions import SessionProbe
 from failover_agent.core.model import ServerState
 from failover_agent.core.replication.quorum import SyncSeen, waits
-from primacy.common import session_options
+from primacy_base.common import session_options
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes, look, taken, until
 from tests.unit.roles.programs import ROLES

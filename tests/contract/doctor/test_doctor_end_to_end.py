@@ -12,10 +12,10 @@ import pytest
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.config import load
 from failover_agent.errors import AgentError
-from primacy.common.threads import Threads
-from primacy.common.wait import poll
 from primacy.node.ctl.doctor import checks
 from primacy.node.ctl.doctor.checks import examine, problems
+from primacy_base.common.threads import Threads
+from primacy_base.common.wait import poll
 from tests.contract.failover.test_agents import API, MOTO_PORT, VIP, World, world
 from tests.contract.moto_server import TABLE, administrator
 from tests.contract.namespaces import entered

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from primacy.common.endpoint_probe import to_pooler, to_postgres
+from primacy_base.common.endpoint_probe import to_pooler, to_postgres
 from tests.contract.pooling.pgpool_server import PRIMARY, Servers, free_port, primary_and_standby
 from tests.contract.postgres_nodes import until
 from tests.support.certificates import Authority

@@ -10,8 +10,8 @@ import pytest
 
 from failover_agent.adapters.linux.addresses import DummyAddresses
 from failover_agent.core.network.connection_reset import Connection
-from primacy.common import sockets
-from primacy.hosts import plain_server
+from primacy_base.common import sockets
+from primacy_base.hosts import plain_server
 from tests.contract.endpoints.vpc import NODES, PORT, SOON_S, VIP, Vpc, built, met, space
 from tests.contract.namespaces import entered, ip
 

@@ -14,9 +14,9 @@ from failover_agent.adapters.linux.unanswered_syns import UnansweredSyns
 from failover_agent.core.model import Member
 from failover_agent.core.network.connection_reset import Connection
 from failover_agent.core.network.forwarding import Forwarding, plan_for_writer
-from primacy.common import sockets
-from primacy.common.wait import wait_until
-from primacy.hosts import plain_server
+from primacy_base.common import sockets
+from primacy_base.common.wait import wait_until
+from primacy_base.hosts import plain_server
 from tests.contract.endpoints.vpc import HOSTS, NODES, POOL_PORT, PORT, SOON_S, WRITER, Vpc, built, met, space
 from tests.contract.namespaces import entered, ip
 from tests.sim.mutants import Mutant, mutated

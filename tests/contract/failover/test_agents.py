@@ -27,8 +27,8 @@ import yaml
 
 from failover_agent import killpoints
 from failover_agent.errors import AgentError
-from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient, Refused
+from primacy_base.common.wait import poll
 from tests.contract.moto_server import REGION, TABLE, MotoServer, administrator
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 from tests.contract.postgres_nodes import (

@@ -6,7 +6,7 @@ import pytest
 
 from failover_agent.core.model import NodeReport
 from failover_agent.core.replication.streaming import with_verified_stream
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from tests.contract.postgres_nodes import SOON_S, look, until
 
 from .test_agents import World, world  # noqa: F401  # a fixture is asked for by its name

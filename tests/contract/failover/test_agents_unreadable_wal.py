@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import empty_nodes, look, until
 

@@ -15,7 +15,7 @@ from failover_agent.adapters.postgres.replication import receiver
 from failover_agent.adapters.postgres.server import process
 from failover_agent.adapters.postgres.server.crashes import WITNESSES
 from failover_agent.core.model import Server, ServerState
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes, look, until
 

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from tests.contract.gate_net import (
     AT_ONCE_S,
     NODE,

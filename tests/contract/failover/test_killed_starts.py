@@ -16,7 +16,7 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.postgres import LocalPostgres
 from failover_agent.core.model import Server, ServerState
 from failover_agent.errors import PostgresFailed
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes
 

@@ -20,7 +20,7 @@ from failover_agent.adapters.postgres.server import control, long_work, process
 from failover_agent.core.model import ServerState
 from failover_agent.core.monitoring.work import Work
 from failover_agent.errors import PostgresFailed
-from primacy.common import progress, wait
+from primacy_base.common import progress, wait
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, all_received, empty_nodes, look, until
 

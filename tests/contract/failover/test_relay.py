@@ -35,8 +35,8 @@ from failover_agent.core.model import (
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.journal import Journal
 from failover_agent.runtime.lease.relay import Relay, RelayedRoutes, RelayedStore
-from primacy.common.threads import Threads
-from primacy.common.wait import poll
+from primacy_base.common.threads import Threads
+from primacy_base.common.wait import poll
 from tests.contract.moto_server import TABLE, MotoServer, administrator, client, dynamodb_client
 from tests.support.certificates import Authority
 from tests.support.seals import SealsNothing

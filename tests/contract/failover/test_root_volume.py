@@ -23,7 +23,7 @@ from failover_agent.adapters.probes.monitor import NodeProbes
 from failover_agent.adapters.probes.root_volume import RootVolumeProbe
 from failover_agent.core.monitoring.health import Limits
 from failover_agent.core.replication.quorum import NO_QUORUM, waits
-from primacy.common import ballast
+from primacy_base.common import ballast
 from tests.contract.failover.test_probes import fill, mount
 from tests.contract.postgres_nodes import until
 from tests.support.postgres_plan import PLAN

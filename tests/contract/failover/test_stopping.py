@@ -21,7 +21,7 @@ from failover_agent.adapters.postgres.server import shutdown
 from failover_agent.adapters.postgres.server.shutdown import DRAIN_S, IMMEDIATE_S
 from failover_agent.core.model import ServerState
 from failover_agent.core.replication.quorum import NO_QUORUM, waits
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
 

@@ -15,12 +15,12 @@ import pytest
 from ec2_lab.api import moto_volumes
 from ec2_lab.hosts import disks
 from ec2_lab.model import Volume
-from primacy.common import records
-from primacy.hosts import filesystem
 from primacy.node.monitor.alerts import storage as alerts
 from primacy.node.storage.__main__ import run
 from primacy.node.storage.decision import GIB
 from primacy.node.storage.settings import Settings, State
+from primacy_base.common import records
+from primacy_base.hosts import filesystem
 from tests.support.capabilities import GROWS_MOUNTED
 from tests.support.node_policy import statements
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab

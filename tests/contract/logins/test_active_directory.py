@@ -13,7 +13,7 @@ import psycopg
 import pytest
 import yaml
 
-from primacy.inventory import directory, directory_files
+from primacy_base.inventory import directory, directory_files
 from tests.contract.logins.samba_domain import BASE, PASSWORD, Domain, account, entry, running_domain
 from tests.contract.logins.test_ldap_sync import LIBRARIES
 from tests.contract.postgres_nodes import USER, newest_bin_dir
@@ -318,7 +318,7 @@ def test_a_hidden_user_is_reported_and_a_leaver_is_still_disabled(domain, hidden
 # Samba imposes no range, so this asks for short ones, and for short pages. The answers are Samba's own.
 IN_PARTS = """
 import json, re, sys
-from primacy.hosts import ldap_sync
+from primacy_base.hosts import ldap_sync
 ldap_sync.PAGE_SIZE = 2
 class Ranged(ldap_sync.Directory):
     def _read(self, dn, attributes):

@@ -15,7 +15,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.inventory import iam_logins
+from primacy_base.inventory import iam_logins
 from tests.contract.databases.test_settings_rendered import as_postgres, free_port
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.support.iam_tokens import PRINCIPAL, SETTINGS, claims, jwks, signed

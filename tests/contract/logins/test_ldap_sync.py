@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from primacy.inventory import directory, hba
+from primacy_base.inventory import directory, hba
 from rehearsal.waiting import wait_for
 from tests.contract.databases.test_settings_rendered import as_postgres, free_port
 from tests.contract.postgres_nodes import USER, newest_bin_dir
@@ -173,7 +173,7 @@ def test_pages_cycles_and_deleted_members_are_followed(world):
 
 # slapd cannot store a last range, so this answers as Active Directory is documented to.
 READ_RANGES = """
-from primacy.hosts.ldap_sync import Directory
+from primacy_base.hosts.ldap_sync import Directory
 class Ranged(Directory):
     def __init__(self): self._settings = {"groups": {}}
     def _read(self, dn, attributes):

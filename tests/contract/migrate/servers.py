@@ -17,12 +17,12 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from failover_agent import killpoints
-from primacy.common.wait import poll
 from primacy.node.migrate import commands
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.service import Service
 from primacy.node.migrate.state import Options
 from primacy.node.migrate.work import Node
+from primacy_base.common.wait import poll
 from tests.support.postgres_versions import bin_dir
 
 PATIENCE_S = 60

@@ -7,10 +7,10 @@ from contextlib import closing
 
 import pytest
 
-from primacy.common.postgres_versions import NEWEST
 from primacy.node.migrate import check_objects
 from primacy.node.migrate.definitions import catalogs, differences, reading
 from primacy.node.migrate.server import Server
+from primacy_base.common.postgres_versions import NEWEST
 
 from .schemas import EVERY_KIND
 

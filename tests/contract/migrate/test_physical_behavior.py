@@ -16,8 +16,8 @@ import pytest
 import yaml
 
 from primacy.cli.commands.migrate import preview
-from primacy.common import postgres_conf
-from primacy.inventory import hba
+from primacy_base.common import postgres_conf
+from primacy_base.inventory import hba
 from tests.contract.failover.test_agents import World, world
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.support.postgres_versions import build_settings, major_version

@@ -10,10 +10,10 @@ import pytest
 import yaml
 
 from failover_agent import config, json_values
-from primacy.hosts import make_locales
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import check, description, roles, survey
 from primacy.node.upgrade.findings import Finding
+from primacy_base.hosts import make_locales
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import until

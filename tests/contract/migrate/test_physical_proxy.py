@@ -17,7 +17,7 @@ import psycopg
 import pytest
 import yaml
 
-from primacy.common import adopted_settings, postgres_conf
+from primacy_base.common import adopted_settings, postgres_conf
 from tests.contract.failover.test_agents import World, world
 from tests.contract.postgres_nodes import MEMBERS, USER, newest_bin_dir, until
 from tests.support.migration_guide import guides_proxy

@@ -15,9 +15,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.hosts.update import services as update_services
 from primacy.node.monitor.alerts import metrics
 from primacy.node.monitor.alerts.database import Database
+from primacy_base.hosts.update import services as update_services
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]

@@ -15,12 +15,12 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.common.journal import Entry
 from primacy.node.monitor.load import reports
 from primacy.node.monitor.load.activity import Activity
 from primacy.node.monitor.load.files import HourFiles
 from primacy.node.monitor.load.logins import FailedLogins
 from primacy.node.monitor.load.recorder import Recorder
+from primacy_base.common.journal import Entry
 from tests.contract.failover.test_probes import Watch, fill, mount, one_node, postmaster, standing_still
 from tests.contract.postgres_nodes import Node, until
 from tests.unit.roles.programs import ROLES

@@ -19,10 +19,10 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.postgres.access.sql import Polling
-from primacy.common import session_options
-from primacy.common.redaction.log_filter import Kind, LogFilter
-from primacy.hosts import statement_statistics
 from primacy.node.monitor.cloudwatch.known_names import KnownNames
+from primacy_base.common import session_options
+from primacy_base.common.redaction.log_filter import Kind, LogFilter
+from primacy_base.hosts import statement_statistics
 from rehearsal.cluster import POSTGRES, ROOT
 from tests.contract import role_files
 from tests.contract.archived_server import as_postgres

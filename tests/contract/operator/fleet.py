@@ -23,8 +23,8 @@ from primacy.cli.cluster import inventory
 from primacy.cli.commands.replace import restart
 from primacy.cli.commands.ssh_key import delivery
 from primacy.cli.main import main
-from primacy.common.ownership import tag_of
 from primacy.controller import aws, lock_keeper, power, read_cluster
+from primacy_base.common.ownership import tag_of
 from tests.contract.provisioning.governed import REGION, ZONE, Account
 from tests.contract.provisioning.locked_region import TABLE, region_with_table
 from tests.unit.roles.region import Region

@@ -26,10 +26,10 @@ from primacy.cli.commands.maintain import due, run, steps
 from primacy.cli.console.errors import Failure
 from primacy.cli.main import main
 from primacy.controller import applied
-from primacy.hosts.pool_watch.waiting import EXPIRY_TEXT
-from primacy.hosts.update import pending
 from primacy.node import maintenance
 from primacy.node.maintenance import Record
+from primacy_base.hosts.pool_watch.waiting import EXPIRY_TEXT
+from primacy_base.hosts.update import pending
 from tests.contract.provisioning.locked_region import ELSEWHERE, TABLE, items, lock_of, region_with_table
 from tests.unit.roles.region import Region
 from tests.unit.roles.test_cluster_inventory import launch

@@ -25,7 +25,7 @@ from primacy.cli.cluster.choose import choose
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.terminal import SUPERVISOR
 from primacy.cli.console.errors import Failure, HostKeyRejected, Interrupted, NoMonitor, Unreachable
-from primacy.controller import processes
+from primacy_base.common import processes
 from rehearsal.cluster import ROOT
 from rehearsal.waiting import wait_for
 

@@ -16,9 +16,9 @@ import pytest
 
 from primacy.cli.cluster import inventory
 from primacy.cli.cluster.ssh import Link
-from primacy.common.wait import wait_until
-from primacy.controller import processes
-from primacy.inventory import access
+from primacy_base.common import processes
+from primacy_base.common.wait import wait_until
+from primacy_base.inventory import access
 from tests.contract.operator.ssh_server import TUNNEL, Server
 
 pytestmark = pytest.mark.needs("ssh")

@@ -7,7 +7,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.hosts import pgbouncer_auth
+from primacy_base.hosts import pgbouncer_auth
 from tests.contract.databases.test_declared_objects import server
 
 pytestmark = pytest.mark.needs("root")

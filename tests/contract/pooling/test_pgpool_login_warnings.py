@@ -8,7 +8,7 @@ import psycopg
 import pytest
 from psycopg import sql
 
-from primacy.common import postgres_conf
+from primacy_base.common import postgres_conf
 from tests.contract.postgres_nodes import until
 from tests.contract.role_files import render
 from tests.support.postgres_versions import bin_dir

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from primacy.inventory import pooling
+from primacy_base.inventory import pooling
 from rehearsal.cluster import ROOT
 from tests.contract.pooling.pgpool_server import configuration
 from tests.support.plays import Call, Play

@@ -14,8 +14,8 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.postgres.access import poolers
-from primacy.hosts.pool_watch import login, server
-from primacy.hosts.pool_watch.watch import End, LoginRefused
+from primacy_base.hosts.pool_watch import login, server
+from primacy_base.hosts.pool_watch.watch import End, LoginRefused
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import MEMBERS, Node, empty_nodes, until
 

@@ -14,9 +14,9 @@ import psycopg
 import pytest
 
 from ec2_lab.hosts.cgroups import unified
-from primacy.common import sockets
-from primacy.hosts.pool_watch import pooler
-from primacy.hosts.pool_watch.hang import HUNG_AFTER, HangWatch, Process, processes_of, should_accept
+from primacy_base.common import sockets
+from primacy_base.hosts.pool_watch import pooler
+from primacy_base.hosts.pool_watch.hang import HUNG_AFTER, HangWatch, Process, processes_of, should_accept
 from tests.contract.pooling.pgpool_server import PRIMARY, Servers, primary_and_standby
 from tests.contract.postgres_nodes import cgroup_name, until
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from primacy.hosts.pool_watch import server, silence
-from primacy.hosts.pool_watch.silence import BLOCK_AFTER_S, Silence
+from primacy_base.hosts.pool_watch import server, silence
+from primacy_base.hosts.pool_watch.silence import BLOCK_AFTER_S, Silence
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 
 pytestmark = pytest.mark.lab

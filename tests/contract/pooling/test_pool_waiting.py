@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from primacy.hosts.pool_watch.waiting import Waiting
+from primacy_base.hosts.pool_watch.waiting import Waiting
 
 pytestmark = pytest.mark.lab
 

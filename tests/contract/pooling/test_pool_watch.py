@@ -15,9 +15,9 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common import sockets
-from primacy.hosts.pool_watch import server
-from primacy.hosts.pool_watch.watch import End
+from primacy_base.common import sockets
+from primacy_base.hosts.pool_watch import server
+from primacy_base.hosts.pool_watch.watch import End
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 from tests.support.certificates import Authority, certify
 
@@ -145,7 +145,7 @@ def test_without_cap_net_admin_the_process_that_holds_a_connection_is_killed(pos
     hold = (
         f"import socket, time; held = socket.create_connection(({place})); print(flush=True); time.sleep(600)"
     )
-    end = f"from primacy.common import sockets as s; print(s.end(s.leading_to({place})))"
+    end = f"from primacy_base.common import sockets as s; print(s.end(s.leading_to({place})))"
     with subprocess.Popen((sys.executable, "-c", hold), stdout=subprocess.PIPE) as pooler:
         assert pooler.stdout is not None
         pooler.stdout.readline()

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from botocore.exceptions import ClientError
 
-from primacy.common import copy_receipt
+from primacy_base.common import copy_receipt
 from tests.unit.ec2_lab.api_lab import Lab
 
 REGIONS = ("eu-central-1", "eu-west-1", "eu-north-1")

@@ -14,9 +14,9 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from ec2_lab.api import seed
-from primacy.common.ownership import Owner, Resource, tags_from
 from primacy.controller import iam_roles, machines, read_cluster
 from primacy.controller.ownership import iam as finder
+from primacy_base.common.ownership import Owner, Resource, tags_from
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.roles.region import ROOT
 

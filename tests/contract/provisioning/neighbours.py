@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from primacy.common.ownership import REGION, Owner, Standing, tag_list
 from primacy.controller import connect_endpoint
 from primacy.controller.network.__main__ import run
 from primacy.controller.network.vpc import EVERYWHERE, NAT, Vpc, listed
 from primacy.controller.ownership import network
+from primacy_base.common.ownership import REGION, Owner, Standing, tag_list
 from tests.unit.ec2_lab.api_fakes import until
 from tests.unit.ec2_lab.api_lab import Lab
 

@@ -17,10 +17,10 @@ from primacy.cli.console.errors import Failure
 from primacy.cli.main import main
 from primacy.cli.playbook import vault
 from primacy.cli.playbook.run_ansible import playbook_argv
-from primacy.common import errors
-from primacy.common.ownership import Owner
 from primacy.controller import copies, copy_routes, machines, plan_restore, read_cluster
-from primacy.inventory.copies import TAG
+from primacy_base.common import errors
+from primacy_base.common.ownership import Owner
+from primacy_base.inventory.copies import TAG
 from tests.contract.provisioning.governed import DB1, REGION, Account, account
 from tests.contract.provisioning.test_plan_secrets import write_vault
 from tests.unit.roles.region import ROOT

@@ -13,10 +13,10 @@ import pytest
 import yaml
 from jinja2 import Template
 
-from primacy.common.ownership import tags_from
-from primacy.common.policy_expiry import expiring
 from primacy.controller import launch
-from primacy.inventory import node_policies
+from primacy_base.common.ownership import tags_from
+from primacy_base.common.policy_expiry import expiring
+from primacy_base.inventory import node_policies
 from tests.contract.provisioning.governed import APP1, DB1, ZONE, Account, public_key
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 

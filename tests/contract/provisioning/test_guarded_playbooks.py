@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 from ec2_lab.api import seed
-from primacy.common.ownership import tag_list
+from primacy_base.common.ownership import tag_list
 from rehearsal.waiting import wait_for
 from tests.contract.provisioning.locked_region import ELSEWHERE, TABLE, items, lock_of, region_with_table
 from tests.unit.roles.region import ROOT, Region

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Standing, tag_list, tags_from
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, Standing, tag_list, tags_from
 from tests.contract.provisioning.governed import SHOP, TRUST, Account, account, allowing, public_key
 
 __all__ = ["account"]

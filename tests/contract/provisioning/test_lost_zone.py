@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from ec2_lab.api import connect_endpoints
-from primacy.common.ownership import tag_of
 from primacy.controller import connect_endpoint, read_cluster
+from primacy_base.common.ownership import tag_of
 from tests.contract.provisioning.operators import Operator
 from tests.unit.ec2_lab.api_lab import fresh_lab
 

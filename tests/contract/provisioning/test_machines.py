@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner
 from primacy.controller import images, protection, read_cluster
 from primacy.controller.preflight import governance
 from primacy.controller.preflight.findings import Problem
 from primacy.controller.preflight.instances import Instances
-from primacy.inventory import differences
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner
+from primacy_base.inventory import differences
 from tests.contract.provisioning.governed import DB1, REGION, SHOP, Account, account, public_key
 
 __all__ = ["account"]

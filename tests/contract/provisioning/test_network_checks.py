@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from primacy.common.ownership import Owner, tag_list
 from primacy.controller.network import endpoints
 from primacy.controller.network.vpc import ACL, GROUP, INSTANCE, SUBNET, VPC, Vpc
 from primacy.controller.preflight.findings import Finding, Problem
 from primacy.controller.preflight.shared_network import SharedNetwork
+from primacy_base.common.ownership import Owner, tag_list
 from tests.contract.provisioning.neighbours import CIDR, HOME, ZONE, Cluster, contents, their_vpc
 from tests.contract.provisioning.network_lab import ec2, lab
 from tests.unit.ec2_lab.api_lab import Lab

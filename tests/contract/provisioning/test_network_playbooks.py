@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common.ownership import tag_list
 from primacy.controller.network.vpc import TABLE, Vpc
+from primacy_base.common.ownership import tag_list
 from tests.contract.provisioning.neighbours import Cluster, contents
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 

@@ -14,7 +14,6 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
-from primacy.common.ownership import Owner, tag_list, tags_from
 from primacy.controller import (
     backup_bucket,
     backup_copy,
@@ -34,6 +33,7 @@ from primacy.controller.reader_balancer import name_of
 from primacy.controller.secret_store import Refused, applications
 from primacy.controller.secret_store.account import Account
 from primacy.node.monitor.cloudwatch.names import LOGS
+from primacy_base.common.ownership import Owner, tag_list, tags_from
 from tests.contract.provisioning.released_policy import credentials_for, released_actions
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 

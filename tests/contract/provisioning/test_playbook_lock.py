@@ -19,7 +19,8 @@ import pytest
 
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from primacy.cli.cluster import operations
-from primacy.controller import lock_keeper, playbook_lock, processes, replicas, retire_lease
+from primacy.controller import lock_keeper, playbook_lock, replicas, retire_lease
+from primacy_base.common import processes
 from rehearsal.waiting import wait_for
 from tests.contract.provisioning.locked_region import ELSEWHERE, TABLE, items, lock_of, region_with_table
 from tests.unit.roles.region import ROOT, Region

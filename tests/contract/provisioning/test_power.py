@@ -21,10 +21,11 @@ from primacy.cli.cluster.inventory import Host
 from primacy.cli.commands import last_commits, power_side
 from primacy.cli.commands import power as commands
 from primacy.cli.console.errors import Failure, Unreachable
-from primacy.common.ownership import tag_list, tag_of
-from primacy.controller import aws, lock_keeper, power, processes, read_cluster, stop_instance
+from primacy.controller import aws, lock_keeper, power, read_cluster, stop_instance
 from primacy.controller.cloudwatch_layout import alarms
 from primacy.controller.playbook_lock import lock_key
+from primacy_base.common import processes
+from primacy_base.common.ownership import tag_list, tag_of
 from tests.contract.provisioning.governed import REGION, SHOP, ZONE, Account
 from tests.unit.ec2_lab.api_lab import fresh_lab
 

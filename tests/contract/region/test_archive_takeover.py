@@ -14,9 +14,9 @@ from datetime import datetime
 import pytest
 
 from failover_agent.adapters import wal_batch
-from primacy.inventory.derived import backup_commands
 from primacy.node.control_client import ControlClient
 from primacy.node.primary_change import PrimaryChange
+from primacy_base.inventory.derived import backup_commands
 from tests.contract.archived_server import as_postgres
 from tests.contract.backup.test_archiving import behind
 from tests.contract.failover.test_agents import World, _writable, world

@@ -10,11 +10,11 @@ import uuid
 
 import pytest
 
-from primacy.common.ownership import Owner, tag_list, tags_from
 from primacy.controller import aws, partner
 from primacy.controller.ownership import services
 from primacy.controller.ownership.guard import Taken, is_foreign
 from primacy.controller.partner import network, witness
+from primacy_base.common.ownership import Owner, tag_list, tags_from
 from tests.unit.partner.clusters import WITNESS, Cluster
 from tests.unit.partner.conftest import lab, new, shop, standby  # noqa: F401  # fixtures
 

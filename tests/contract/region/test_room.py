@@ -18,8 +18,8 @@ from failover_agent.core.replication.slots import CreateSlot
 from failover_agent.errors import NoRoomForClone, PostgresFailed, RewindNotBegun, SlotGivenUp
 from failover_agent.journal import Journal
 from failover_agent.runtime.slots import SlotKeeper
-from primacy.common.threads import Threads
 from primacy.node.ctl.doctor.partner import slot_room
+from primacy_base.common.threads import Threads
 from tests.contract.postgres_nodes import USER, empty_nodes, look, until
 from tests.contract.replication.test_tablespaces import Pair, fill, pair_with_spaces
 from tests.support.machine import Pages

@@ -13,8 +13,6 @@ from rich.console import Console
 from failover_agent import config
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.plans import postgres_plan
-from primacy.common.threads import Threads
-from primacy.hosts import healthy
 from primacy.node.ctl import doctor, table
 from primacy.node.ctl.doctor.checks import examine, problems
 from primacy.node.monitor import pair
@@ -25,6 +23,8 @@ from primacy.node.monitor.history.changes import read_changes
 from primacy.node.monitor.history.store import Recorder
 from primacy.node.monitor.history.text import as_text
 from primacy.node.prewarm import __main__ as prewarm
+from primacy_base.common.threads import Threads
+from primacy_base.hosts import healthy
 from tests.contract.doctor.test_doctor_end_to_end import NOT_HERE
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered

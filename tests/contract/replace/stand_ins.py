@@ -12,8 +12,8 @@ from primacy.cli.cluster.inventory import Host
 from primacy.cli.commands import iam_policy
 from primacy.cli.commands.replace import command, run
 from primacy.cli.console.errors import Failure, Unreachable
-from primacy.common.ownership import tag_of
 from primacy.controller import aws, machines, read_cluster, replacement
+from primacy_base.common.ownership import tag_of
 from tests.contract.provisioning.governed import REGION
 
 A, B, C = ZONES = [f"{REGION}{letter}" for letter in "abc"]

@@ -9,11 +9,11 @@ from botocore.exceptions import ClientError
 
 from primacy.cli.cluster import operations
 from primacy.cli.commands.replace import partners
-from primacy.common.errors import Failure
 from primacy.controller import aws, data_volumes, protection, replacement
 from primacy.controller.preflight import controller_policy
 from primacy.controller.replacement import data_volume_of, zone_of
 from primacy.node.storage import volumes
+from primacy_base.common.errors import Failure
 from tests.contract.provisioning.governed import Account
 from tests.contract.replace.stand_ins import A, B, C, Killed, Shop
 from tests.unit.ec2_lab.api_lab import fresh_lab

@@ -16,12 +16,12 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from primacy.common.errors import Failure
 from primacy.node.backup import settings as backup_settings
 from primacy.node.backup.extract import __main__ as program
 from primacy.node.backup.extract import archive, files
 from primacy.node.backup.extract.diverged import steps
 from primacy.node.backup.settings import Settings
+from primacy_base.common.errors import Failure
 from tests.contract.archived_server import as_postgres
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, empty_nodes, until

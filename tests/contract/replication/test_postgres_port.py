@@ -18,8 +18,8 @@ from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Server, ServerState
 from failover_agent.errors import LeaseMovedOn
 from failover_agent.ports import Clock, Postgres
-from primacy.common.wait import poll
 from primacy.node.ctl.doctor.host import observe_with_retries
+from primacy_base.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import two_nodes
 from tests.support.world import World

@@ -8,7 +8,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.server import control
 from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed
-from primacy.common.threads import Threads
+from primacy_base.common.threads import Threads
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import empty_nodes, look, until
 from tests.contract.replication.test_postgres import bootstrap, clone, promote, quiet

@@ -21,8 +21,8 @@ from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum, SyncSeen, waits
 from failover_agent.errors import PostgresFailed
-from primacy.common.wait import poll
 from primacy.node.ctl.doctor.unprotected_commits import outside
+from primacy_base.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
 

@@ -6,8 +6,8 @@ from contextlib import contextmanager
 from unittest import mock
 
 from ec2_lab.api import ACCOUNT, REGION, SECOND_ACCOUNT
-from primacy.common.ownership import Owner
 from primacy.controller import backup_bucket, backup_copy, backup_destination, backup_role
+from primacy_base.common.ownership import Owner
 from tests.support.intrusion import create_locked_bucket
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.roles.region import Region

@@ -10,12 +10,12 @@ from botocore.response import StreamingBody
 
 from ec2_lab.api import REGION, SECOND_ACCOUNT
 from failover_agent.errors import AgentError, RestoreRefused
-from primacy.common import copy_receipt
 from primacy.node.backup.bucket import BLOCK_BYTES, Bucket
 from primacy.node.backup.named import NamedBackups
 from primacy.node.backup.restore import past_repository, preview
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
 from primacy.node.backup.storage import LocalStorage
+from primacy_base.common import copy_receipt
 from rehearsal.waiting import wait_for
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
 from tests.support import intrusion

@@ -15,7 +15,6 @@ from botocore.exceptions import ClientError
 
 from ec2_lab.api import ACCOUNT, REGION
 from ec2_lab.s3 import replication
-from primacy.common import copy_receipt
 from primacy.controller import aws, backup_catch_up, backup_copy, backup_role
 from primacy.node.backup import __main__ as timer
 from primacy.node.backup import copy_status
@@ -28,6 +27,7 @@ from primacy.node.backup.wal_gaps import Backup
 from primacy.node.monitor.alerts import backups
 from primacy.node.monitor.alerts.conditions import Seen
 from primacy.node.monitor.alerts.table import ALERTS
+from primacy_base.common import copy_receipt
 from rehearsal.waiting import wait_for
 from tests.support.intrusion import next_second, objects
 from tests.unit.ec2_lab.test_api_rights import Node, allow

@@ -13,10 +13,11 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError
 
-from primacy.common.policy_expiry import expiring
-from primacy.common.wait import wait_until
-from primacy.controller import policy_keeper, processes
+from primacy.controller import policy_keeper
 from primacy.controller.ownership.iam import inline_policy
+from primacy_base.common import processes
+from primacy_base.common.policy_expiry import expiring
+from primacy_base.common.wait import wait_until
 from tests.contract.provisioning.governed import REGION, TRUST
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.ec2_lab.test_api_rights import Node, allow

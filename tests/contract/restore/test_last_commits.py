@@ -13,7 +13,7 @@ import pytest
 from primacy.cli.cluster.connection import Result
 from primacy.cli.commands import last_commits
 from primacy.cli.console.errors import Failure
-from primacy.common.wait import wait_until
+from primacy_base.common.wait import wait_until
 from tests.contract.archived_server import CLUSTER, ENOUGH_S, archived_server, as_postgres
 from tests.contract.namespaces import entered, node_with_neighbours
 from tests.contract.restore.test_new_cluster import query, restore

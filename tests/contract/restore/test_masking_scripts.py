@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from failover_agent.errors import RestoreFailed
-from primacy.common.wait import poll
 from primacy.node.backup.restore.private_server import PrivateServer
 from primacy.node.backup.restore.staging import masking, residue, triggers
 from primacy.node.backup.restore.staging.copy import SERVER_SETTINGS, Copy
+from primacy_base.common.wait import poll
 from tests.contract.archived_server import as_postgres
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.restore.test_staging import MARKER, files_with

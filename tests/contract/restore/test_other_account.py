@@ -10,9 +10,9 @@ import pytest
 from botocore.exceptions import ClientError
 
 from ec2_lab.api import ACCOUNT, REGION, SECOND_ACCOUNT
-from primacy.common.errors import Failure
 from primacy.controller import backup_catch_up, backup_copy
 from primacy.controller.preflight import controller_policy
+from primacy_base.common.errors import Failure
 from rehearsal.waiting import wait_for
 from tests.support.intrusion import create_locked_bucket, objects, versions
 from tests.unit.ec2_lab.test_api_rights import Node

@@ -13,9 +13,9 @@ import pytest
 
 from failover_agent.errors import RestoreFailed
 from primacy.cli.commands.clone import MASKING
-from primacy.common import programs
-from primacy.common.wait import wait_until
-from primacy.hosts.inspect_server import has_unfinished_restore
+from primacy_base.common import programs
+from primacy_base.common.wait import wait_until
+from primacy_base.hosts.inspect_server import has_unfinished_restore
 from tests.contract.archived_server import ENOUGH_S, archived_server, as_postgres
 from tests.contract.restore.test_new_cluster import query, request, restore
 

@@ -26,9 +26,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.common import records
 from primacy.node.ctl.doctor import published_logins
 from primacy.node.rotation.settings import Results
+from primacy_base.common import records
 from tests.contract.databases.test_declared_objects import module, settle
 from tests.contract.moto_server import REGION, administrator
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until

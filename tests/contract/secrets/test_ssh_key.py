@@ -12,11 +12,11 @@ import pytest
 from primacy.cli.cluster.keys import openssh
 from primacy.cli.commands.replace import restart
 from primacy.cli.commands.ssh_key import keyring, rotation
-from primacy.common.errors import Failure
-from primacy.common.ownership import tag_of
 from primacy.controller import key_pair, read_cluster
 from primacy.controller.secret_store import directory, working_copy
 from primacy.controller.secret_store.account import Account
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import tag_of
 from tests.contract.operator.fleet import ROLES, SESSION, Fleet, Killed, fleet
 from tests.contract.provisioning.governed import public_key
 

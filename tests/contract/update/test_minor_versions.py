@@ -9,9 +9,9 @@ from functools import partial
 
 import pytest
 
-from primacy.common.errors import Failure
-from primacy.common.psql import psql
-from primacy.hosts.update import host, services, slots
+from primacy_base.common.errors import Failure
+from primacy_base.common.psql import psql
+from primacy_base.hosts.update import host, services, slots
 from tests.contract.upgrade.linked_nodes import Node, create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

@@ -21,8 +21,8 @@ from failover_agent.adapters.postgres import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import LocalUpgrade
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.ports import Prepared
-from primacy.common import programs, session_options
-from primacy.common.wait import poll
+from primacy_base.common import programs, session_options
+from primacy_base.common.wait import poll
 from tests.support.postgres_plan import PLAN
 from tests.support.postgres_versions import bin_dir
 

@@ -18,8 +18,8 @@ from primacy.node.backup.restore import clone_source, in_place, preview, targets
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
 from primacy.node.backup.restore.plan import Plan, Refusal
 from primacy.node.backup.runner import BackupRunner, Permission
-from primacy.node.backup.window import Window
 from primacy.node.ctl.backup import backup as backup_command
+from primacy_base.common.window import Window
 from tests.contract.archived_server import CLUSTER, as_postgres
 from tests.contract.upgrade.archived_upgrade import Upgrade, upgrade_of_archived_server
 

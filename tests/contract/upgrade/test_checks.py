@@ -14,13 +14,13 @@ from typing import Any
 
 import pytest
 
-from primacy.common.wait import poll
 from primacy.node.backup import settings as backup_settings
 from primacy.node.upgrade import catalogs, target
 from primacy.node.upgrade.check import Check, expected_downtime_s
 from primacy.node.upgrade.rehearsal import Rehearsal
 from primacy.node.upgrade.scratch import Scratch
 from primacy.node.upgrade.target import Target
+from primacy_base.common.wait import poll
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

@@ -19,7 +19,7 @@ from failover_agent.adapters.postgres.server.promote import promote_offline
 from failover_agent.adapters.postgres.upgrade import bundle, discard, prepare
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace, _command
 from failover_agent.errors import PostgresFailed, UpgradeFailed
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
 from tests.support import unlogged as relations
 

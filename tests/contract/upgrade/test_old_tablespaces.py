@@ -23,8 +23,8 @@ from failover_agent.adapters.postgres.rebuild import rewind
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.upgrade import discard, prepare
 from failover_agent.errors import UpgradeFailed
-from primacy.common.programs import Finished
-from primacy.hosts import switch_version
+from primacy_base.common.programs import Finished
+from primacy_base.hosts import switch_version
 from tests.contract.replication.test_tablespaces import Died, contents, die, folder
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
 from tests.contract.upgrade.test_linking import ROWS, quiet, switch_both

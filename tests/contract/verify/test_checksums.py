@@ -15,8 +15,6 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.common import records
-from primacy.common.journal import Entry
 from primacy.node.ctl.doctor.checksums import check_checksums
 from primacy.node.ctl.verify import lines
 from primacy.node.monitor.alerts.checksums import ChecksumFailures
@@ -27,6 +25,8 @@ from primacy.node.verify import checksums, suspicion
 from primacy.node.verify.follow_up import follow_up
 from primacy.node.verify.run import Request, verify
 from primacy.node.verify.suspicion import Suspicion
+from primacy_base.common import records
+from primacy_base.common.journal import Entry
 from tests.contract.verify.servers import PAGE, Servers, found, servers, states
 
 pytestmark = [pytest.mark.needs("root"), pytest.mark.slow]

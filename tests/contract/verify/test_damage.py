@@ -15,10 +15,10 @@ from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.errors import VerifyRefused
 from failover_agent.ports import VERIFY_DUE
-from primacy.common import progress
 from primacy.node.verify import indexes, server
 from primacy.node.verify.__main__ import after_rewind
 from primacy.node.verify.run import Request, verify
+from primacy_base.common import progress
 from tests.contract.upgrade import test_old_tablespaces as upgraded
 from tests.contract.upgrade.linked_nodes import node
 from tests.contract.verify.servers import PAGE, Servers, found, let_rewinder_read, servers, states

@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from primacy.common import programs
+from primacy_base.common import programs
 from tests.contract.upgrade.linked_nodes import Node
 from tests.contract.verify.servers import VERSION, Servers, found, servers
 

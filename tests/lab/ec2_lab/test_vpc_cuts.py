@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from primacy.common import sockets
+from primacy_base.common import sockets
 
 from .vpc_world import ADDRESSES, NETWORK, PORT, World, echo, eni, gets_no_echo, open_to_all, with_interface
 

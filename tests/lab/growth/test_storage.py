@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 
 from primacy.controller.data_volumes import of_nodes
-from primacy.hosts.filesystem import GIB, MARKER
 from primacy.node.storage.settings import STATE
+from primacy_base.hosts.filesystem import GIB, MARKER
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.errors import BuildFailed

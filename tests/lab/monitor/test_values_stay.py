@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from primacy.hosts import statement_statistics
 from primacy.node.monitor.cloudwatch import names
+from primacy_base.hosts import statement_statistics
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.waiting import wait_for

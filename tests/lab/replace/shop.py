@@ -14,8 +14,8 @@ from typing import Any
 
 import yaml
 
-from primacy.common.ownership import tag_of
 from primacy.controller import read_cluster
+from primacy_base.common.ownership import tag_of
 from rehearsal.aws import client
 from rehearsal.clients.recorder import POOL, Recorder
 from rehearsal.cluster import ROOT, Cluster

@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from primacy.common.ownership import tag_of
 from primacy.controller import read_cluster
+from primacy_base.common.ownership import tag_of
 from rehearsal.waiting import wait_for
 from tests.lab.replace.shop import SOON_S, Shop
 

@@ -19,8 +19,8 @@ from botocore.exceptions import ClientError
 
 from ec2_lab.api import ACCOUNT, SECOND_ACCOUNT
 from ec2_lab.model import REGIONS
-from primacy.common.ownership import CLUSTER
 from primacy.controller import aws
+from primacy_base.common.ownership import CLUSTER
 from rehearsal.aws import client
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
 from rehearsal.errors import BuildFailed

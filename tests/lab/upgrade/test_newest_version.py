@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common.postgres_versions import NEWEST
+from primacy_base.common.postgres_versions import NEWEST
 from rehearsal.cluster import Cluster
 from rehearsal.scenarios.faults import cut_off
 from rehearsal.waiting import wait_for

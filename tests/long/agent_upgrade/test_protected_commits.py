@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.common import commit_library
+from primacy_base.common import commit_library
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import written_to

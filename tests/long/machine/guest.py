@@ -21,8 +21,8 @@ LONGEST_S = 1800
 REPOSITORY = ROLES.parent
 SOURCES = {
     "failover_agent": "src/failover_agent",
-    "primacy/common": "src/primacy/common",
-    "primacy/hosts": "src/primacy/hosts",
+    "primacy_base/common": "src/primacy_base/common",
+    "primacy_base/hosts": "src/primacy_base/hosts",
     "inside": "tests/long/machine/inside",
     "tests/support/postgres_plan.py": "tests/support/postgres_plan.py",
 }

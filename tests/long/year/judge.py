@@ -14,7 +14,7 @@ from functools import partial
 from itertools import chain
 
 from ec2_lab.model import REGIONS
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.errors import BuildFailed

@@ -13,7 +13,7 @@ from functools import partial
 
 from ec2_lab.image.recipe import PGDG, POSTGRES
 from ec2_lab.model import REGIONS
-from primacy.hosts.filesystem import GIB, MARKER
+from primacy_base.hosts.filesystem import GIB, MARKER
 from rehearsal import replicas
 from rehearsal.aws import client
 from rehearsal.cluster import ROOT, Cluster

@@ -14,8 +14,8 @@ from typing import Any
 import yaml
 
 from ec2_lab.model import REGIONS, LabPaths
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.files import write_durably
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.files import write_durably
 from rehearsal.cluster import ROOT, Cluster, is_healthy
 from rehearsal.everything import SETTINGS_FILE
 from rehearsal.lab import Lab

@@ -1,4 +1,4 @@
-from primacy.common.progress import Watch
+from primacy_base.common.progress import Watch
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

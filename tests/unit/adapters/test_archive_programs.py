@@ -16,7 +16,7 @@ from tests.unit.adapters.http.test_listeners import FakeAgent
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.postgres.rebuild.executor import FETCH
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 NAME = "000000010000000000000002"
 SOON_S = 60.0

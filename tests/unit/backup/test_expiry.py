@@ -14,12 +14,12 @@ from tests.support.plays import load_collection
 from tests.unit.backup.primary import SYSTEM, Primary, primary
 
 from failover_agent.errors import BackupFailed
-from primacy.common.wait import wait_until
 from primacy.node.backup import __main__ as program
 from primacy.node.backup import major_upgrade
 from primacy.node.backup.runner import BackupRunner, NoLongerPrimary, Permission
 from primacy.node.backup.wal_gaps import Backup
-from primacy.node.backup.window import DAY_S
+from primacy_base.common.wait import wait_until
+from primacy_base.common.window import DAY_S
 
 __all__ = ["primary"]
 pytestmark = pytest.mark.guard

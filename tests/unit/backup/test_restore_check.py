@@ -20,7 +20,7 @@ from primacy.node.backup.restore_check import (
 from primacy.node.backup.runner import faults_in
 from primacy.node.backup.schedule import is_verification_due
 from primacy.node.backup.wal_gaps import Backup, Restorable, UnrecoverablePeriod, WalGap, name_of
-from primacy.node.backup.window import DAY_S, Window, parse_window
+from primacy_base.common.window import DAY_S, Window, parse_window
 
 SEGMENT = 16 << 20
 FIRST = name_of(1, 2)

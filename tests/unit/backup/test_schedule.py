@@ -9,7 +9,7 @@ import pytest
 from failover_agent.core.backup.archive import TimelineHistory
 from primacy.node.backup.schedule import CHANGES_EVERY_S, FULL_EVERY_S, LONGEST_REST_S, due, rest_s
 from primacy.node.backup.wal_gaps import Backup, WalGap, name_of
-from primacy.node.backup.window import DAY_S, Window, parse_window
+from primacy_base.common.window import DAY_S, Window, parse_window
 
 HOUR = 3600.0
 NOW = 20_000 * DAY_S + 12 * HOUR  # noon

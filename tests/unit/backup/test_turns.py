@@ -25,7 +25,7 @@ from primacy.node.backup.record import Record
 from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission, label_zone
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.wal_gaps import Backup, name_of
-from primacy.node.backup.window import Window
+from primacy_base.common.window import Window
 
 
 class Referee(FakeAgent):

@@ -6,7 +6,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from primacy.common import records
 from primacy.node.backup import settings as backup
 from primacy.node.backup.record import Record
 from primacy.node.backup.repository import Repository
@@ -17,6 +16,7 @@ from primacy.node.monitor.alerts import backups as monitor
 from primacy.node.rotation import settings as rotation
 from primacy.node.storage import settings as storage
 from primacy.node.upgrade import target
+from primacy_base.common import records
 
 NEW = {"added_later": {"with": [1]}}
 ROTATION = {

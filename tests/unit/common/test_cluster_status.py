@@ -6,8 +6,8 @@ from typing import is_typeddict
 import pytest
 from tests.runner.features import ROOT
 
-from primacy.common import cluster_status
-from primacy.common.cluster_status import job_of
+from primacy_base.common import cluster_status
+from primacy_base.common.cluster_status import job_of
 
 OPTIONAL_READ = re.compile(r"""\b(?:status|cluster|member|m|partner|lease)\.get\(["'](\w+)""")
 
@@ -38,7 +38,7 @@ def test_every_key_that_is_read_with_get_is_a_field() -> None:
     """mypy refuses `member["leadr"]`, but accepts `if member.get("leadr")`."""
     types = filter(is_typeddict, vars(cluster_status).values())
     fields = {name for one in types for name in one.__annotations__}
-    sources = {path: path.read_text() for path in (ROOT / "src/primacy").rglob("*.py")}
+    sources = {path: path.read_text() for path in ROOT.glob("src/primacy*/**/*.py")}
     readers = {path: text for path, text in sources.items() if "common.cluster_status" in text}
 
     read = {(path.name, key) for path, text in readers.items() for key in OPTIONAL_READ.findall(text)}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common.files import write_durably, write_if_other
+from primacy_base.common.files import write_durably, write_if_other
 
 
 def test_a_replaced_file_has_the_given_mode_and_leaves_no_temporary_file(tmp_path: Path) -> None:

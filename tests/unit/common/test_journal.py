@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from primacy.common.journal import Follower
+from primacy_base.common.journal import Follower
 
 # As in systemd's issues 30288 and 38912: --after-cursor skips the first entry found, whichever it is.
 JOURNALCTL = """

@@ -3,7 +3,7 @@
 import pytest
 from psycopg import conninfo, sql
 
-from primacy.common import postgres_conf, quoting
+from primacy_base.common import postgres_conf, quoting
 
 TEXTS = ["", "plain", "it's", 'a "b"', r"C:\new", "two\nlines\r\tand a tab", "# no comment", "größe", "\\'"]
 

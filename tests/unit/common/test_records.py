@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from primacy.common import records
+from primacy_base.common import records
 
 
 @dataclass(frozen=True)

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.common.redaction.log_filter import Kind, LogFilter
-from primacy.common.redaction.messages import without_quoted_values
+from primacy_base.common.redaction.log_filter import Kind, LogFilter
+from primacy_base.common.redaction.messages import without_quoted_values
 
 pytestmark = pytest.mark.guard
 

@@ -7,8 +7,8 @@ import hmac
 import pytest
 
 from failover_agent.errors import PostgresFailed
-from primacy.common.errors import Failure
-from primacy.common.scram import scram_verifier
+from primacy_base.common.errors import Failure
+from primacy_base.common.scram import scram_verifier
 
 
 def test_a_verifier_authenticates_the_password_and_does_not_contain_it() -> None:

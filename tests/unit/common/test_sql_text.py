@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from primacy.common.sql_text import without_literals
+from primacy_base.common.sql_text import without_literals
 
 SECRET = "§"  # one character, so that a part of a secret is noticed too
 NOISE = ("'", '"', "\\", "$", "$$", "$a$", "--", "/*", "*/", "\n", "\r", " ", "e", ";", "é")

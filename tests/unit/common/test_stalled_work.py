@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from primacy.common import programs, progress
+from primacy_base.common import programs, progress
 
 
 def stalls_at(values, stalled_s=10):

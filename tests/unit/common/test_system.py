@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common.programs import TookTooLong
-from primacy.hosts import system
+from primacy_base.common.programs import TookTooLong
+from primacy_base.hosts import system
 
 pytestmark = pytest.mark.slow
 

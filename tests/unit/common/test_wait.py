@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.common.wait import call_with_retry, wait_until
+from primacy_base.common.wait import call_with_retry, wait_until
 
 
 def test_wait_until_returns_the_first_true_result_or_none():

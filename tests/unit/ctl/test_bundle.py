@@ -16,8 +16,8 @@ from primacy.cli.commands.bundle.secrets import in_directory
 from primacy.cli.commands.bundle.settings import allowed_rules, allowed_settings
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.main import main
-from primacy.common.redaction import server_log
-from primacy.common.redaction.secrets import Secrets
+from primacy_base.common.redaction import server_log
+from primacy_base.common.redaction.secrets import Secrets
 
 SESSION = "[71] app@shop 10.0.0.9 psql "
 KEY = "-----BEGIN PRIVATE KEY-----\nPLANTEDPLANTEDPLANTEDPLANTEDPLANTED\n-----END PRIVATE KEY-----\n"

@@ -11,8 +11,8 @@ from tests.support.operator import Operator, run_while_commands_wait
 from tests.support.world import VIP, World
 
 from failover_agent.core.model import Unknown
-from primacy.common import wait
 from primacy.node.ctl import failover
+from primacy_base.common import wait
 
 pytestmark = pytest.mark.guard
 

@@ -15,9 +15,9 @@ from tests.support.world import World
 
 from failover_agent.core.failover.promotion import PromotionStatus
 from failover_agent.core.model import Absent, LeaseItem, Mode
-from primacy.common.errors import Failure
 from primacy.node.ctl import recreate_lease
 from primacy.node.ctl.recreate_lease import finish, paired, restore_promotions, unclaimable
+from primacy_base.common.errors import Failure
 
 
 def without_lease(mode: Mode = "quorum") -> World:

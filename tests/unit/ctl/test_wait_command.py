@@ -11,7 +11,7 @@ import pytest
 from tests.support import pair_status
 from tests.support.one_agent import OneAgent
 
-from primacy.hosts import healthy
+from primacy_base.hosts import healthy
 
 
 def status(holder="db1", routed_to="db1", **states):

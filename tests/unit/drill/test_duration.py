@@ -8,11 +8,11 @@ from types import SimpleNamespace
 import pytest
 from tests.support.memory import MemoryLeaseStore
 
-from primacy.common import programs
 from primacy.node.drill import node as nodes
 from primacy.node.drill import participant, region
 from primacy.node.drill.items import LOCK_S, Drill, DrillItems
 from primacy.node.drill.plan import Plan
+from primacy_base.common import programs
 
 REGION = Plan("region", "db1", "db3", "db1", "far.db1", epoch=1, mode="quorum", hold_s=0, notices=["now"])
 

@@ -12,10 +12,10 @@ from tests.support.pair_status import partner
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.errors import DrillRefused, UnloggedRowsLost
 from primacy.cli.commands.drill import command
-from primacy.node.backup.window import parse_weekly_window, window_text
 from primacy.node.drill.node import settled
 from primacy.node.drill.plan import FAILURES, KINDS, Plan, check_unattended, plan
 from primacy.node.drill.report import Report, broken_promises, longest_gap_s, text
+from primacy_base.common.window import parse_weekly_window, window_text
 
 MEMBERS = [{"name": "db1", "state": "running"}, *({"name": n, "state": "streaming"} for n in ("db2", "db3"))]
 READ1 = {"name": "read1", "state": "streaming", "replica": True}

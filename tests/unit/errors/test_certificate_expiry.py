@@ -10,9 +10,9 @@ from tests.support.certificates import Authority, certify
 
 from failover_agent.adapters.http import metrics
 from failover_agent.core.model import NodeReport, Unknown
-from primacy.common.certificates import expiries
-from primacy.hosts.pool_watch.waiting import Waiting
 from primacy.node.ctl.table import certificate_lines
+from primacy_base.common.certificates import expiries
+from primacy_base.hosts.pool_watch.waiting import Waiting
 
 DAY_S = 86400
 

@@ -35,7 +35,6 @@ from failover_agent.errors import (
     SourceDestCheckOn,
     StoreSlow,
 )
-from primacy.common.threads import Threads
 from primacy.node.ctl.doctor import inspect_host
 from primacy.node.ctl.doctor.checks import Check, Finding, Result, examine, once, problems
 from primacy.node.ctl.doctor.host import ATTEMPTS, observe_with_retries
@@ -44,6 +43,7 @@ from primacy.node.ctl.doctor.store import slowness
 from primacy.node.ctl.main import main
 from primacy.node.monitor.alerts.tracking import Active, described
 from primacy.node.monitor.client import MonitorClient
+from primacy_base.common.threads import Threads
 
 CHECK_ON = SourceDestCheckOn.about("check of eni-1", value="on", expected="off", hint="Switch it off.")
 

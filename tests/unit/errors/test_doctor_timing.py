@@ -14,10 +14,10 @@ from tests.unit.test_config import but
 from failover_agent.adapters.linux.systemd import SystemdUnit
 from failover_agent.config import load
 from failover_agent.errors import FailoverPaused, HalfRewoundDirectory, NoAgent
-from primacy.common.cluster_status import ClusterStatus
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.doctor.checks import attempt
 from primacy.node.ctl.doctor.host import Host
+from primacy_base.common.cluster_status import ClusterStatus
 
 
 @pytest.fixture

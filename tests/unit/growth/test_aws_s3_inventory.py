@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ec2_lab.api.policies import Decision, Request, decide
-from primacy.inventory import aws_s3, variables
+from primacy_base.inventory import aws_s3, variables
 
 KEY = "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab"
 

@@ -11,9 +11,9 @@ from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_volumes import disk
 
 from ec2_lab.api import moto_volumes
-from primacy.common.errors import Failure
 from primacy.controller.data_volumes import Request, apply, of_nodes
-from primacy.inventory import Refused, storage
+from primacy_base.common.errors import Failure
+from primacy_base.inventory import Refused, storage
 
 REQUEST = Request("blue", size_gib=10, iops=4000, autoscaling=True)
 

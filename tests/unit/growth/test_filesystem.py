@@ -6,7 +6,7 @@ import contextlib
 
 import pytest
 
-from primacy.hosts import filesystem
+from primacy_base.hosts import filesystem
 
 pytestmark = pytest.mark.guard
 

@@ -13,13 +13,13 @@ from tests.unit.ec2_lab.test_api_rights import refusal
 
 from ec2_lab.api import balancers, moto_state, seed, view
 from ec2_lab.vpc.balancers import ruleset
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner
 from primacy.controller import aws, reader_balancer
 from primacy.controller.ownership import services
 from primacy.controller.ownership.guard import is_foreign
 from primacy.controller.preflight import controller_policy
 from primacy.controller.reader_balancer import Balancer, name_of
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner
 
 pytestmark = pytest.mark.slow
 

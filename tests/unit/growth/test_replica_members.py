@@ -18,7 +18,7 @@ from failover_agent.core.model import Endpoint, Mode, ServerState
 from failover_agent.core.replication.slots import REPLICA_GONE_S
 from failover_agent.errors import ConfigRefused
 from failover_agent.runtime.agent import Ports, Settings
-from primacy.hosts.healthy import problems
+from primacy_base.hosts.healthy import problems
 
 READ1 = {"name": "read1", "address": "10.0.11.20", "az": "a", "instance_id": "i-3", "replica": True}
 WITH_READ1 = GOOD | {"members": [*GOOD["members"], READ1]}

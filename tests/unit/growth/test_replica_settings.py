@@ -2,8 +2,8 @@
 
 import pytest
 
-from primacy.inventory import Refused, replicas
 from primacy.node.monitor.replicas.model import Policy
+from primacy_base.inventory import Refused, replicas
 
 
 @pytest.mark.parametrize(

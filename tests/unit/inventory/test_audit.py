@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.inventory import audit
+from primacy_base.inventory import audit
 
 ADOPTED = "work_mem = '8MB'\nshared_preload_libraries = 'pg_cron'\n"
 

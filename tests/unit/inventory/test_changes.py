@@ -13,8 +13,8 @@ from botocore.config import Config
 
 from manual import settings
 from primacy.controller import read_cluster
-from primacy.hosts import read_node
-from primacy.inventory import changes, differences
+from primacy_base.hosts import read_node
+from primacy_base.inventory import changes, differences
 
 ROLES = Path(__file__).parents[3] / "roles"
 KEY = "arn:aws:kms:eu-central-1:123456789012:key/"
@@ -143,7 +143,7 @@ def found(changed: dict[str, Any], **aws: Any) -> list[changes.Difference]:
 
 
 def test_every_setting_is_classified() -> None:
-    """Add a new setting to the table in src/primacy/inventory/changes.py."""
+    """Add a new setting to the table in src/primacy_base/inventory/changes.py."""
     documented = {setting.name for section in settings.sections().values() for setting in section}
     literal = {
         name

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.inventory import Refused, conf
+from primacy_base.inventory import Refused, conf
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from primacy.inventory import derived
+from primacy_base.inventory import derived
 
 
 def read(path, **_):

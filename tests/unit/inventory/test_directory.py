@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from primacy.inventory import Refused, directory, directory_files, hba
+from primacy_base.inventory import Refused, directory, directory_files, hba
 
 PRINCIPAL = "postgres/db.example.com@EXAMPLE.COM"
 SYNC = {"url": "ldaps://ldap", "base_dn": "dc=x", "groups": [{"dn": "cn=g,dc=x"}]}

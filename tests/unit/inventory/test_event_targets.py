@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.inventory import Refused, events
+from primacy_base.inventory import Refused, events
 
 TOPIC = "arn:aws:sns:eu-central-1:123456789012:db"
 

@@ -2,7 +2,7 @@
 
 from tests.unit.roles.programs import ROLES
 
-from primacy.inventory.file_entries import aws_s3_entries, private_entries
+from primacy_base.inventory.file_entries import aws_s3_entries, private_entries
 
 SOURCE = ROLES / "postgresql/files/aws_s3"
 

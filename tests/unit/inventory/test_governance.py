@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from primacy.controller import images
-from primacy.inventory import variables
+from primacy_base.inventory import variables
 
 
 def problems(text: str) -> list[str]:

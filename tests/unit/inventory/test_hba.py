@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from primacy.inventory import Refused, hba
+from primacy_base.inventory import Refused, hba
 
 NETWORK = "10.99.0.0/16"
 

@@ -15,7 +15,7 @@ from primacy.cli.cluster import inventory
 from primacy.cli.console.errors import Failure
 from primacy.controller.partner import shared_secrets
 from primacy.controller.secret_store import directory
-from primacy.inventory import identity
+from primacy_base.inventory import identity
 
 pytestmark = pytest.mark.needs("openssl")
 

@@ -28,7 +28,7 @@ from click.testing import CliRunner
 
 from failover_agent import config
 from primacy.cli.main import main
-from primacy.inventory import definitions, unread
+from primacy_base.inventory import definitions, unread
 from rehearsal import everything
 from rehearsal.release import VERSIONS
 from rehearsal.settings_file import write_settings

@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.inventory import layout
+from primacy_base.inventory import layout
 
 AZS = ["a", "b", "c"]
 

@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from failover_agent.errors import every_error
-from primacy.inventory import features, matrix, variables
-from primacy.inventory.cells import CELLS, OPERATIONS, Basis, Cell
-from primacy.inventory.features import FEATURES
 from primacy.node.ctl.topics import error_catalog
+from primacy_base.inventory import features, matrix, variables
+from primacy_base.inventory.cells import CELLS, OPERATIONS, Basis, Cell
+from primacy_base.inventory.features import FEATURES
 
 ROOT = Path(__file__).parents[3]
 PLAIN: dict[str, Any] = {

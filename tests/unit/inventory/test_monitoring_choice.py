@@ -7,7 +7,7 @@ import yaml
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar, trust_as_template
 
-from primacy.inventory import Refused, monitoring
+from primacy_base.inventory import Refused, monitoring
 
 DERIVED = yaml.safe_load((Path(__file__).parents[3] / "roles/primacy/defaults/main/derived.yml").read_text())
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from primacy.inventory.node_policies import inline_policies, longest_values, policy_excess, policy_sizes
+from primacy_base.inventory.node_policies import inline_policies, longest_values, policy_excess, policy_sizes
 
 AGENT = {"Version": "2012-10-17", "Statement": [{"Sid": "Lease"}]}
 OTHER = {"Statement": [{"Sid": "Other"}]}

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from primacy.hosts import read_settings
-from primacy.inventory import iam_logins, partial_apply
+from primacy_base.hosts import read_settings
+from primacy_base.inventory import iam_logins, partial_apply
 
 VPC = "10.0.0.0/16"
 MEMBER = "hostssl replication  replicator  10.0.11.5/32  scram-sha-256"

@@ -13,8 +13,8 @@ import pytest
 from ansible_collections.primacy.primacy.plugins.filter import inventory as filters
 
 from primacy.cli.commands import iam_policy
-from primacy.inventory import copies, definitions, features, variables
-from primacy.inventory.indirect import Plain
+from primacy_base.inventory import copies, definitions, features, variables
+from primacy_base.inventory.indirect import Plain
 
 ROOT = Path(__file__).parents[3]
 WRITER = {"name": "writer", "vip": "172.16.52.1", "port": 5432}

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from primacy.inventory import hba, pooler_hba
+from primacy_base.inventory import hba, pooler_hba
 
 POOLERS = ["10.0.11.10"]
 CLIENT, OFFICE = "10.0.13.10", "10.99.0.7"

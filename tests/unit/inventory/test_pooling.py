@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.inventory import Refused, pooling
+from primacy_base.inventory import Refused, pooling
 
 
 @pytest.mark.parametrize("poolers", [1, 3, 16])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.inventory import preflight
+from primacy_base.inventory import preflight
 
 KEY_HERE = "arn:aws:kms:eu-central-1:123456789012:key/a"
 KEY_THERE = "arn:aws:kms:eu-west-1:123456789012:key/b"

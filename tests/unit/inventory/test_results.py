@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from primacy.inventory import results
+from primacy_base.inventory import results
 
 
 def status(primary: str, **fields: bool) -> str:

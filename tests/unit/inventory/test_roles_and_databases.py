@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from primacy.inventory import Refused, databases, roles
+from primacy_base.inventory import Refused, databases, roles
 
 
 @pytest.mark.parametrize(

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from primacy.common.programs import Finished
-from primacy.hosts import sizing
-from primacy.inventory import Refused, audit, extensions
-from primacy.inventory.sizing import buffers_problem, conf_problem
+from primacy_base.common.programs import Finished
+from primacy_base.hosts import sizing
+from primacy_base.inventory import Refused, audit, extensions
+from primacy_base.inventory.sizing import buffers_problem, conf_problem
 
 LOAD: dict[str, Any] = {"connections": 200, "throughput_mibps": 125, "is_paired": False}
 SMALL = {"memory_mib": 4096}

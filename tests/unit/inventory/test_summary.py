@@ -3,7 +3,7 @@
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from primacy.inventory.summary import summary
+from primacy_base.inventory.summary import summary
 
 LOGIN = {"name": "my app", "password_file": "app", "dbname": "a/b?c", "rotates": False}
 PROTECTED = {

@@ -12,7 +12,7 @@ import pytest
 import yaml
 from ansible_collections.primacy.primacy.plugins.filter import inventory as filters
 
-from primacy.inventory import definitions, variables
+from primacy_base.inventory import definitions, variables
 
 ROOT = Path(__file__).parents[3]
 PRODUCT = definitions.Product(ROOT)

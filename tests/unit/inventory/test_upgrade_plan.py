@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from primacy.inventory import upgrade
+from primacy_base.inventory import upgrade
 
 UP = {"from_version": 17, "to_version": 18}
 DOWN = {"from_version": 18, "to_version": 17, "goes_back": True}

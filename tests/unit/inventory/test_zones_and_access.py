@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.inventory import Refused, access, zones
+from primacy_base.inventory import Refused, access, zones
 
 AZS = ["eu-central-1a", "eu-central-1b"]
 

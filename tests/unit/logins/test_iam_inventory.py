@@ -17,11 +17,11 @@ from tests.support.iam_tokens import ACCOUNT, PRINCIPAL
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from primacy.cli.main import main
-from primacy.common.errors import Failure
 from primacy.controller import aws
 from primacy.controller.iam_issuers import issuers
 from primacy.controller.verify_account import iam_tokens
-from primacy.inventory import iam_logins, pooler_hba, variables
+from primacy_base.common.errors import Failure
+from primacy_base.inventory import iam_logins, pooler_hba, variables
 
 PAGE = Path(__file__).parents[3] / "docs/how-to/iam-logins.md"
 LOGIN = {"role": "orders", "principals": [PRINCIPAL]}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.common import adopted_settings, postgres_conf
+from primacy_base.common import adopted_settings, postgres_conf
 
 AS_0_4_0_WROTE_IT = """\
 # Carried over from the source of a physical migration; declared settings win.

@@ -10,8 +10,8 @@ from tests.unit.ec2_lab.s3_lab import fresh_s3
 
 from failover_agent.errors import RestoreRefused
 from primacy.cli.cluster import inventory
-from primacy.inventory.generations import problems
 from primacy.node.backup.restore import preview
+from primacy_base.inventory.generations import problems
 from rehearsal.blue_green import two_writers
 from rehearsal.clients.history import Ack
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.hosts import make_locales
+from primacy_base.hosts import make_locales
 
 
 @pytest.mark.parametrize(

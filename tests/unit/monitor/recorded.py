@@ -15,9 +15,9 @@ from failover_agent.core.snapshot import Snapshot
 from failover_agent.runtime.agent import Agent
 from failover_agent.runtime.commands.command import log_request
 from failover_agent.runtime.primary_changes import PrimaryChanges
-from primacy.common import logfmt
 from primacy.node.monitor.history.changes import Change, read_changes
 from primacy.node.monitor.history.store import Recorder
+from primacy_base.common import logfmt
 
 
 class RecordedWorld(World):

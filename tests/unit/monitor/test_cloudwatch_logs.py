@@ -9,10 +9,10 @@ import pytest
 from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
-from primacy.common.errors import Failure
-from primacy.common.redaction.log_filter import LogFilter
 from primacy.node.monitor.cloudwatch import logs
 from primacy.node.monitor.cloudwatch.logs import Forwarder
+from primacy_base.common.errors import Failure
+from primacy_base.common.redaction.log_filter import LogFilter
 
 HOUR_S = 3600
 # Like journalctl, it continues at the next entry if that of the cursor is gone.

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.common.journal import Entry
 from primacy.node.monitor.alerts.conditions import Seen
 from primacy.node.monitor.alerts.crashes import Crashes, postgresql_crashed
+from primacy_base.common.journal import Entry
 
 POSTMASTER, BACKEND = 100, 200
 SEGFAULT = "LOG:  server process (PID 200) was terminated by signal 11: Segmentation fault"

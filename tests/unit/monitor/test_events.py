@@ -10,12 +10,12 @@ from types import SimpleNamespace
 import pytest
 from tests.support import pair_status
 
-from primacy.common.errors import Failure
 from primacy.node.maintenance import Record
 from primacy.node.monitor.alerts.tracking import Active, described
 from primacy.node.monitor.events import deliver, notice_changes
 from primacy.node.monitor.events.outbox import MOST, RESOLVED_AFTER_S, Outbox
 from primacy.node.monitor.events.targets import Events, Rejected, configured
+from primacy_base.common.errors import Failure
 
 NODES = ("db1", "db2", "db3")
 T0 = time.time() - 10_000

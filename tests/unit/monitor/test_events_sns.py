@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 
-from primacy.common.errors import Failure
 from primacy.node.monitor.events.targets import Rejected, _publish
+from primacy_base.common.errors import Failure
 
 TEXTS = ("summary", "node", "subject", "detail", "action", "runbook", "key", "id")
 

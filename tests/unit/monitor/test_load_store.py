@@ -14,7 +14,6 @@ from typing import Any
 
 import pytest
 
-from primacy.common.journal import Entry
 from primacy.node.monitor.load import reports, sample, store
 from primacy.node.monitor.load.activity import in_tree_order
 from primacy.node.monitor.load.copies import Copier
@@ -23,6 +22,7 @@ from primacy.node.monitor.load.logins import FailedLogins
 from primacy.node.monitor.load.reports import Period
 from primacy.node.monitor.load.routes import Routes
 from primacy.node.monitor.load.sample import Sample
+from primacy_base.common.journal import Entry
 
 T = 490_000 * HOUR_S
 

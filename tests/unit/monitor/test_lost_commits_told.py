@@ -14,13 +14,13 @@ from tests.support.memory import MemoryLeaseStore
 from primacy.cli.commands import history
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure
-from primacy.common import logfmt
 from primacy.node.monitor.events import notice_lost_commits, targets
 from primacy.node.monitor.events.outbox import RECORDED_WITHIN_S, Outbox
 from primacy.node.monitor.history import lost_commits
 from primacy.node.monitor.history.changes import Change, read_changes
 from primacy.node.monitor.history.store import Recorder
 from primacy.node.monitor.history.text import as_text
+from primacy_base.common import logfmt
 
 COMMAND = "primacy extract --diverged ID --database app --table public.orders --as-schema recovered"
 TRUNCATED = {"action": "truncated", "kind": "table", "database": "app", "name": "public.carts"}

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from tests.unit.monitor.recorded import RecordedWorld
 
-from primacy.common import logfmt
-from primacy.common.endpoint_probe import Attempt
 from primacy.node.monitor.history.changes import Change
 from primacy.node.monitor.history.first_connection import FRESH_S, FirstConnection
 from primacy.node.monitor.history.text import as_text
 from primacy.node.monitor.probes import Target
+from primacy_base.common import logfmt
+from primacy_base.common.endpoint_probe import Attempt
 
 WRITER = Target("db1", "172.16.52.1", 5432)
 REFUSED = Attempt(0.0, "Connection refused")

@@ -22,7 +22,6 @@ from failover_agent.core.model import Absent, Pairing
 from failover_agent.core.rules import RULES
 from failover_agent.core.rules.rule import Rule
 from failover_agent.runtime.primary_changes import GIVING_UP
-from primacy.common import logfmt
 from primacy.node.drill.items import Drill, DrillItems
 from primacy.node.monitor.events import notice_changes
 from primacy.node.monitor.events.outbox import Outbox
@@ -31,6 +30,7 @@ from primacy.node.monitor.history.changes import CLAIMS, RELEASES, Change, read_
 from primacy.node.monitor.history.store import Recorder
 from primacy.node.monitor.history.text import as_text
 from primacy.node.upgrade.go_back import await_copy, go_back
+from primacy_base.common import logfmt
 
 # Rules that are in neither table, because the history learns their cause elsewhere.
 EXPLAINED_OTHERWISE = {

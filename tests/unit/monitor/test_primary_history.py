@@ -14,11 +14,11 @@ from tests.unit.monitor.recorded import RecordedWorld
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.slots import Slot
 from failover_agent.errors import StoreUnreachable
-from primacy.common import logfmt
 from primacy.node.monitor.history.changes import Change, read_changes
 from primacy.node.monitor.history.records import KEPT_CHANGES, KEPT_LOCALLY, PREFIX
 from primacy.node.monitor.history.store import CACHED_S, REPLAY_S, CachedHistory, Recorder
 from primacy.node.monitor.history.text import as_text
+from primacy_base.common import logfmt
 
 
 class FailingStore(MemoryLeaseStore):

@@ -11,11 +11,11 @@ from tests.support import pair_status
 from tests.unit.monitor.test_alerts import HEALTHY, ON_THE_PRIMARY, SYNC, alert, but, losing, member, probed
 
 from failover_agent.core.model import Unknown
-from primacy.common.endpoint_probe import Attempt
 from primacy.node.monitor.alerts.conditions import Seen
 from primacy.node.monitor.alerts.table import ALERTS
 from primacy.node.monitor.alerts.tracking import merge_views
 from primacy.node.monitor.probes import Connections, StoreReads, Target, targets
+from primacy_base.common.endpoint_probe import Attempt
 
 WRITER = {"vip": "172.16.52.1", "port": 5432}  # as an agent of 0.1.0 shows it, without `leads_to`
 READER = {"vip": "172.16.52.2", "port": 5432, "leads_to": "reader"}

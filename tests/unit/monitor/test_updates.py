@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from primacy.hosts.update import pending as updates
 from primacy.node.ctl.table import updates_line
 from primacy.node.monitor.alerts import metrics
+from primacy_base.hosts.update import pending as updates
 
 PLAN = """\
 Inst base-files [13.8] (13.8+deb13u1 Debian:13.1/stable [amd64])

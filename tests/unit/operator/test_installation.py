@@ -10,7 +10,7 @@ from tests.support import installed
 
 from primacy.cli.console.errors import Failure
 from primacy.cli.playbook import run_ansible
-from primacy.inventory.installation import LINKS, incompleteness, mismatch
+from primacy_base.inventory.installation import LINKS, incompleteness, mismatch
 
 ROOT = Path(__file__).parents[3]
 SOURCES = {"primacy/cli/main.py": "a = 1\n", "failover_agent/daemon.py": "b = 2\n"}

@@ -16,7 +16,7 @@ from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, InventoryUnreadable
 from primacy.cli.console.text import printable
 from primacy.cli.main import main
-from primacy.common.typed_commands import for_operator
+from primacy_base.common.typed_commands import for_operator
 
 FOR_PARTNER = "`primacy -i PARTNER_INVENTORY status`"
 

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from primacy.cli.commands.plan import results
-from primacy.cli.commands.plan.differences import Difference, between_texts, between_values
-from primacy.cli.commands.plan.secrecy import HIDDEN, Censor
-from primacy.inventory import indirect
-from primacy.inventory.definitions import VariablesFile
+from primacy_base.inventory import indirect
+from primacy_base.inventory.definitions import VariablesFile
+from primacy_base.plan import results
+from primacy_base.plan.differences import Difference, between_texts, between_values
+from primacy_base.plan.secrecy import HIDDEN, Censor
 
 CONF = "/etc/primacy/postgresql/postgresql.conf"
 LDAP = "host all all 10.0.0.0/8 ldap"

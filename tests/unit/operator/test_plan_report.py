@@ -15,10 +15,10 @@ from ansible.parsing.vault import VaultLib, VaultSecret
 from tests.unit.roles.region import ROOT
 
 from primacy.cli.commands.plan import changes, command, prices, report
-from primacy.cli.commands.plan.masking import MASK
-from primacy.cli.commands.plan.secrecy import HIDDEN
 from primacy.cli.console.errors import Failure
 from primacy.cli.playbook import run_ansible
+from primacy_base.plan.masking import MASK
+from primacy_base.plan.secrecy import HIDDEN
 
 FACTS = {"plan_cluster": {"pooler": "pgpool"}, "plan_restart_settings": ["shared_buffers"]}
 CONF = "/etc/primacy/postgresql/postgresql.conf"

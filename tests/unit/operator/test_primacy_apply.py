@@ -18,8 +18,8 @@ import yaml
 from primacy.cli.playbook import phases
 from primacy.cli.playbook.report import Report
 from primacy.cli.playbook.screen import Screen
-from primacy.common.wait import wait_until
-from primacy.controller import processes
+from primacy_base.common import processes
+from primacy_base.common.wait import wait_until
 
 ROOT = Path(__file__).parents[3]
 PROGRAMS = Path(sys.executable).parent

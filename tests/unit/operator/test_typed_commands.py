@@ -13,10 +13,10 @@ from failover_agent import paths
 from primacy.cli.commands.page.feed import _with_verbs
 from primacy.cli.console import hints
 from primacy.cli.main import main as primacy
-from primacy.common.typed_commands import NODE_VARIABLE, PROGRAM_VARIABLE, for_controller
 from primacy.node.ctl.main import main as failoverctl
 from primacy.node.ctl.topics import all_topics
 from primacy.node.monitor.alerts.table import ALERTS
+from primacy_base.common.typed_commands import NODE_VARIABLE, PROGRAM_VARIABLE, for_controller
 
 GUIDES = [ROOT / "README.md", *ROOT.glob("docs/how-to/*.md"), *ROOT.glob("docs/getting-started/*.md")]
 

@@ -26,7 +26,7 @@ from primacy.cli.console.help import EXAMPLES
 from primacy.cli.main import main
 from primacy.cli.playbook import run_ansible
 from primacy.cli.playbook.run_ansible import PLAYBOOKS
-from primacy.hosts.update import host as update_host
+from primacy_base.hosts.update import host as update_host
 
 __all__ = ["shop"]
 

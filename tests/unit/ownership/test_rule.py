@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.common.ownership import Owner, Resource, Standing
+from primacy_base.common.ownership import Owner, Resource, Standing
 
 SHOP = Owner("shop", "eu-central-1", {"team": "payments"})
 

@@ -18,7 +18,7 @@ from primacy.cli.commands import apply, iam_policy
 from primacy.cli.console.errors import Failure
 from primacy.cli.main import main
 from primacy.cli.playbook.run_ansible import Outcome
-from primacy.inventory import partner_place
+from primacy_base.inventory import partner_place
 
 REST = ["site dr", "site shop", "site dr"]
 

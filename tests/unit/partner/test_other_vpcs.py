@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.common.errors import Failure
 from primacy.controller.partner import writer_dns
+from primacy_base.common.errors import Failure
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.inventory import partner, variables
+from primacy_base.inventory import partner, variables
 
 PAIR = {
     "primacy_cluster": "shop",

@@ -16,7 +16,7 @@ from primacy.cli.commands import iam_policy
 from primacy.cli.commands.init import editing
 from primacy.cli.console import hints
 from primacy.cli.main import main
-from primacy.inventory import aliases, definitions, partner, standby
+from primacy_base.inventory import aliases, definitions, partner, standby
 
 SHOP = Path("inventory/shop")
 DR = Path("inventory/dr")

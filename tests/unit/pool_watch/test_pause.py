@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from primacy.hosts.pool_watch import pause, pooler
-from primacy.hosts.pool_watch.pause import Pause
+from primacy_base.hosts.pool_watch import pause, pooler
+from primacy_base.hosts.pool_watch.pause import Pause
 
 SOON_S = 30.0
 

@@ -6,7 +6,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from primacy.hosts.pool_watch.pooler import replace_waiting
+from primacy_base.hosts.pool_watch.pooler import replace_waiting
 
 WAITING, BUSY = "pgpool: wait for connection request\0", "pgpool: app app 10.0.13.10(41562) idle\0"
 

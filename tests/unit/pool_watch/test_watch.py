@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 
 import pytest
 
-from primacy.hosts.pool_watch.watch import (
+from primacy_base.hosts.pool_watch.watch import (
     BLIP_S,
     LONGEST_HOLD_S,
     RETRY_S,

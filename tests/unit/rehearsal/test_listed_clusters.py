@@ -7,7 +7,7 @@ import pytest
 from tests.lab import clusters, labs
 from tests.lab.replace import shop
 
-from primacy.inventory import changes, defaults
+from primacy_base.inventory import changes, defaults
 
 
 def test_the_number_of_clusters_does_not_grow_unnoticed():

@@ -121,7 +121,7 @@ def reference(release: Path, page: str) -> set[str]:
 
 def error_names(release: Path) -> set[str]:
     files = [*release.glob("roles/*/tasks/*.yml"), *release.glob("playbooks/*.yml")]
-    files += release.glob("src/primacy/**/*.py")
+    files += release.glob("src/primacy*/**/*.py")
     in_messages = {"".join(groups) for file in files for groups in ERROR.findall(file.read_text())}
     return (in_messages | reference(release, "errors")) - NOT_ERRORS
 

@@ -17,13 +17,13 @@ from tests.unit.secrets.controllers import APP, Controller
 
 from failover_agent.config import SourcePart
 from primacy.cli.commands.migrate import physical_record
-from primacy.common.ownership import Owner, Standing
 from primacy.controller import applied, copy_routes
 from primacy.controller.partner import pairing, shared_secrets
 from primacy.controller.partner.writer_dns import Zones
 from primacy.controller.playbook_lock import Lock, Run
 from primacy.controller.power import Power
 from primacy.node.rotation.secret import Secret
+from primacy_base.common.ownership import Owner, Standing
 
 OWNER = Owner("main", "eu-central-1")
 TABLE = "primacy"

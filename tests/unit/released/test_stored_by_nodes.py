@@ -15,10 +15,6 @@ from tests.unit.released.stored import V0_4, WRITTEN, each, lost, store_with, un
 
 from failover_agent.core.replication import lsn
 from failover_agent.json_values import encode
-from primacy.common.copy_receipt import Receipt
-from primacy.common.programs import Finished
-from primacy.common.records import from_json
-from primacy.hosts import switch_version
 from primacy.node import maintenance, schedule
 from primacy.node.backup import copy_status
 from primacy.node.backup import settings as backup
@@ -46,6 +42,10 @@ from primacy.node.monitor.replicas.model import Orders
 from primacy.node.rotation import settings as rotation
 from primacy.node.storage import settings as storage
 from primacy.node.verify.suspicion import Suspicion
+from primacy_base.common.copy_receipt import Receipt
+from primacy_base.common.programs import Finished
+from primacy_base.common.records import from_json
+from primacy_base.hosts import switch_version
 
 RECORDS = {
     "suspect-pages.json": Suspicion,

@@ -8,7 +8,7 @@ import pytest
 from tests.unit.released.record import ROOT
 from tests.unit.released.stored import V0_4
 
-SOURCES = ("src/primacy/**/*.py", "src/failover_agent/**/*.py", "roles/**/*.yml", "playbooks/**/*.yml")
+SOURCES = ("src/primacy*/**/*.py", "src/failover_agent/**/*.py", "roles/**/*.yml", "playbooks/**/*.yml")
 
 
 @pytest.fixture(scope="module")

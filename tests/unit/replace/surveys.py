@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from primacy.cli.commands.replace.survey import Settings, Survey
-from primacy.common.errors import Failure
-from primacy.common.ownership import ROLE, tag_list
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import ROLE, tag_list
 
 HEALTHY = {"db1": "running", "db2": "streaming", "db3": "streaming"}
 SETTINGS = {

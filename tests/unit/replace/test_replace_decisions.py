@@ -3,8 +3,8 @@
 import pytest
 
 from primacy.cli.commands.replace.node import part_of
-from primacy.common import shrinking
-from primacy.common.ownership import tag_list
+from primacy_base.common import shrinking
+from primacy_base.common.ownership import tag_list
 
 
 def status(sync, **of_new):

@@ -13,10 +13,10 @@ from click.testing import CliRunner
 from tests.unit.ec2_lab.api_lab import IMAGE, fresh_lab
 
 from primacy.cli.commands import clone
-from primacy.common.errors import Failure
-from primacy.common.ownership import CLUSTER, tag_list
 from primacy.controller import aws, copies, copy_routes, plan_restore
-from primacy.inventory.copies import TAG
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import CLUSTER, tag_list
+from primacy_base.inventory.copies import TAG
 
 pytestmark = pytest.mark.guard
 

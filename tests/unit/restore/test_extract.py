@@ -14,8 +14,8 @@ from primacy.cli.commands.extract import command, download, report
 from primacy.cli.console.errors import Interrupted
 from primacy.cli.main import main
 from primacy.cli.playbook.screen import Screen
-from primacy.common.errors import Failure
 from primacy.node.backup.extract import names
+from primacy_base.common.errors import Failure
 
 TABLES = [
     *(("public", "orders"), ("public", "Orders"), ("sales", "orders"), ("sales", "Order Items")),

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from primacy.inventory import copies, definitions
-from primacy.inventory.indirect import UNDEFINED, Plain
+from primacy_base.inventory import copies, definitions
+from primacy_base.inventory.indirect import UNDEFINED, Plain
 
 
 def inherited(text: str, **rendered: object) -> copies.Inherited:

@@ -19,7 +19,6 @@ from failover_agent.errors import BackupFailed
 from primacy.cli.cluster.remote import Refused
 from primacy.cli.commands.extract import command
 from primacy.cli.commands.migrate import steps
-from primacy.common.wait import wait_until
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.extract import archive
 from primacy.node.backup.repository import Repository
@@ -33,6 +32,7 @@ from primacy.node.backup.storage import LocalStorage
 from primacy.node.backup.wal_gaps import Restorable
 from primacy.node.migrate import moves, recording
 from primacy.node.migrate.state import Migration, Move, Options
+from primacy_base.common.wait import wait_until
 
 __all__ = ["primary"]
 

@@ -10,8 +10,8 @@ from tests.support.plays import Play
 from tests.unit.ec2_lab.api_lab import IMAGE, fresh_lab
 
 from primacy.cli.commands.extract import instance
-from primacy.common.ownership import tag_list
 from primacy.controller import aws
+from primacy_base.common.ownership import tag_list
 
 pytestmark = pytest.mark.guard
 

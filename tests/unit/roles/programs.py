@@ -8,7 +8,7 @@ SHARED_DEFAULTS = ROLES / "primacy/defaults/main/settings.yml"
 
 
 def copy_program(program: str, launcher: Path) -> Path:
-    """Install a program of `primacy.hosts` as the roles do for units, and return its script."""
+    """Install a program of `primacy_base.hosts` as the roles do for units, and return its script."""
     entries = runpy.run_path(str(ROLES.parent / "plugins/filter/host_programs.py"))["host_program_files"]
     for entry in entries(program, str(launcher)):
         if "content" in entry:

@@ -13,9 +13,9 @@ import yaml
 from tests.support.certificates import certify
 from tests.unit.roles.programs import ROLES
 
-from primacy.common.errors import Failure
 from primacy.controller import authority
-from primacy.inventory import outdated_secrets
+from primacy_base.common.errors import Failure
+from primacy_base.inventory import outdated_secrets
 
 pytestmark = pytest.mark.needs("openssl")
 

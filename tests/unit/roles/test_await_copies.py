@@ -8,7 +8,7 @@ import sys
 import pytest
 from tests.unit.roles.programs import ROLES
 
-from primacy.hosts.healthy import Progress, problems
+from primacy_base.hosts.healthy import Progress, problems
 
 HOUR_S = 3600
 AWAITED = ["db1", "db2"]

@@ -7,9 +7,9 @@ from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.ec2_lab.test_api_rights import Node, allow
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner
 from primacy.controller import backup_copy as program
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner
 from rehearsal.waiting import wait_for
 
 ONE, COPY = "primacy-shop-123456789012-eu-central-1", "primacy-shop-123456789012-eu-west-1-copy"

@@ -17,8 +17,6 @@ from tests.unit.ec2_lab.test_api_rights import allow
 from tests.unit.roles.region import Region
 
 from ec2_lab.api import ACCOUNT, REGION
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, tag_list
 from primacy.controller import (
     backup_bucket,
     backup_copy,
@@ -27,10 +25,12 @@ from primacy.controller import (
     backup_role,
     diff,
     policy_keeper,
-    processes,
 )
 from primacy.controller.ownership.guard import Taken
 from primacy.controller.ownership.iam import inline_policy
+from primacy_base.common import processes
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, tag_list
 
 pytestmark = pytest.mark.guard
 

@@ -12,12 +12,12 @@ from tests.unit.ec2_lab.test_api_connect import states, subnet_in
 from tests.unit.roles.region import PlayFailed, Region, empty_region
 
 from ec2_lab.api import connect_endpoints
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner
 from primacy.controller import connect_endpoint
 from primacy.controller.network.__main__ import run
 from primacy.controller.preflight.connect_endpoint import ConnectEndpoint
 from primacy.controller.preflight.findings import Problem
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner
 
 pytestmark = pytest.mark.needs("ssh-keygen")
 

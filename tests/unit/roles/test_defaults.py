@@ -13,7 +13,7 @@ import pytest
 import yaml
 from tests.unit.roles.programs import ROLES, SHARED_DEFAULTS
 
-from primacy.inventory import defaults
+from primacy_base.inventory import defaults
 
 ROOT = ROLES.parent
 DERIVED = ROLES / "primacy/defaults/main/derived.yml"
@@ -99,13 +99,13 @@ def test_no_role_or_playbook_spells_out_a_default_path() -> None:
 
 
 def test_no_python_on_the_controller_repeats_a_default() -> None:
-    """Use `primacy.inventory.defaults`."""
+    """Use `primacy_base.inventory.defaults`."""
     tops = (
         "plugins/filter",
         "plugins/action",
         "src/primacy/cli",
         "src/primacy/controller",
-        "src/primacy/inventory",
+        "src/primacy_base/inventory",
     )
     found = [
         (str(path), name)

@@ -9,8 +9,8 @@ import boto3
 import pytest
 from moto import mock_aws
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws, forget_cluster
+from primacy_base.common.ownership import Owner
 
 TABLE = "leases"
 

@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 from tests.unit.roles.programs import ROLES, copy_program
 
-from primacy.common.errors import Failure
-from primacy.hosts import healthy, system
+from primacy_base.common.errors import Failure
+from primacy_base.hosts import healthy, system
 
 ROOT = ROLES.parent
 MODULE = ROOT / "plugins/modules/host_program.py"
@@ -25,7 +25,9 @@ PROGRAMS = runpy.run_path(str(MODULE))["PROGRAMS"]
 
 
 def test_shared_code_imports_itself_relatively_so_that_ansible_and_the_copy_find_it() -> None:
-    sources = (path for name in ("common", "hosts") for path in (ROOT / "src/primacy" / name).rglob("*.py"))
+    sources = (
+        path for name in ("common", "hosts") for path in (ROOT / "src/primacy_base" / name).rglob("*.py")
+    )
 
     assert [path for path in sources if re.search(r"(?m)^ *(from|import) primacy\b", path.read_text())] == []
 
@@ -42,8 +44,8 @@ def test_every_program_exists_and_is_sent_with_the_module() -> None:
     sent = {f"{node.module}.{alias.name}" for node in imports for alias in node.names}
 
     for module, function in PROGRAMS.values():
-        assert f"module_utils.primacy.hosts.{module}" in sent
-        assert callable(getattr(importlib.import_module(f"primacy.hosts.{module}"), function))
+        assert f"module_utils.primacy_base.hosts.{module}" in sent
+        assert callable(getattr(importlib.import_module(f"primacy_base.hosts.{module}"), function))
 
 
 @pytest.mark.parametrize(

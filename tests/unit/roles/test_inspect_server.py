@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from primacy.hosts import inspect_server as program
+from primacy_base.hosts import inspect_server as program
 
 WISH = {
     "path": "/data",

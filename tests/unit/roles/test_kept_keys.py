@@ -8,8 +8,8 @@ import pytest
 import yaml
 from tests.unit.roles.region import ROOT, empty_region
 
-from primacy.common.ownership import Owner
 from primacy.controller.ownership import keys
+from primacy_base.common.ownership import Owner
 
 pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 

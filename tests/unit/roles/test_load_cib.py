@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import xml.etree.ElementTree as ET
 
-from primacy.hosts import load_cib as cib
+from primacy_base.hosts import load_cib as cib
 
 THEIRS = """
 <configuration>

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common.journal import Entry
-from primacy.common.programs import Finished
-from primacy.hosts import memory
 from primacy.node.ctl.doctor import memory as doctor
 from primacy.node.monitor.alerts.memory import NodeMemory
+from primacy_base.common.journal import Entry
+from primacy_base.common.programs import Finished
+from primacy_base.hosts import memory
 
 DEFAULTS = {
     "overcommit_memory": 0,

@@ -6,8 +6,8 @@ import pytest
 from jinja2 import Environment
 from tests.unit.roles.programs import ROLES
 
-from primacy.common.errors import Failure
-from primacy.hosts import reload_corosync as program
+from primacy_base.common.errors import Failure
+from primacy_base.hosts import reload_corosync as program
 
 
 def config(*names: str, new: str = "", quorum_host: str = "10.0.9.4") -> dict[str, str]:

@@ -9,7 +9,7 @@ import pytest
 import yaml
 from tests.unit.roles.programs import SHARED_DEFAULTS
 
-from primacy.hosts import plain_server
+from primacy_base.hosts import plain_server
 
 pytestmark = pytest.mark.guard
 

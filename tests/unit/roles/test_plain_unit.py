@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from tests.unit.roles.programs import ROLES
 
-from primacy.hosts import plain_server as plain
+from primacy_base.hosts import plain_server as plain
 
 UNIT = ROLES / "postgresql/templates/primacy-postgresql.service.j2"
 OURS = UNIT.read_text().replace("{{ postgresql__library_file }}", "/lib/plugins/primacy_commit.so")

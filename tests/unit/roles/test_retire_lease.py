@@ -11,8 +11,8 @@ from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from failover_agent.adapters.aws.lease_item import to_attributes
 from failover_agent.core.model import Holder, LeaseItem
-from primacy.common.errors import Failure
 from primacy.controller import retire_lease as program
+from primacy_base.common.errors import Failure
 
 TABLE = "leases"
 ITEM = LeaseItem("ours", "7431", Holder("db1", "i-1", "n1"), 7, "t1", 6.0, 3, 500)

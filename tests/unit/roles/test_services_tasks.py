@@ -8,7 +8,7 @@ import pytest
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.roles.region import Region
 
-from primacy.common.ownership import tags_from
+from primacy_base.common.ownership import tags_from
 
 pytestmark = pytest.mark.playbook
 

@@ -6,9 +6,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from primacy.common.errors import Failure
 from primacy.controller.network import removal
 from primacy.controller.network.vpc import NAT, SUBNET, Part
+from primacy_base.common.errors import Failure
 
 pytestmark = pytest.mark.guard
 

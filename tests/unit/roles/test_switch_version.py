@@ -12,10 +12,10 @@ from types import SimpleNamespace
 import pytest
 
 from failover_agent.adapters.postgres.data_dir import tablespaces
-from primacy.common.errors import Failure
-from primacy.common.programs import Finished
-from primacy.hosts import switch_version
-from primacy.hosts.switch_version import AGENT, AGENT_CONFIG, DATA_NOTES, KEPT, OLD, SERVER, Node
+from primacy_base.common.errors import Failure
+from primacy_base.common.programs import Finished
+from primacy_base.hosts import switch_version
+from primacy_base.hosts.switch_version import AGENT, AGENT_CONFIG, DATA_NOTES, KEPT, OLD, SERVER, Node
 
 FOLDER = "var/lib/failover-agent/upgrade"
 FILES = (AGENT_CONFIG, "etc/pgbackrest.conf", "etc/systemd/system/primacy-postgresql.service")

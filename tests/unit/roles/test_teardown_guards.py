@@ -10,8 +10,8 @@ from ansible.module_utils.common.dict_transformations import camel_dict_to_snake
 from tests.support.plays import Play
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
-from primacy.common.ownership import CLUSTER, ROLE, tag_list, tags_from
 from primacy.controller import aws
+from primacy_base.common.ownership import CLUSTER, ROLE, tag_list, tags_from
 
 pytestmark = pytest.mark.guard
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.hosts.update import minor
+from primacy_base.hosts.update import minor
 
 
 @pytest.mark.parametrize("old", ["19rc1 (Debian 19~rc1-1)", "19~beta3-1.pgdg13+1", "19.0-1.pgdg13+1"])

@@ -7,10 +7,10 @@ import tempfile
 import pytest
 
 from failover_agent.adapters.postgres.access.poolers import CHANNEL
-from primacy.common.errors import Failure
-from primacy.hosts.update import host, packages
-from primacy.hosts.update.packages import ENVIRONMENT, no_restarts, parse
-from primacy.hosts.update.services import HANDOVER
+from primacy_base.common.errors import Failure
+from primacy_base.hosts.update import host, packages
+from primacy_base.hosts.update.packages import ENVIRONMENT, no_restarts, parse
+from primacy_base.hosts.update.services import HANDOVER
 
 OWN = "#!/bin/sh\nexit 104\n"
 

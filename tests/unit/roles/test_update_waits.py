@@ -7,10 +7,10 @@ import subprocess
 
 import pytest
 
-from primacy.common import wait
-from primacy.common.errors import Failure
-from primacy.common.programs import Finished, Stall
-from primacy.hosts.update import services
+from primacy_base.common import wait
+from primacy_base.common.errors import Failure
+from primacy_base.common.programs import Finished, Stall
+from primacy_base.hosts.update import services
 
 pytestmark = pytest.mark.slow
 LIMIT_S = 0.3

@@ -24,11 +24,11 @@ from ec2_lab.api import rules
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 from ec2_lab.api.quotas import CODE
-from primacy.common.errors import Failure
 from primacy.controller import aws
 from primacy.controller.verify_account import behaviours, iam_tokens
 from primacy.controller.verify_account.__main__ import verify
 from primacy.controller.verify_account.results import Result
+from primacy_base.common.errors import Failure
 
 pytestmark = pytest.mark.playbook
 

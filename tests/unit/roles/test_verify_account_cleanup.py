@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
-from primacy.common.ownership import tag_list
 from primacy.controller.verify_account import stage
 from primacy.controller.verify_account.names import TAG, VALUE
+from primacy_base.common.ownership import tag_list
 
 pytestmark = pytest.mark.guard
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primacy.common.logfmt import line
+from primacy_base.common.logfmt import line
 
 
 @pytest.mark.parametrize(

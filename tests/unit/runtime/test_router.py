@@ -15,7 +15,7 @@ from failover_agent.core.model import Endpoint, Unknown
 from failover_agent.errors import RouteTableMissing
 from failover_agent.runtime.egress.watch import POLL_S
 from failover_agent.runtime.routes import CHANGING_S, RECONCILE_S, THROTTLED_CHANGE_S, THROTTLED_READ_S
-from primacy.common.threads import Threads, Work
+from primacy_base.common.threads import Threads, Work
 
 READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
 POOL = Endpoint("pool", "172.16.52.3", 9999, "pool")

@@ -9,8 +9,8 @@ from tests.support.world import World
 
 from failover_agent.core.model import Unknown
 from failover_agent.runtime.status import cluster_status
-from primacy.common.cluster_status import MemberStatus, job_of
 from primacy.node.ctl.table import work_line
+from primacy_base.common.cluster_status import MemberStatus, job_of
 
 
 def cloning_standby(**changes: object) -> MemberStatus:

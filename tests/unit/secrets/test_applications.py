@@ -11,11 +11,11 @@ from tests.unit.ec2_lab.test_api_monitoring import code
 from tests.unit.ec2_lab.test_api_rights import Node, allow
 from tests.unit.secrets.controllers import APP, SECRET, Controller
 
-from primacy.common.errors import Failure
 from primacy.controller.secret_store import applications
 from primacy.controller.secret_store.account import Account
-from primacy.inventory import Refused, hba, roles, rotation, secret_store
 from primacy.node.rotation import secret
+from primacy_base.common.errors import Failure
+from primacy_base.inventory import Refused, hba, roles, rotation, secret_store
 
 VIP = "172.16.52.1"
 NAME = "shop.db.internal"

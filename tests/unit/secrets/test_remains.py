@@ -8,10 +8,10 @@ from botocore.exceptions import EndpointConnectionError
 from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.secrets.controllers import APP, SECRET, Controller
 
-from primacy.common.ownership import Owner
 from primacy.controller.ownership import keys
 from primacy.controller.remains import FINDERS, Request, remains
 from primacy.node.monitor.cloudwatch import names
+from primacy_base.common.ownership import Owner
 
 OWNER = Owner("main", "eu-central-1")
 

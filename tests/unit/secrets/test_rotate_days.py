@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common import records
-from primacy.inventory import Refused, hba, pooler_hba, variables
 from primacy.node.monitor.alerts.rotations import Rotations
 from primacy.node.rotation.settings import Result, Results
+from primacy_base.common import records
+from primacy_base.inventory import Refused, hba, pooler_hba, variables
 
 APP = {"name": "app", "password_file": "app", "rotate_days": 30}
 REJECT = {"database": "all", "address": "10.1.0.0/16", "method": "reject"}

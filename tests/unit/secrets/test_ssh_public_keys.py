@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from primacy.hosts import authorized_keys
-from primacy.inventory import Refused, ssh_keys
+from primacy_base.hosts import authorized_keys
+from primacy_base.inventory import Refused, ssh_keys
 
 KEY = f"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI{'A' * 43}"
 RESTRICTED = f'from="10.0.0.0/8",command="echo \\"a b\\"" {KEY} Zoë\'s $HOME'

@@ -19,8 +19,8 @@ from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.roles.region import ROOT
 from tests.unit.secrets.controllers import APP, FIRST, SECRET, Controller, launch
 
-from primacy.common.files import write_durably
 from primacy.controller.secret_store import directory
+from primacy_base.common.files import write_durably
 
 
 class Crash(BaseException):

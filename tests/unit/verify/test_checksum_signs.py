@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from primacy.common.journal import Entry
 from primacy.node.monitor.alerts.checksums import AGAIN_S, NAMED_S, NOTICED_FILE, ChecksumFailures
 from primacy.node.verify import suspicion
+from primacy_base.common.journal import Entry
 
 
 def counted(watcher: ChecksumFailures, *, is_marked: bool = False, **failures: float) -> tuple[str, ...]:

@@ -26,8 +26,8 @@ from ec2_lab.s3.frontend import SLOW
 from ec2_lab.s3.iam import Caller
 from ec2_lab.s3.listeners import Listeners
 from failover_agent.adapters.postgres.rebuild.executor import FETCH
-from primacy.common import programs
-from primacy.inventory.derived import backup_commands
+from primacy_base.common import programs
+from primacy_base.inventory.derived import backup_commands
 from rehearsal.errors import RehearsalError
 from rehearsal.waiting import wait_for
 

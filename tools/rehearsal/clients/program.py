@@ -15,8 +15,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Self
 
-from primacy.common import progress
 from primacy.node.drill import attempts
+from primacy_base.common import progress
 from rehearsal.errors import DeadEnd
 from rehearsal.lab import Lab
 

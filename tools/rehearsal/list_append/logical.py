@@ -14,7 +14,7 @@ from typing import Protocol, Self
 
 from psycopg.conninfo import make_conninfo
 
-from primacy.common.quoting import literal
+from primacy_base.common.quoting import literal
 from rehearsal.clients.program import Client
 from rehearsal.list_append.application import NAME, Application
 from rehearsal.list_append.history import Copy

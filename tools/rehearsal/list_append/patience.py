@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable, Hashable, Iterable
 
-from primacy.common.progress import Watch
+from primacy_base.common.progress import Watch
 
 STALLED_S = 150.0  # longer than the agents' cooldowns and back-offs, and than PostgreSQL's own timeouts
 EVERY_S = 0.5

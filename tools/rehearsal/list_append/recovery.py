@@ -10,7 +10,7 @@ import time
 from collections.abc import Collection, Hashable, Iterator
 
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 from rehearsal.cluster import Cluster, is_healthy
 from rehearsal.list_append.checker import HUNG_S, serving_seconds
 from rehearsal.list_append.history import Operation

@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 from rehearsal.aws import nat_of
 from rehearsal.clients.controls import Controls, judge
 from rehearsal.clients.history import double, lost

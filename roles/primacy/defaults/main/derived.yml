@@ -3,7 +3,7 @@
 # They are also evaluated where no role's defaults are visible: in hostvars, and in plays without roles. So they fall back on this.
 primacy_defaults: "{{ lookup('primacy.primacy.defaults') }}"
 primacy_has_secrets_manager: "{{ primacy_secrets | default(primacy_defaults.primacy_secrets) == 'secrets-manager' }}"
-# The tags of what is ours, and the environment of programs that create resources (src/primacy/common/ownership.py).
+# The tags of what is ours, and the environment of programs that create resources (src/primacy_base/common/ownership.py).
 primacy_custom_tags: "{{ primacy_tags | default({}, true) | primacy.primacy.tag_texts }}"
 primacy_own_tags: "{{ primacy_custom_tags | combine({'primacy:cluster': primacy_cluster, 'primacy:region': primacy_region}) }}"
 primacy_tag_environment: "{{ {'PRIMACY_TAGS': primacy_custom_tags | to_json} }}"

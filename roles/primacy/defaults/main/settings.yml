@@ -1,8 +1,8 @@
 ---
 # Defaults of settings. They are not in playbooks/group_vars, which would override an inventory's group_vars/all.
-# Python reads this file too, through the link src/primacy/inventory/defaults.yml.
+# Python reads this file too, through the link src/primacy_base/inventory/defaults.yml.
 primacy_ha_stack: pgpool
-ha_stack: "{{ primacy_ha_stack }}" # the released name, which the roles read (src/primacy/inventory/aliases.py)
+ha_stack: "{{ primacy_ha_stack }}" # the released name, which the roles read (src/primacy_base/inventory/aliases.py)
 primacy_strict_inventory: true
 primacy_profile: balanced
 primacy_failsafe: true

@@ -1,5 +1,5 @@
 ---
-# The filters are in src/primacy/inventory/layout.py.
+# The filters are in src/primacy_base/inventory/layout.py.
 provision_node_zones: >-
   {%- set nodes = provision_before.instances | default([]) | selectattr('tags.primacy:role', 'in', provision_node_roles) | list -%}
   {{ dict(nodes | map(attribute='tags.Name') | zip(nodes | map(attribute='placement.availability_zone')))

@@ -26,7 +26,7 @@ from failover_agent.errors import (
     StoreTableMissing,
     StoreUnreachable,
 )
-from primacy.common.aws_clients import by_service
+from primacy_base.common.aws_clients import by_service
 
 if TYPE_CHECKING:
     from botocore.client import BaseClient

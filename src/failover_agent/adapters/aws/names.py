@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from primacy.common import records
+from primacy_base.common import records
 
 PATIENCE_S = 0.1  # with a lookup, if an earlier one has left addresses. A later answer serves the next call
 

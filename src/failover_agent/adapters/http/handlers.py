@@ -42,7 +42,7 @@ from failover_agent.core.model import (
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.json_values import NotUnderstood, decode, encode
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 
 MOST_BODY_BYTES = 64 * 1024
 _FOR_POSTGRES = ("/archive", "/restore", "/backup")

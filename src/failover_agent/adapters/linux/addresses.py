@@ -18,7 +18,7 @@ from failover_agent.adapters.linux.nft_command import nft
 from failover_agent.adapters.linux.unanswered_syns import UnansweredSyns
 from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.errors import VipNotBound
-from primacy.common import programs, sockets
+from primacy_base.common import programs, sockets
 
 INTERFACE = "primacy-vip"
 LOOPBACK = "lo"

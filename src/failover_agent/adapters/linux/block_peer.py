@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator
 
 from failover_agent.adapters.linux import nftables as nft
 from failover_agent.errors import PostgresFailed
-from primacy.common import netlink
+from primacy_base.common import netlink
 
 TABLE = "failover_cut"
 TIMEOUT_S = 3.0

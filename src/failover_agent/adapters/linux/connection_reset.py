@@ -11,7 +11,7 @@ from failover_agent.core.model import Unknown
 from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.errors import ClientsNotTold
 from failover_agent.ports import Clock
-from primacy.common import endpoint_probe, sockets
+from primacy_base.common import endpoint_probe, sockets
 
 LISTED_FOR_S = 1.0  # every member asks, and each listing scans the kernel's entire connection table
 SEND_TIMEOUT_S = 1.0

@@ -26,7 +26,7 @@ from failover_agent.adapters.linux.gate_table import (
 from failover_agent.adapters.linux.nft_command import nft
 from failover_agent.errors import GateFailed
 from failover_agent.ports import Clock
-from primacy.common import programs, sockets
+from primacy_base.common import programs, sockets
 
 NFT_TIMEOUT_S = 5.0
 # If opening took longer, the element would outlive its deadline, so it is written again (L5: gate latency).

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 
 from failover_agent.adapters.linux import nftables as nft
 from failover_agent.adapters.linux.gate_table import OPEN_SET, PASSING_CHAIN, TABLE_NAME
-from primacy.common import netlink
+from primacy_base.common import netlink
 
 _GROUP_NFTABLES = 7
 _META_TIME_NS = 30

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from failover_agent.errors import AgentError
-from primacy.common import programs
+from primacy_base.common import programs
 
 
 def nft(

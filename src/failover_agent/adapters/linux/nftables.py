@@ -9,7 +9,7 @@ import os
 import struct
 from collections.abc import Sequence
 
-from primacy.common import netlink
+from primacy_base.common import netlink
 
 NETLINK_NETFILTER = 12
 SUBSYSTEM = 10

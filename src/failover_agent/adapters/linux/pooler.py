@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from failover_agent.ports import Clock
-from primacy.common import programs, sockets
+from primacy_base.common import programs, sockets
 
 UNITS = ("primacy-pgpool.service", "primacy-pgbouncer.service")
 SHOW_S = 1.0

@@ -13,7 +13,7 @@ import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from primacy.common import netlink
+from primacy_base.common import netlink
 
 _NEWADDR = 20
 _DELADDR = 21

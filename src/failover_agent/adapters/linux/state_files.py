@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from failover_agent.errors import FileNotWritten
-from primacy.common.files import remove_durably, write_durably
+from primacy_base.common.files import remove_durably, write_durably
 
 ADOPT = "adopt"
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Protocol
 
 from failover_agent.errors import PostgresFailed
-from primacy.common import programs
-from primacy.common.wait import poll
+from primacy_base.common import programs
+from primacy_base.common.wait import poll
 
 CGROUP_ROOTS = (Path("/sys/fs/cgroup"), Path("/sys/fs/cgroup/unified"))
 SHOW_TIMEOUT_S = 5.0

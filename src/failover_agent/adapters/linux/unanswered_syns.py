@@ -19,7 +19,7 @@ import threading
 import time
 
 from failover_agent.adapters.linux.nftables import NETLINK_NETFILTER
-from primacy.common import netlink, sockets
+from primacy_base.common import netlink, sockets
 
 HANDSHAKE_S = 0.02  # ten times the round trip between two zones
 PER_SECOND = 1000  # a SYN beyond that is refused only when the client repeats it

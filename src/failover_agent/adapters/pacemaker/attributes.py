@@ -8,7 +8,7 @@ from failover_agent.adapters.pacemaker import inspect
 from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PacemakerSilent
-from primacy.common.programs import TookTooLong, run
+from primacy_base.common.programs import TookTooLong, run
 
 RESOURCE = "postgresql"  # its id in the configuration that roles/pacemaker loads
 SCORE = f"master-{RESOURCE}"  # how Pacemaker names a resource's promotion score

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.model import Unknown
 from failover_agent.core.monitoring.diagnostics import PacemakerSeen
-from primacy.common.programs import Finished, TookTooLong, run
+from primacy_base.common.programs import Finished, TookTooLong, run
 
 TIMEOUT_S = 15.0
 LEFT_BY_MOVES = "//rsc_location[starts-with(@id,'cli-')]"

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from failover_agent.adapters.probes.disk import PROBE
-from primacy.common import ballast
+from primacy_base.common import ballast
 
 EVERY_S = 2.0
 HUNG_S = 60.0

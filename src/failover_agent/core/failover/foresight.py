@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from failover_agent.core.facts.node import REPLAY_FIRST_BYTES
 from failover_agent.core.model import Server
 from failover_agent.core.monitoring.liveness import IDLE_BYTES
-from primacy.common.units import duration, size
+from primacy_base.common.units import duration, size
 
 SHORT_REPLAY_S = 3.0  # a switchover waits until its target has no more than this left
 LONG_REPLAY_S = 10.0  # with more, the primary does not stop

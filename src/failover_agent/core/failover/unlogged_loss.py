@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from failover_agent.errors import UnloggedRowsLost
-from primacy.common.switchover_loss import SwitchoverLoss
+from primacy_base.common.switchover_loss import SwitchoverLoss
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from failover_agent.core.model import Unknown
 from failover_agent.core.network.nat import Nat, NatsSeen, Repair, Seen, is_dead, nat_at, nodes_behind
 from failover_agent.errors import AgentError, NatInstanceDead, NoWayOut
-from primacy.common.cluster_status import EgressZoneStatus
+from primacy_base.common.cluster_status import EgressZoneStatus
 
 
 def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[EgressZoneStatus]:

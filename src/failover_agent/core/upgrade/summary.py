@@ -7,7 +7,7 @@ from itertools import pairwise
 
 from failover_agent.core.model import LeaseItem, NodeReport
 from failover_agent.core.upgrade.upgrading import LeaseUpgrade, Upgrading
-from primacy.common.cluster_status import UpgradeStatus
+from primacy_base.common.cluster_status import UpgradeStatus
 
 
 def summary(item: LeaseItem | None, reports: Iterable[NodeReport]) -> UpgradeStatus | None:

@@ -18,8 +18,8 @@ from failover_agent.runtime.commands.command import CommandContext
 from failover_agent.runtime.commands.pending import CheckpointRun, SlotWait
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.work import LongWork
-from primacy.common.progress import Watch
-from primacy.common.units import duration, size
+from primacy_base.common.progress import Watch
+from primacy_base.common.units import duration, size
 
 # For a client of an earlier release, which does not continue. It waits for 100 s.
 BEFORE_HANDOVER_S = 50.0

@@ -31,7 +31,7 @@ from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Egress, Peers, StateFiles
 from failover_agent.runtime.egress.records import RepairRecords
-from primacy.common.cluster_status import EgressStatus
+from primacy_base.common.cluster_status import EgressStatus
 
 TRY_S = 3.0  # between two probes while this node's egress works
 ROUND_S = 1.0  # while it does not; also how soon a peer's report is noticed

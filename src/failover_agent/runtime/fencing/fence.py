@@ -23,7 +23,7 @@ from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence
 from failover_agent.runtime.fencing.records import FENCED, LIFTED, REQUESTED, FenceRecord, FenceRecords
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 ASK_AGAIN_S = 10.0  # before repeating a fence request that has had no visible effect
 BY_OPERATOR = "a person's word"

@@ -23,7 +23,7 @@ from failover_agent.core.model import LeaseItem, PeerReport, Timings, Unknown
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Peers
 from failover_agent.runtime.lease.state import ASKING_FOR_PROMISES, Lapsed, LeaseState
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 AGAIN_S = 0.2  # between two requests to the same member
 

@@ -27,7 +27,7 @@ from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, PeerRefused, RenewedThroughPeer
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Peers, RouteTables
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 RENEWING = "reaching DynamoDB directly"
 

@@ -22,7 +22,7 @@ from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Pacemaker, Postgres, StateFiles
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 Verb = Literal["start", "stop", "promote", "demote", "monitor"]
 

@@ -21,7 +21,7 @@ from failover_agent.errors import AgentError
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Peers
 from failover_agent.runtime.quorum.seals import Sealer
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 MISTAKE = "the request failed with an internal error; see the journal"
 

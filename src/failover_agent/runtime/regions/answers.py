@@ -13,7 +13,7 @@ from failover_agent.core.regions.terms import wrote_last
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.json_values import encode
 from failover_agent.runtime.context import AgentContext
-from primacy.common.cluster_status import PartnerStatus
+from primacy_base.common.cluster_status import PartnerStatus
 
 
 def answer_partner(

@@ -26,7 +26,7 @@ from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Postgres
 from failover_agent.ports.partner_archive import ArchiveReader, PartnerArchive
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 S3_STALLED_S = PERMISSION_S  # without a file; so an S3 that never answers adds nothing to the takeover's wait
 REPLAY_STALLED_S = 60.0  # while PostgreSQL has a file to take, and does not advance

@@ -31,7 +31,7 @@ from failover_agent.journal import Journal
 from failover_agent.json_values import NotUnderstood, decode
 from failover_agent.ports import Clock, LeaseStore, Peers, StateFiles, witness
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from primacy.common.threads import Workers
+from primacy_base.common.threads import Workers
 
 HOLDER_READ_S = 1.0  # also after a failed read
 UNSERVED_S = 60.0  # without a witness, silence permits writing only this soon after the cluster last served

@@ -21,7 +21,7 @@ from primacy.cli.cluster.connection import (
 )
 from primacy.cli.cluster.remote import answer_of
 from primacy.cli.console.errors import Failure
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 
 __all__ = [
     "PATIENCE_S",

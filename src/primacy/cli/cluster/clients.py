@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from primacy.cli.cluster.inventory import Host
 
 if TYPE_CHECKING:
-    from primacy.common.cluster_status import ClusterStatus
+    from primacy_base.common.cluster_status import ClusterStatus
 
 OLD = "--old-generation"
 NEXT = "--next-generation"

@@ -22,7 +22,7 @@ from primacy.cli.cluster.inventory import Host, Inventory
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, Interrupted, NoMonitor, Unreachable
 from primacy.cli.console.text import note
-from primacy.common.wait import deadline
+from primacy_base.common.wait import deadline
 
 if TYPE_CHECKING:
     from paramiko import Channel

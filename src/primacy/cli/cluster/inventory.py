@@ -32,9 +32,9 @@ from primacy.cli.playbook.run_ansible import (
     render,
     setup_failure,
 )
-from primacy.common.files import write_durably
-from primacy.common.ownership import BEHIND
-from primacy.inventory import access, defaults, identity, zones
+from primacy_base.common.files import write_durably
+from primacy_base.common.ownership import BEHIND
+from primacy_base.inventory import access, defaults, identity, zones
 
 FRESH_S = 60.0
 KEEP_S = 30 * 86400

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from primacy.cli.cluster.connection import Cluster, Host, Result
 from primacy.cli.console.errors import Interrupted, Unreachable
-from primacy.common.wait import call_with_retry
+from primacy_base.common.wait import call_with_retry
 
 RECONNECT_S = 300.0
 AGAIN_S = 2.0

@@ -10,7 +10,7 @@ from typing import Protocol
 
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure, reported
-from primacy.inventory import features, matrix
+from primacy_base.inventory import features, matrix
 
 
 class Lockable(Protocol):
@@ -41,7 +41,8 @@ def locked(cluster: Lockable, command: str, hint: str) -> Iterator[Callable[[], 
 
     Yields a function that tells whether that has happened.
     """
-    from primacy.controller import aws, lock_keeper, processes  # slow to import
+    from primacy.controller import aws, lock_keeper  # slow to import
+    from primacy_base.common import processes
 
     table, process = cluster.store_table, processes.name(os.getpid())
     request = lock_keeper.Request(cluster.region, table, cluster.name, command, process, deletes_lock=True)

@@ -13,8 +13,8 @@ from primacy.cli.cluster.choose import STATUS, STATUS_TIMEOUT_S, require_primary
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure
-from primacy.common.cluster_status import ClusterStatus, pair_state
-from primacy.common.wait import poll
+from primacy_base.common.cluster_status import ClusterStatus, pair_state
+from primacy_base.common.wait import poll
 
 Command = Callable[..., Any]
 

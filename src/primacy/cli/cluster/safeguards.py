@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from primacy.cli.cluster import pair
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.text import progress, utc
-from primacy.common import errors
-from primacy.common.cluster_status import ClusterStatus
-from primacy.hosts import healthy
+from primacy_base.common import errors
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.hosts import healthy
 
 ENDINGS = (Exception, KeyboardInterrupt, SystemExit)
 SIGNALS = (signal.SIGTERM, signal.SIGHUP)

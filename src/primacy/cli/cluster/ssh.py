@@ -27,7 +27,7 @@ from primacy.cli.cluster.inventory import Host
 from primacy.cli.cluster.keys import Keys, openssh
 from primacy.cli.console.errors import HostKeyRejected, Interrupted, Unreachable
 from primacy.cli.console.text import printable
-from primacy.common.wait import deadline
+from primacy_base.common.wait import deadline
 
 ALIVE_EVERY_S = 2.0
 SILENT_S = 10.0  # a host that does not answer for this long is taken for dead

@@ -10,7 +10,7 @@ from primacy.cli.cluster.choose import status_on
 from primacy.cli.cluster.connection import Cluster, Host, Result
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note
-from primacy.common.switchover_loss import SwitchoverLoss
+from primacy_base.common.switchover_loss import SwitchoverLoss
 
 REFUSED = "LogicalSlotsLost"
 CONSENT = "update_lose_logical_slots"

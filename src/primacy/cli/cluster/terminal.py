@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from primacy.cli.cluster.connection import close_channel
 from primacy.cli.cluster.transcript import Transcript
 from primacy.cli.console.errors import Interrupted, SessionLost
-from primacy.common.wait import wait_until
+from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
     from paramiko import Channel

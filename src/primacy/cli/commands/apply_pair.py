@@ -17,7 +17,7 @@ from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, say
 from primacy.cli.playbook.run_ansible import Outcome
-from primacy.inventory import partner_place
+from primacy_base.inventory import partner_place
 
 Run = Callable[[str, Cluster, Callable[[str], None]], Outcome]  # a playbook, and where its messages go
 VARIABLES = ("primacy_cluster", "primacy_region", "primacy_partner", "primacy_secrets", "primacy_secrets_dir")

@@ -12,8 +12,8 @@ from primacy.cli.commands.on_node import CHANGE, REPORT, verb
 from primacy.cli.commands.procedure import Procedure, outage_option
 from primacy.cli.commands.rolling import ONE_AT_A_TIME, accepted
 from primacy.cli.console.errors import Failure
-from primacy.inventory import defaults
-from primacy.inventory.features import is_true
+from primacy_base.inventory import defaults
+from primacy_base.inventory.features import is_true
 
 
 @procedure.command("test")

@@ -20,15 +20,15 @@ import yaml
 
 from primacy.cli.cluster import operations
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands.plan.secrecy import Censor
 from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure, not_written, reported
 from primacy.cli.console.text import note, printable, progress, say
 from primacy.cli.playbook.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, play, render
-from primacy.common.files import write_durably
-from primacy.common.ownership import Owner, tag_of
-from primacy.inventory import copies, defaults, definitions, features, indirect
 from primacy.node.backup.restore.staging import script_text
+from primacy_base.common.files import write_durably
+from primacy_base.common.ownership import Owner, tag_of
+from primacy_base.inventory import copies, defaults, definitions, features, indirect
+from primacy_base.plan.secrecy import Censor
 
 if TYPE_CHECKING:
     from primacy.controller.copy_routes import Route

@@ -12,7 +12,7 @@ import click
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable
-from primacy.common.ownership import CLUSTER, tag_of
+from primacy_base.common.ownership import CLUSTER, tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import InstanceTypeDef

@@ -16,12 +16,12 @@ from primacy.cli.cluster.remote import Json
 from primacy.cli.commands.completion import NodeName
 from primacy.cli.commands.ctl import AS_POSTGRES
 from primacy.cli.commands.on_node import CHANGE, verb
-from primacy.cli.commands.plan.secrecy import HIDDEN, SECRET_NAME, SECRET_VALUE, Censor
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import escaped, note
 from primacy.cli.playbook import vault
-from primacy.common import session_options
-from primacy.inventory import aliases
+from primacy_base.common import session_options
+from primacy_base.inventory import aliases
+from primacy_base.plan.secrecy import HIDDEN, SECRET_NAME, SECRET_VALUE, Censor
 
 # For a setting that this session's own options override, it has the value that other sessions get.
 PARAMETERS = """

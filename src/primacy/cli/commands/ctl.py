@@ -20,8 +20,8 @@ from primacy.cli.commands.completion import failoverctl_args, failoverctl_comman
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, SessionLost
 from primacy.cli.console.text import note
-from primacy.common import session_options
-from primacy.common.typed_commands import NODE_VARIABLE, PARTNER_VARIABLE, PROGRAM_VARIABLE
+from primacy_base.common import session_options
+from primacy_base.common.typed_commands import NODE_VARIABLE, PARTNER_VARIABLE, PROGRAM_VARIABLE
 
 WATCH_OPTIONS = ("--watch", "-w", "--interval")
 LONG_COMMANDS = ("verify", "backup", "restore", "reinit")  # their work outlives a connection

@@ -54,8 +54,8 @@ def history(
     It reads DynamoDB with your AWS credentials and needs no node. If the instances no longer exist, give
     --cluster and --region; the inventory is then not read.
     """
-    from primacy.inventory import defaults
     from primacy.node.monitor.history.text import as_text
+    from primacy_base.inventory import defaults
 
     is_of_inventory = not name
     if not (name and region):
@@ -77,8 +77,8 @@ def history(
 
 def _add_partners_counts(cluster: Cluster, changes: list[Json], own_table: str) -> None:
     """Only the cluster that lost the commits can count them, so a takeover's loss is in its history."""
-    from primacy.inventory import partner_place
     from primacy.node.monitor.history import lost_commits
+    from primacy_base.inventory import partner_place
 
     if not any(map(lost_commits.awaits_partners_count, changes)):
         return

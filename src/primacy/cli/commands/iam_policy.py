@@ -17,7 +17,7 @@ from primacy.cli.playbook.run_ansible import WITH_COLLECTION, inventory_options,
 
 if TYPE_CHECKING:
     from primacy.controller.preflight.controller_policy import Settings
-from primacy.inventory import aliases
+from primacy_base.inventory import aliases
 
 # Without the plugins that look up instances, Ansible needs no credentials.
 OFFLINE = {
@@ -103,7 +103,7 @@ def iam_policy(
 
 def _of_backup_copy(settings: Settings, kind: str) -> dict[str, Any]:
     from primacy.controller import aws, backup_destination, backup_role
-    from primacy.inventory.preflight import account_copy_problem
+    from primacy_base.inventory.preflight import account_copy_problem
 
     bucket = settings.text("backup_copy_bucket")
     owner = settings.text("backup_copy_account")

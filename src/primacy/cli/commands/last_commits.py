@@ -19,10 +19,10 @@ from failover_agent.paths import STOP_FILE
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
-from primacy.common import session_options
-from primacy.common.progress import poll
-from primacy.common.units import quantity
-from primacy.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
+from primacy_base.common import session_options
+from primacy_base.common.progress import poll
+from primacy_base.common.units import quantity
+from primacy_base.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
 
 CLOSED_S = 600
 SHOWN_EVERY_SEGMENTS = 100

@@ -20,7 +20,7 @@ from primacy.cli.cluster.connection import Cluster, Host, close_channel, none_an
 from primacy.cli.commands.completion import node_names
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import escaped, note
-from primacy.common.journal import field_text
+from primacy_base.common.journal import field_text
 
 DEFAULT_UNITS = ("failover-*", "primacy-*", "pacemaker", "corosync", "prometheus*")
 ALIASES = {"agent": "failover-agent", "monitor": "failover-monitor", "backup": "failover-backup"}

@@ -21,7 +21,7 @@ from primacy.cli.commands import ctl
 from primacy.cli.commands.completion import NODE_PARAMETERS, NodeName, failoverctl_command
 from primacy.cli.console import consent
 from primacy.cli.console.text import say
-from primacy.common.typed_commands import for_controller
+from primacy_base.common.typed_commands import for_controller
 
 WHERE_TO_RUN = re.compile(r"Run (it )?on (the primary|any node)\.\s*")
 

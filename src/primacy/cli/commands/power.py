@@ -40,11 +40,11 @@ from primacy.cli.commands.power_side import (
 from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, printable, progress
-from primacy.common import errors
-from primacy.common.ownership import Owner
-from primacy.common.wait import call_with_retry
-from primacy.hosts import healthy
 from primacy.node.monitor.alerts.stops import FILE as STOPS
+from primacy_base.common import errors
+from primacy_base.common.ownership import Owner
+from primacy_base.common.wait import call_with_retry
+from primacy_base.hosts import healthy
 
 if TYPE_CHECKING:
     from primacy.controller.power import Power

@@ -11,10 +11,10 @@ from primacy.cli.cluster import pair
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
-from primacy.common import errors
-from primacy.common.progress import poll as progress_poll
-from primacy.common.wait import call_with_retry
-from primacy.hosts import healthy
+from primacy_base.common import errors
+from primacy_base.common.progress import poll as progress_poll
+from primacy_base.common.wait import call_with_retry
+from primacy_base.hosts import healthy
 
 if TYPE_CHECKING:
     from primacy.controller.power import Power, Stop

@@ -21,7 +21,7 @@ from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, say
 from primacy.cli.playbook.run_ansible import play, playbook_argv
-from primacy.inventory.features import is_true
+from primacy_base.inventory.features import is_true
 
 Tell = Callable[[str], None]
 THEN_APPLY = "Then the whole inventory is applied."

@@ -17,8 +17,8 @@ from primacy.cli.commands.procedure import Procedure
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, progress
 from primacy.cli.playbook.run_ansible import NAME_IT, play
-from primacy.inventory import defaults
 from primacy.node.backup.restore import targets, times
+from primacy_base.inventory import defaults
 
 WAY = ["restore"]
 PLAN = ("--tags=plan",)

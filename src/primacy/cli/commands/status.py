@@ -72,7 +72,7 @@ def _beyond_the_agent(cluster: Cluster, node: Host) -> Json:
     found["cut_off"] = node.name if is_cut_off(node.name, other_views) else None
     found["behind"] = {host.name: list(host.behind) for host in cluster.hosts if host.behind}
     if facts := ask("/maintenance"):
-        from primacy.node.backup.window import parse_weekly_window
+        from primacy_base.common.window import parse_weekly_window
 
         window, now = parse_weekly_window(facts["window"]), time.time()
         found["maintenance"] = facts | {"opens_at": window.opened_at(now) or round(window.next_in(now))}

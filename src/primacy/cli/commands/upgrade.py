@@ -24,8 +24,8 @@ from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable, say
 from primacy.cli.playbook.run_ansible import play, playbook_argv
-from primacy.common import session_options
-from primacy.common.cluster_status import ClusterStatus, pair_state
+from primacy_base.common import session_options
+from primacy_base.common.cluster_status import ClusterStatus, pair_state
 
 PLAYBOOK = "upgrade_postgresql"
 CHECK_ONLY = ("-e", "upgrade_check_only=true")

@@ -14,7 +14,7 @@ from click.shell_completion import CompletionItem
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Canceled, Failure
 from primacy.cli.console.help import SectionedGroup
-from primacy.common import errors
+from primacy_base.common import errors
 
 # How many words these commands take before another program's arguments begin, as in `ssh db1 grep -i`.
 OWN_WORDS = {"ssh": 1}

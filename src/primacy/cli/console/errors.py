@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import click
 
 from primacy.cli.console.text import printable
-from primacy.common import errors
+from primacy_base.common import errors
 
 
 class Failure(errors.Failure, click.ClickException):  # type: ignore[misc]  # both set `message`, alike

@@ -1,7 +1,7 @@
 """Makes the commands that a message names fit to be copied: primacy's verbs, with this run's -i.
 
 Without -i, a command that is copied from a message would address Ansible's default: perhaps production. A
-command that is marked for the partner (`primacy.common.typed_commands`) gets the partner's -i instead.
+command that is marked for the partner (`primacy_base.common.typed_commands`) gets the partner's -i instead.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import contextlib
 import re
 from collections.abc import Iterator, Sequence
 
-from primacy.common.errors import Failure
-from primacy.common.typed_commands import PARTNER, for_controller, options, with_partner
+from primacy_base.common.errors import Failure
+from primacy_base.common.typed_commands import PARTNER, for_controller, options, with_partner
 
 __all__ = ["about", "addressed", "given", "if_lost", "name_partner", "options", "partner", "program"]
 
@@ -58,7 +58,7 @@ def name_partner(sources: Sequence[str]) -> None:
 
 def partner(sources: Sequence[str] = ()) -> tuple[str, ...]:
     """Return the inventory of the partner of `sources`, or of the one given. Empty if it is not found."""
-    from primacy.inventory import partner_place  # imports YAML
+    from primacy_base.inventory import partner_place  # imports YAML
 
     if _named_partner and list(sources) in ([], _given):
         return tuple(_named_partner)
@@ -80,7 +80,7 @@ def about(sources: Sequence[str]) -> Iterator[None]:
 
 def if_lost(sources: Sequence[str]) -> str:
     """Return a further line for the hint about a cluster that does not answer; empty without a partner."""
-    from primacy.inventory import partner_place  # imports YAML
+    from primacy_base.inventory import partner_place  # imports YAML
 
     if not (named := partner_place.named(sources or _given)):
         return ""

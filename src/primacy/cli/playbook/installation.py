@@ -10,7 +10,7 @@ from pathlib import Path
 
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note
-from primacy.inventory.installation import ALREADY_COMPARED, mismatch
+from primacy_base.inventory.installation import ALREADY_COMPARED, mismatch
 
 SITE_PACKAGES = Path(__file__).resolve().parents[3]
 INSTALL_ANSIBLE = f"{sys.executable} -m pip install --upgrade 'ansible>=15,<16' 'cryptography<51'"

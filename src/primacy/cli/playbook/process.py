@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from primacy.common.progress import Watch
+from primacy_base.common.progress import Watch
 
 TICK_S = 0.5
 # Ctrl-C reaches Ansible too, and a second SIGINT would cut its clean-up short. `kill` reaches only us.

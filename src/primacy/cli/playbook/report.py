@@ -11,7 +11,7 @@ from primacy.cli.console import hints
 from primacy.cli.playbook import phases
 from primacy.cli.playbook.screen import Screen
 
-Event = Mapping[str, Any]  # of primacy.common.playbook_events
+Event = Mapping[str, Any]  # of primacy_base.common.playbook_events
 WARNING = "[WARNING]: "
 # Ansible repeats an inventory's error for each plugin that it has tried. The playbooks report it themselves.
 NOISE = re.compile(r"Failed to parse inventory with|Unable to parse .* as an inventory source")

@@ -28,10 +28,9 @@ from primacy.cli.playbook import log as logs
 from primacy.cli.playbook.process import Process
 from primacy.cli.playbook.report import Report
 from primacy.cli.playbook.screen import Screen
-from primacy.common import playbook_events
-from primacy.common.wait import wait_until
-from primacy.controller import processes
-from primacy.inventory.installation import incompleteness
+from primacy_base.common import playbook_events, processes
+from primacy_base.common.wait import wait_until
+from primacy_base.inventory.installation import incompleteness
 
 CHECKOUT = Path(__file__).resolve().parents[4]
 PLAYBOOKS = CHECKOUT / "playbooks"

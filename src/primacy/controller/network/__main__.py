@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws, program, released_policy
 from primacy.controller.aws import Client
 from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
 from primacy.controller.network.dependents import Dependents
 from primacy.controller.network.vpc import GATEWAY, INSTANCE, SUBNET, VPC, Vpc
+from primacy_base.common.ownership import Owner
 
 STEPS = ("list", "groups", "admit", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
 

@@ -12,7 +12,6 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import Any
 
-from primacy.common.ownership import Owner
 from primacy.controller.network.vpc import (
     ABANDONED,
     ACL,
@@ -34,6 +33,7 @@ from primacy.controller.network.vpc import (
     targets,
 )
 from primacy.controller.reader_balancer import POLICIES, name_of
+from primacy_base.common.ownership import Owner
 
 UNKNOWN_AGE = datetime.max.replace(tzinfo=UTC)  # counts as younger than anything
 

@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from primacy.common.ownership import Owner
 from primacy.controller import diff
 from primacy.controller.aws import once_visible
 from primacy.controller.network.vpc import SUBNET, Part, Vpc, tagged
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import CreateVpcEndpointRequestTypeDef

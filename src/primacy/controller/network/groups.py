@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner
 from primacy.controller import diff, released_policy
 from primacy.controller.aws import code_of, items, once_visible, where
 from primacy.controller.network.vpc import GROUP, Part, Vpc, contains, tagged
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

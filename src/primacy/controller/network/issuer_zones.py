@@ -12,13 +12,13 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Standing, tag_list, tags_from
-from primacy.common.wait import wait_until
 from primacy.controller import aws, diff
 from primacy.controller.aws import unless
 from primacy.controller.network.endpoints import usable
 from primacy.controller.network.vpc import Vpc
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, Standing, tag_list, tags_from
+from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import DnsEntryTypeDef

@@ -12,9 +12,6 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, tag_list
-from primacy.common.wait import poll
 from primacy.controller import aws, connect_endpoint
 from primacy.controller.aws import Client, code_of, unless
 from primacy.controller.network import issuer_zones
@@ -37,6 +34,9 @@ from primacy.controller.network.vpc import (
     listed,
     targets,
 )
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, tag_list
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

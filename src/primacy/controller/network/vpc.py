@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal
 
-from primacy.common.ownership import CLUSTER, REGION, USER, Owner, Standing, Tags, tag_list, tags_from
 from primacy.controller import aws
 from primacy.controller.aws import items, where
+from primacy_base.common.ownership import CLUSTER, REGION, USER, Owner, Standing, Tags, tag_list, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

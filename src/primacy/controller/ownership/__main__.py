@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from primacy.common.ownership import Owner, Standing
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import Client
 from primacy.controller.ownership import iam, network, services
 from primacy.controller.ownership.guard import Taken, complete_tags
+from primacy_base.common.ownership import Owner, Standing
 
 FINDERS = {"network": network.resources, "iam": iam.resources, "services": services.resources}
 

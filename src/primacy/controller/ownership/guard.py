@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import CLUSTER, REGION, USER, Owner, Resource, Standing
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import CLUSTER, REGION, USER, Owner, Resource, Standing
 
 # Implied by a shared resource that Primacy created, whichever clusters use it.
 SOME_USER = {USER + "*": ""}

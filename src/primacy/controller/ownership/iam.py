@@ -10,9 +10,18 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, Standing, Tags, tag_list, tags_from
 from primacy.controller import aws
 from primacy.controller.aws import Client, code_of, unless, where
+from primacy_base.common.ownership import (
+    CLUSTER,
+    REGION,
+    Owner,
+    Resource,
+    Standing,
+    Tags,
+    tag_list,
+    tags_from,
+)
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
 from primacy.controller.aws import DENIED, items, once_visible, unless
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
+from primacy_base.common.ownership import Owner, Resource, Tags, tag_list, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_kms import KMSClient

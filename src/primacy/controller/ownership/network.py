@@ -6,7 +6,6 @@ import ipaddress
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.ownership import Owner, Resource, Tags, tag_list
 from primacy.controller.aws import Client
 from primacy.controller.network import endpoints
 from primacy.controller.network.vpc import (
@@ -26,6 +25,7 @@ from primacy.controller.network.vpc import (
     listed,
     targets,
 )
+from primacy_base.common.ownership import Owner, Resource, Tags, tag_list
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

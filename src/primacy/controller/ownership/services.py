@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from primacy.common.ownership import CLUSTER, Owner, Resource
 from primacy.controller import aws, backup_bucket, backup_role, cloudwatch, lease_table, reader_balancer
 from primacy.controller.aws import Client, where
 from primacy.controller.backup_copy import excusing_outage, find_copy
@@ -19,6 +18,7 @@ from primacy.controller.partner import shared_secrets, writer_dns
 from primacy.controller.secret_store import published
 from primacy.controller.secret_store.account import find_secret
 from primacy.controller.sns_topic import Topic
+from primacy_base.common.ownership import CLUSTER, Owner, Resource
 
 Request = dict[str, Any]  # roles/ownership/vars/main/services.yml; a missing key is a feature that is off
 Found = Iterator[Resource | None]

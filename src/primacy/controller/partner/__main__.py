@@ -9,15 +9,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.errors import AgentError, Failure
-from primacy.common.ownership import Owner
 from primacy.controller import aws, diff, program
 from primacy.controller.aws import BRIEF, PATIENT, client
 from primacy.controller.ownership.guard import refuse_foreign
 from primacy.controller.partner import Refused, network, pairing, shared_secrets, witness, writer_dns
 from primacy.controller.partner.pairing import UNANSWERED, Request
 from primacy.controller.partner.peering import Side
-from primacy.inventory.partner import SEPARATE
+from primacy_base.common.errors import AgentError, Failure
+from primacy_base.common.ownership import Owner
+from primacy_base.inventory.partner import SEPARATE
 
 if TYPE_CHECKING:
     from botocore.config import Config

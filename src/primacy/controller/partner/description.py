@@ -6,8 +6,8 @@ from collections.abc import Container, Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-from primacy.common import wal_senders
 from primacy.controller.partner import Refused
+from primacy_base.common import wal_senders
 
 Description = Mapping[str, Any]  # `partner__own` in roles/partner/vars/main.yml, with `members` and `vpc_id`
 

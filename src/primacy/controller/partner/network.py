@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import tag_list, tag_of
-from primacy.common.wait import poll
 from primacy.controller.aws import code_of, where
 from primacy.controller.partner import Refused, peering
 from primacy.controller.partner.description import Description
 from primacy.controller.partner.peering import Side
 from primacy.controller.read_cluster import instances
+from primacy_base.common.ownership import tag_list, tag_of
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

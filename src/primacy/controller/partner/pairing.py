@@ -17,13 +17,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws, data_volumes
 from primacy.controller.aws import BRIEF, client
 from primacy.controller.partner import Refused, description, network, shared_secrets
 from primacy.controller.partner.description import Description
 from primacy.controller.partner.shared_secrets import RECORD, Files
 from primacy.node.backup.restore.preview import existing_systems
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from primacy.common.ownership import CLUSTER, USER, Owner, Standing, Tags, tag_list, tag_of, tags_from
 from primacy.controller import aws
 from primacy.controller.aws import where
+from primacy_base.common.ownership import CLUSTER, USER, Owner, Standing, Tags, tag_list, tag_of, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -12,12 +12,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from primacy.common.files import write_durably
 from primacy.controller import aws
 from primacy.controller.aws import BRIEF
 from primacy.controller.partner import Refused
 from primacy.controller.secret_store import directory
 from primacy.controller.secret_store.account import Account
+from primacy_base.common.files import write_durably
 
 Files = Mapping[str, bytes]
 Serials = dict[str, list[Any]]  # file: [serial, digest]

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from primacy.common.ownership import RELEASED_USER, USER, Owner, Resource, Tags, tag_list
 from primacy.controller.lease_table import once_idle, table_tags
 from primacy.controller.ownership.guard import is_foreign, refuse_foreign
+from primacy_base.common.ownership import RELEASED_USER, USER, Owner, Resource, Tags, tag_list
 
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient

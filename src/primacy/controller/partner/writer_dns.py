@@ -19,14 +19,14 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import CLUSTER, USER, Owner, Resource, Tags, tag_list, tag_of, tags_from
 from primacy.controller import aws, released_policy
 from primacy.controller.aws import items, unless, where
 from primacy.controller.network.vpc import DnsAttribute, is_dns_on
 from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
 from primacy.controller.partner import Refused, shared_secrets
 from primacy.controller.partner.description import Description
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import CLUSTER, USER, Owner, Resource, Tags, tag_list, tag_of, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner
 from primacy.controller.preflight.findings import Finding, Problem
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner, Tags, tag_list
 from primacy.controller.aws import Client, code_of, items
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
 from primacy.controller.preflight.permissions import TO_LOCK, TO_TAG, WITH_A_TUNNEL
 from primacy.controller.reader_balancer import name_of
+from primacy_base.common.ownership import Owner, Tags, tag_list
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

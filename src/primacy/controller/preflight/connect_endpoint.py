@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner
 from primacy.controller.connect_endpoint import (
     CREATING,
     DELETING,
@@ -19,6 +18,7 @@ from primacy.controller.connect_endpoint import (
 from primacy.controller.network.vpc import VPC, Vpc, created_by
 from primacy.controller.preflight.findings import Finding, Problem
 from primacy.controller.preflight.shared_network import admits, node_networks, shut_out
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

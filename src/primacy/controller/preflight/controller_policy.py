@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from typing import Any
 
-from primacy.common.ownership import CLUSTER, Owner
 from primacy.controller.backup_catch_up import TRACES
 from primacy.controller.backup_copy import copy_names
 from primacy.controller.backup_destination import KEY_USES
@@ -20,8 +19,9 @@ from primacy.controller.partner.witness import table_name
 from primacy.controller.preflight import permissions
 from primacy.controller.reader_balancer import POLICIES, name_of
 from primacy.controller.verify_account import names as verify
-from primacy.inventory import defaults
-from primacy.inventory.features import is_true
+from primacy_base.common.ownership import CLUSTER, Owner
+from primacy_base.inventory import defaults
+from primacy_base.inventory.features import is_true
 
 Json = dict[str, Any]
 MANAGED_CHARS_MAX = 6144

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner
 from primacy.controller import aws
 from primacy.controller.aws import code_of, where
 from primacy.controller.network.vpc import EVERYWHERE, Part
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner
 from primacy.controller.aws import code_of
 from primacy.controller.network import groups
 from primacy.controller.network.endpoints import USABLE
@@ -25,6 +24,7 @@ from primacy.controller.network.vpc import (
     listed,
 )
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
+from primacy_base.common.ownership import Owner
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

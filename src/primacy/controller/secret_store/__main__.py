@@ -10,12 +10,12 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from primacy.common.errors import Failure
 from primacy.controller import aws, diff, program
 from primacy.controller.preflight import permissions
 from primacy.controller.secret_store import applications, moves
 from primacy.controller.secret_store.account import Account
 from primacy.controller.secret_store.working_copy import WorkingCopy, opened
+from primacy_base.common.errors import Failure
 
 
 def run(step: str, copy: WorkingCopy, request: dict[str, Any]) -> bool:

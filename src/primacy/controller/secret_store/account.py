@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, TypedDict
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.controller import aws
 from primacy.controller.aws import code_of, unless, where
 from primacy.controller.ownership import keys
 from primacy.controller.ownership.guard import is_foreign, objection
 from primacy.controller.secret_store import Refused
+from primacy_base.common.ownership import Owner, Resource, tag_list, tags_from
 
 if TYPE_CHECKING:
     from boto3.session import Session

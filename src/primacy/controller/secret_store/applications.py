@@ -30,7 +30,7 @@ STOP_ROTATING = (
 
 @dataclass(frozen=True, slots=True)
 class Role:
-    """A role as `primacy.inventory.secret_store.published` describes it."""
+    """A role as `primacy_base.inventory.secret_store.published` describes it."""
 
     name: str
     password_file: str

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from primacy.common.files import write_durably
+from primacy_base.common.files import write_durably
 
 STATE = "stored.json"  # not hidden, so that `rm *` removes it together with the files that it lists
 LOCAL = (STATE, ".gitignore", "cluster.json")  # each controller writes its own

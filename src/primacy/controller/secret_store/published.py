@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, Tags, tag_list, tags_from
 from primacy.controller import released_policy
 from primacy.controller.aws import items, unless
 from primacy.controller.ownership.guard import is_ours
+from primacy_base.common.ownership import CLUSTER, REGION, Owner, Resource, Tags, tag_list, tags_from
 
 if TYPE_CHECKING:
     from mypy_boto3_iam import IAMClient

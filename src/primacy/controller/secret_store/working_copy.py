@@ -20,11 +20,11 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from primacy.common.files import write_durably
 from primacy.controller.aws import unless
 from primacy.controller.secret_store import Refused, directory
 from primacy.controller.secret_store.account import CURRENT, Account, Version
 from primacy.controller.secret_store.directory import STATE, Entry, Files
+from primacy_base.common.files import write_durably
 
 BYTES_MAX = 65536
 STALE_READ_PAUSES_S = (0.2, 0.5, 1.0, 2.0)

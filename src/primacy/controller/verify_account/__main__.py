@@ -10,14 +10,14 @@ import sys
 from dataclasses import asdict, replace
 from typing import Any
 
-from primacy.common.errors import Failure
-from primacy.common.ownership import Owner, Tags
 from primacy.controller import aws, images, program
 from primacy.controller.preflight.__main__ import TO_VERIFY_ACCOUNT, missing_packages
 from primacy.controller.preflight.instances import QUOTA
 from primacy.controller.verify_account.behaviours import Fencing, run_tests
 from primacy.controller.verify_account.results import Result
 from primacy.controller.verify_account.stage import VCPUS, Stage
+from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import Owner, Tags
 
 
 def main(**request: Any) -> list[dict[str, object]]:

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, ParamSpec
 from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws.route_tables import Route, is_missing_route, route_to
-from primacy.common.wait import call_with_retry
 from primacy.controller import aws
 from primacy.controller.aws import code_of, once_visible, where
 from primacy.controller.verify_account import connection_reset, forwarding, volume_growth
 from primacy.controller.verify_account.results import Result
 from primacy.controller.verify_account.stage import Stage, wait
 from primacy.node.storage.volumes import TOO_EARLY
+from primacy_base.common.wait import call_with_retry
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import NetworkAclAssociationTypeDef, RouteTypeDef

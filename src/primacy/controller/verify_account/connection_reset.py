@@ -12,7 +12,7 @@ import re
 import socket
 
 from failover_agent.core.network.connection_reset import AFTER_S, Connection
-from primacy.common.sockets import tickle_ack
+from primacy_base.common.sockets import tickle_ack
 
 ENDS = Connection("10.255.255.4", 5432, "10.255.255.5", 20000)
 RESET = "the connection was reset"

@@ -13,8 +13,6 @@ from typing import TYPE_CHECKING, TypeVar
 import jwt
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Tags, tag_list, tags_from
-from primacy.common.wait import call_with_retry
 from primacy.controller import aws
 from primacy.controller.aws import Client, code_of, once_visible, unless
 from primacy.controller.delete_iam_roles import delete_role
@@ -23,6 +21,8 @@ from primacy.controller.verify_account import names
 from primacy.controller.verify_account.results import Result
 from primacy.node.iam_login import MAX_AGE_S, audience, keys, tokens
 from primacy.node.iam_login.settings import Settings
+from primacy_base.common.ownership import Tags, tag_list, tags_from
+from primacy_base.common.wait import call_with_retry
 
 if TYPE_CHECKING:
     from mypy_boto3_iam import IAMClient

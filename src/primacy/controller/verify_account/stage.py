@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, ParamSpec
 from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws.route_tables import route_to
-from primacy.common.ownership import Tags, tag_list
-from primacy.common.wait import wait_until
 from primacy.controller import aws, images
 from primacy.controller.aws import code_of, once_visible, where
 from primacy.controller.verify_account import connection_reset, forwarding, volume_growth
 from primacy.controller.verify_account.connection_reset import ENDS
 from primacy.controller.verify_account.names import TAG, VALUE
+from primacy_base.common.ownership import Tags, tag_list
+from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

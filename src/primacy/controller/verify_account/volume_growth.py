@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 
-from primacy.hosts import filesystem
+from primacy_base.hosts import filesystem
 
 DEVICE = "/dev/sdf"
 FROM_GIB = 1

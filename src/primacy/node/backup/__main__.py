@@ -12,8 +12,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover_agent.errors import AgentError, BackupRuns
-from primacy.common.errors import Failure
-from primacy.common.logfmt import log
 from primacy.node.backup import checks, major_upgrade, restore_test, schedule, stanza
 from primacy.node.backup import settings as settings_file
 from primacy.node.backup.catalog import Catalog
@@ -25,6 +23,8 @@ from primacy.node.backup.repository import Repository
 from primacy.node.backup.runner import NO_EXPIRY, BackupRunner, NoLongerPrimary, NotAllowed, Permission
 from primacy.node.backup.served import upkeep
 from primacy.node.backup.settings import Settings
+from primacy_base.common.errors import Failure
+from primacy_base.common.logfmt import log
 
 CHECK_EVERY_S = 300.0  # as often as the timer
 

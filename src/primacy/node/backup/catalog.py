@@ -16,7 +16,7 @@ from failover_agent.errors import RestoreRefused
 from primacy.node.backup import schedule, wal_gaps
 from primacy.node.backup.served.periods import Served
 from primacy.node.backup.wal_gaps import USUAL_SEGMENT, Backup, WalGap
-from primacy.node.backup.window import Window
+from primacy_base.common.window import Window
 
 # Before a cluster's first term, it has no backups or the partner has never written.
 FIRST_TERMS = 2

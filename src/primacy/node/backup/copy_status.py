@@ -19,11 +19,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from failover_agent.errors import BackupFailed
-from primacy.common import copy_receipt, records
-from primacy.common.copy_receipt import Receipt
-from primacy.common.logfmt import log
 from primacy.node.backup import named
 from primacy.node.backup.wal_gaps import Backup
+from primacy_base.common import copy_receipt, records
+from primacy_base.common.copy_receipt import Receipt
+from primacy_base.common.logfmt import log
 
 if TYPE_CHECKING:
     from primacy.node.backup.bucket import Bucket, Listed

@@ -6,7 +6,6 @@ import math
 from pathlib import Path
 
 from failover_agent.errors import BackupElsewhere, BackupFailed, BackupRuns, BackupsOff
-from primacy.common.wait import call_with_retry
 from primacy.node.backup import settings as settings_file
 from primacy.node.backup import stanza
 from primacy.node.backup.catalog import Catalog
@@ -14,6 +13,7 @@ from primacy.node.backup.record import Record
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
 from primacy.node.backup.settings import Settings
+from primacy_base.common.wait import call_with_retry
 
 AGAIN_S = 5.0  # while another backup runs, which ends if it stalls
 

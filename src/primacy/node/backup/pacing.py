@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from failover_agent.adapters.archive import RECHECK_S
-from primacy.common.logfmt import log
+from primacy_base.common.logfmt import log
 
 MAY_COST = 0.03  # of PostgreSQL's work. Clients lose more: I/O in flight continues during a pause
 LEAST = 0.08  # of a round: a backup must finish

@@ -9,8 +9,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from failover_agent.errors import AgentError
-from primacy.common import records
-from primacy.common.files import write_durably
 from primacy.node.backup import checks
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.checks import Checks
@@ -18,6 +16,8 @@ from primacy.node.backup.copy_status import CopyStatus
 from primacy.node.backup.damage import Damage
 from primacy.node.backup.schedule import rest_s
 from primacy.node.backup.wal_gaps import Backup, is_on
+from primacy_base.common import records
+from primacy_base.common.files import write_durably
 
 STATE_FILE = "state.json"
 RECENT = 40  # backups: ten days' worth

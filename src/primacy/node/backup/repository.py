@@ -21,8 +21,6 @@ from failover_agent.adapters import wal_batch
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from, parse_history, restored_timeline
 from failover_agent.errors import BackupFailed
-from primacy.common import records
-from primacy.common.wait import poll
 from primacy.node.backup import checks, damage, wal_gaps
 from primacy.node.backup.catalog import BackupInfo, Catalog, parse_backup_info
 from primacy.node.backup.checks import Check, Checks, MeasuredRestore
@@ -39,6 +37,8 @@ from primacy.node.backup.served.store import PeriodStore
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.storage import Storage, open_storage
 from primacy.node.backup.wal_gaps import Restorable
+from primacy_base.common import records
+from primacy_base.common.wait import poll
 
 AT_ONCE = 16  # requests
 UPLOAD_S = 10.0  # for which a segment may arrive after later ones of its batch

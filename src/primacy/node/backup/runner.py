@@ -21,14 +21,14 @@ from pathlib import Path
 from failover_agent.adapters import archive
 from failover_agent.adapters.linux.systemd import SystemdUnit
 from failover_agent.errors import AgentError, BackupFailed, BackupRuns
-from primacy.common import programs, progress, session_options
-from primacy.common.logfmt import log
 from primacy.node.backup import damage, watchdog
 from primacy.node.backup.pacing import BackupThrottle
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.schedule import CURED_BY_A_FULL_ONE
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.wal_gaps import Backup
+from primacy_base.common import programs, progress, session_options
+from primacy_base.common.logfmt import log
 
 STALLED_S = 600.0  # without progress, for pgBackRest and for a checkpoint
 INFO_S = 30.0

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from failover_agent.core.backup.archive import TimelineHistory
 from primacy.node.backup.checks import Check
 from primacy.node.backup.wal_gaps import Backup, WalGap, is_closed_by, is_on
-from primacy.node.backup.window import DAY_S, Window
+from primacy_base.common.window import DAY_S, Window
 
 FULL_EVERY_S = 7 * DAY_S
 CHANGES_EVERY_S = 6 * 3600

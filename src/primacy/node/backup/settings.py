@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.errors import BackupsOff, ConfigRefused
-from primacy.common import programs, records, session_options
-from primacy.common.psql import psql
-from primacy.node.backup.window import Window, parse_window
+from primacy_base.common import programs, records, session_options
+from primacy_base.common.psql import psql
+from primacy_base.common.window import Window, parse_window
 
 PATH = Path("/etc/primacy/backup.json")
 STATE_DIR = "/run/primacy-backup"

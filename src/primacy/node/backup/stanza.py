@@ -24,9 +24,6 @@ from failover_agent.adapters.archive import UPGRADED_FROM
 from failover_agent.core.backup.archive import Unarchived, is_segment
 from failover_agent.core.replication.history import parse_history
 from failover_agent.errors import AgentError, BackupFailed
-from primacy.common import postgres_versions
-from primacy.common.errors import Failure
-from primacy.common.logfmt import log
 from primacy.node.backup import settings as settings_file
 from primacy.node.backup import wal_gaps
 from primacy.node.backup.catalog import Catalog
@@ -34,6 +31,9 @@ from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import wal_records
 from primacy.node.backup.runner import QUIET
 from primacy.node.backup.settings import Settings
+from primacy_base.common import postgres_versions
+from primacy_base.common.errors import Failure
+from primacy_base.common.logfmt import log
 
 COMMAND_S = 300.0
 DUPLICATE = 45  # pgBackRest's exit status if the archive has other content under that name

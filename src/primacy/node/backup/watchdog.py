@@ -13,8 +13,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from primacy.common import progress
 from primacy.node.backup.settings import Settings
+from primacy_base.common import progress
 
 SAMPLE_S = 30.0
 PROGRESS_FILE = "progress"  # in the state directory

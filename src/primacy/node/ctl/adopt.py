@@ -14,8 +14,8 @@ from failover_agent.adapters.postgres.rebuild import initdb_and_clone
 from failover_agent.adapters.postgres.server import index_check, settings
 from failover_agent.core.facts.indexes import FOREIGN
 from failover_agent.errors import DataDirectoryRefused
-from primacy.common import files
-from primacy.common.postgres_conf import AUTO_CONF
+from primacy_base.common import files
+from primacy_base.common.postgres_conf import AUTO_CONF
 
 _EMPTY_AUTO_CONFIG = (
     "# Emptied when Primacy adopted this directory: settings stand in /etc/primacy/postgresql.\n"

@@ -14,11 +14,11 @@ from failover_agent.adapters.saved_decisions import load, plain_decision
 from failover_agent.core.rules import decide
 from failover_agent.errors import NameNotKnown, NoAgent
 from failover_agent.version import own_version
-from primacy.common.cluster_status import ClusterStatus, Problem
-from primacy.common.units import quantity
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.output import print_json, stdout_console
 from primacy.node.ctl.topics import Topic, about
+from primacy_base.common.cluster_status import ClusterStatus, Problem
+from primacy_base.common.units import quantity
 
 NO_AGENT_HINT = (
     "Run `systemctl status failover-agent`, then `failoverctl doctor`, which needs no agent."

@@ -9,13 +9,13 @@ from typing import Any
 import click
 
 from failover_agent.errors import LossNotAccepted, PeerRefused
-from primacy.common.wait import wait_until
 from primacy.node.control_client import ControlClient, Refused
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.orders import operator, reason_option
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
 from primacy.node.ctl.switchover import check
 from primacy.node.primary_change import PrimaryChange
+from primacy_base.common.wait import wait_until
 
 CLAIM_TTLS = 4  # the old primary itself claims after two
 REJOIN_S = 30.0  # for a standby to join the new sync set

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import click
 
-from primacy.common.errors import Failure
 from primacy.node.ctl import long_work
 from primacy.node.ctl.control import control_socket
 from primacy.node.ctl.output import print_json
+from primacy_base.common.errors import Failure
 
 
 @click.command()

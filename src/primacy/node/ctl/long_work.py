@@ -21,9 +21,9 @@ from typing import IO, NoReturn
 
 import click
 
-from primacy.common import programs
-from primacy.common.errors import Failure
-from primacy.common.wait import poll, wait_until
+from primacy_base.common import programs
+from primacy_base.common.errors import Failure
+from primacy_base.common.wait import poll, wait_until
 
 RUN_VARIABLE = "PRIMACY_RUN_ID"  # by which `primacy ctl` finds the work after it has reconnected
 POLL_S = 0.05

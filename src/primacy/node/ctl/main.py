@@ -15,9 +15,6 @@ import click
 from failover_agent import paths
 from failover_agent.core.model import Mode, Stack
 from failover_agent.version import own_version
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.lazy import LazyImports
-from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl import table
 from primacy.node.ctl.control import agent_config, control_client
@@ -30,6 +27,9 @@ from primacy.node.ctl.output import (
     stdout_console,
     yes_option,
 )
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.lazy import LazyImports
+from primacy_base.common.wait import poll
 
 READ_S = 10.0  # a node reads the holder's lease update within this time, unless it cannot reach DynamoDB
 MODULES = (  # each has the command of its name

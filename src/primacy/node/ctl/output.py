@@ -26,8 +26,8 @@ from failover_agent.errors import (
     NotConfirmed,
     WriterUnreachable,
 )
-from primacy.common.errors import Failure
-from primacy.common.typed_commands import for_controller, for_operator, operators_program
+from primacy_base.common.errors import Failure
+from primacy_base.common.typed_commands import for_controller, for_operator, operators_program
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -19,11 +19,11 @@ from failover_agent.core.lease.lease_writes import may_claim_after, schema_versi
 from failover_agent.core.model import Absent, LeaseItem, Pairing, Unknown, Version, WriteAccepted
 from failover_agent.core.regions.terms import following, parity_of
 from failover_agent.ports import LeaseStore
-from primacy.common.cluster_status import ClusterStatus, MemberStatus, PartnerStatus
-from primacy.common.errors import Failure
-from primacy.hosts.healthy import poll_while_advancing
 from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.ctl.output import confirm, node_command, respond, yes_option
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus, PartnerStatus
+from primacy_base.common.errors import Failure
+from primacy_base.hosts.healthy import poll_while_advancing
 
 EPOCH_MARGIN = 1000  # an agent forgets the epoch when it restarts, and a missing node may know a later one
 START_S = 300.0  # without progress

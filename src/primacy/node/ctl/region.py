@@ -10,8 +10,6 @@ from typing import Any
 import click
 
 from failover_agent.errors import AgentError, LossNotAccepted
-from primacy.common.switchover_loss import SwitchoverLoss
-from primacy.common.units import size
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.long_work import RUN_VARIABLE
@@ -20,6 +18,8 @@ from primacy.node.ctl.output import confirm, node_command, respond, show_progres
 from primacy.node.ctl.switchover import consents_to_unlogged, show_emptied
 from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
+from primacy_base.common.switchover_loss import SwitchoverLoss
+from primacy_base.common.units import size
 
 GONE = (
     "Write only in this cluster, and lose the partner's commits that are neither here nor in its archive?"

@@ -11,9 +11,9 @@ from typing import Any
 import click
 
 from failover_agent.errors import AgentError, ReinitFailed
-from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
+from primacy_base.common.wait import poll
 
 SILENT_S = 120.0  # enough for an agent's restart or a reboot
 WAITS = {"requested": "waiting for the primary's permit", "copied": "copied; waiting until it streams"}

@@ -11,13 +11,13 @@ import click
 from rich.markup import escape
 
 from failover_agent.errors import ReplicasRefused
-from primacy.common.wait import wait_until
 from primacy.node.ctl.control import lease_store
 from primacy.node.ctl.orders import operator
 from primacy.node.ctl.output import node_command, print_json, stdout_console
 from primacy.node.monitor.replicas import item
 from primacy.node.monitor.replicas.model import Policy
 from primacy.node.schedule import utc
+from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

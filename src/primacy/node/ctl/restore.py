@@ -24,12 +24,6 @@ from failover_agent.errors import (
     RestoreFailed,
     RestoreRefused,
 )
-from primacy.common import programs
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.switchover_loss import SwitchoverLoss
-from primacy.common.typed_commands import for_operator, operators_program
-from primacy.common.units import quantity
-from primacy.common.wait import call_with_retry, poll
 from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
@@ -38,6 +32,12 @@ from primacy.node.ctl.output import confirm, json_option, print_json, report_err
 from primacy.node.ctl.table import in_bytes
 from primacy.node.indexes.status import refuse_unchecked_indexes
 from primacy.node.writer_check import WriterCheck
+from primacy_base.common import programs
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.switchover_loss import SwitchoverLoss
+from primacy_base.common.typed_commands import for_operator, operators_program
+from primacy_base.common.units import quantity
+from primacy_base.common.wait import call_with_retry, poll
 
 if TYPE_CHECKING:
     from primacy.node.backup.restore.plan import DelayedStandby, Plan

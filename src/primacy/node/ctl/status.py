@@ -15,7 +15,6 @@ from typing import Any
 import click
 
 from failover_agent.errors import AgentError, NoMonitor
-from primacy.common.cluster_status import ClusterStatus
 from primacy.node import schedule
 from primacy.node.backup import settings as backup_settings
 from primacy.node.backup import watchdog
@@ -25,6 +24,7 @@ from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import OperatorConsole, print_json, report_errors, stdout_console
 from primacy.node.monitor import pair
 from primacy.node.monitor.client import SOCKET, MonitorClient
+from primacy_base.common.cluster_status import ClusterStatus
 
 MONITOR_S = 1.0  # for all requests to the monitor together
 HOME_AND_CLEAR = "\x1b[H\x1b[J"

@@ -14,9 +14,6 @@ import click
 from failover_agent.core.failover import unlogged_loss
 from failover_agent.core.failover.logical_loss import without_consent
 from failover_agent.errors import ScheduleRefused
-from primacy.common.cluster_status import MemberStatus
-from primacy.common.switchover_loss import SwitchoverLoss, listed
-from primacy.common.units import duration
 from primacy.node import schedule
 from primacy.node.backup.restore import times
 from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
@@ -25,6 +22,9 @@ from primacy.node.ctl.orders import lose_unlogged_option, operator, reason_optio
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
 from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
+from primacy_base.common.cluster_status import MemberStatus
+from primacy_base.common.switchover_loss import SwitchoverLoss, listed
+from primacy_base.common.units import duration
 
 TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")
 FURTHEST_DAYS = 366

@@ -10,7 +10,10 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-from primacy.common.cluster_status import (
+from primacy.node.ctl import replicas
+from primacy.node.monitor import pair
+from primacy.node.schedule import describe
+from primacy_base.common.cluster_status import (
     ArchiveStatus,
     ClusterStatus,
     EgressZoneStatus,
@@ -20,11 +23,8 @@ from primacy.common.cluster_status import (
     PartnerStatus,
     Problem,
 )
-from primacy.common.units import duration, quantity, size
-from primacy.hosts.healthy import HEALTHY, is_parked
-from primacy.node.ctl import replicas
-from primacy.node.monitor import pair
-from primacy.node.schedule import describe
+from primacy_base.common.units import duration, quantity, size
+from primacy_base.hosts.healthy import HEALTHY, is_parked
 
 CERTIFICATE_WARNING_DAYS = 30
 LISTS_WARNING_S = 86400

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 from failover_agent import config
 from failover_agent.errors import AgentError
-from primacy.common import logfmt
 from primacy.node import schedule
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.items import Attributes
 from primacy.node.primary_change import PrimaryChange
+from primacy_base.common import logfmt
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

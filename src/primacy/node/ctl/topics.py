@@ -16,9 +16,9 @@ from failover_agent.core.monitoring.alarms import ALARMS
 from failover_agent.core.monitoring.member_states import MEMBER_STATES
 from failover_agent.core.rules import RULES
 from failover_agent.errors import NameNotKnown, every_error
-from primacy.common.typed_commands import for_controller
 from primacy.node.ctl.playbook_arguments import ARGUMENTS
 from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
+from primacy_base.common.typed_commands import for_controller
 
 ONE_TYPO = 0.92  # difflib ratio that allows one wrong letter in a long name
 ALIKE = 0.75  # difflib ratio that allows two wrong letters in a short name

@@ -9,10 +9,10 @@ import json
 from pathlib import Path
 
 from failover_agent.config import Config
-from primacy.common import programs, session_options, switchover_loss, unlogged_files, wait
-from primacy.common.psql import psql
-from primacy.common.switchover_loss import SwitchoverLoss
 from primacy.node.ctl.control import agent_config
+from primacy_base.common import programs, session_options, switchover_loss, unlogged_files, wait
+from primacy_base.common.psql import psql
+from primacy_base.common.switchover_loss import SwitchoverLoss
 
 TIMEOUT_S = 2
 LIST_S = 10.0  # for all databases

@@ -12,11 +12,11 @@ import click
 
 from failover_agent import config
 from failover_agent.errors import AgentError, UpgradeFailed
-from primacy.common.cluster_status import ClusterStatus, UpgradeStatus
-from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, node_command, print_json, yes_option
 from primacy.node.indexes.status import is_checking_indexes, refuse_unchecked_indexes
+from primacy_base.common.cluster_status import ClusterStatus, UpgradeStatus
+from primacy_base.common.wait import poll
 
 POLL_S = 0.5
 PROPAGATION_S = 15.0  # by then every node knows of an order, unless the primary died with it

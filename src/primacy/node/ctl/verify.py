@@ -13,10 +13,10 @@ import click
 
 from failover_agent import config as configuration
 from failover_agent.core.replication.reinit import remedy_for_damage
-from primacy.common.typed_commands import for_operator
 from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.output import node_command, print_json, respond
 from primacy.node.ctl.table import in_bytes
+from primacy_base.common.typed_commands import for_operator
 
 if TYPE_CHECKING:
     from primacy.node.verify.report import Node, Report

@@ -8,12 +8,12 @@ from pathlib import Path
 import click
 
 from failover_agent.errors import AgentError, ClusterNotWhole
-from primacy.common.cluster_status import ClusterStatus
-from primacy.hosts import healthy as health
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import node_command, respond
 from primacy.node.monitor import pair
 from primacy.node.writer_check import WriterCheck
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.hosts import healthy as health
 
 
 @click.command()

@@ -14,8 +14,6 @@ import click
 
 from failover_agent import config
 from failover_agent.errors import AgentError, DrillFailed
-from primacy.common.wait import poll
-from primacy.node.backup.window import parse_weekly_window
 from primacy.node.ctl.orders import lose_unlogged_option
 from primacy.node.ctl.output import print_json, report_errors
 from primacy.node.drill import faults, participant
@@ -26,6 +24,8 @@ from primacy.node.drill.plan import KINDS, SCHEDULE, Plan, check_consent, check_
 from primacy.node.drill.report import Report, drill_id
 from primacy.node.drill.writer import check_unpublished
 from primacy.node.monitor import pair
+from primacy_base.common.wait import poll
+from primacy_base.common.window import parse_weekly_window
 
 FOLLOW_S = 20.0
 kind_argument = click.argument("kind", type=click.Choice(KINDS))

@@ -12,12 +12,12 @@ from typing import Any
 
 from failover_agent.errors import DrillFailed
 from failover_agent.ports import LeaseStore
-from primacy.common.records import from_json
 from primacy.node.drill.plan import Plan, refused
 from primacy.node.drill.report import Report
 from primacy.node.items import Attributes, Item
 from primacy.node.monitor.history.records import announcement
 from primacy.node.schedule import DRILL_REPORTS
+from primacy_base.common.records import from_json
 
 LIVE = "drill#live#"  # then a host's name
 LOCK = Item(LIVE + "#lock", "the drill's lock", DrillFailed)  # no host has this name

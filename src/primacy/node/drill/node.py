@@ -17,14 +17,14 @@ from failover_agent.adapters.aws.lease_store import open_store
 from failover_agent.config import Config
 from failover_agent.errors import DrillFailed, NoAgent
 from failover_agent.plans import postgres_plan
-from primacy.common import programs, progress, session_options
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.wait import poll
-from primacy.hosts import healthy
 from primacy.node.control_client import ControlClient
 from primacy.node.drill.items import Drill, DrillItems
 from primacy.node.drill.plan import Plan, plan, refused, unhealthy
 from primacy.node.drill.writer import LOGIN, TABLE, superuser_session
+from primacy_base.common import programs, progress, session_options
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.wait import poll
+from primacy_base.hosts import healthy
 
 COMMAND_S = 60.0
 REQUEST_S = 5.0

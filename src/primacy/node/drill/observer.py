@@ -12,14 +12,14 @@ from typing import Any
 import psycopg
 
 from failover_agent.errors import DrillFailed
-from primacy.common.progress import Sign, poll
-from primacy.common.scram import scram_verifier
 from primacy.node.drill.items import LOCK_S, Drill, Part
 from primacy.node.drill.node import Node
 from primacy.node.drill.plan import unhealthy
 from primacy.node.drill.region import LEG_S
 from primacy.node.drill.report import Report, broken_promises, longest_gap_s, pauses_s
 from primacy.node.drill.writer import LOGIN, Writer
+from primacy_base.common.progress import Sign, poll
+from primacy_base.common.scram import scram_verifier
 
 JOIN_S = 150.0  # a scheduled drill's nodes join at their timer's next run
 STEP_S = 30.0

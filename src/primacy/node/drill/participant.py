@@ -10,14 +10,14 @@ import psycopg
 
 from failover_agent.adapters.linux.systemd import NotifySupervisor
 from failover_agent.errors import AgentError, DrillFailed
-from primacy.common import programs
-from primacy.common.wait import poll
 from primacy.node.drill import faults, region
 from primacy.node.drill.items import Drill
 from primacy.node.drill.node import COMMAND_S, Node, settled
 from primacy.node.drill.observer import POLL_S
 from primacy.node.drill.plan import FAILURES, SCHEDULE, check_consent, unhealthy, unlogged_loss
 from primacy.node.primary_change import PrimaryChange
+from primacy_base.common import programs
+from primacy_base.common.wait import poll
 
 SWITCHOVER_WAIT_S = 60.0  # for replay and the checkpoint; the drill's observer waits longer
 FEED_S = 60.0

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field, replace
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.failover.unlogged_loss import without_consent
 from failover_agent.errors import DrillRefused
-from primacy.common.cluster_status import ClusterStatus, MemberStatus
-from primacy.common.switchover_loss import SwitchoverLoss
-from primacy.hosts.healthy import problems
 from primacy.node.monitor import pair
 from primacy.node.monitor.pair import Json
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus
+from primacy_base.common.switchover_loss import SwitchoverLoss
+from primacy_base.hosts.healthy import problems
 
 KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 FAILURES = ("power-loss", "cut-off", "agent")  # the primary does not hand over

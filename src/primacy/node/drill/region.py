@@ -6,12 +6,12 @@ import time
 from collections.abc import Callable
 
 from failover_agent.errors import DrillFailed
-from primacy.common.cluster_status import ClusterStatus, pair_state
-from primacy.common.programs import Stall
-from primacy.common.progress import poll
 from primacy.node.drill.items import Drill
 from primacy.node.drill.node import STALLED_S, Node
 from primacy.node.drill.plan import unhealthy
+from primacy_base.common.cluster_status import ClusterStatus, pair_state
+from primacy_base.common.programs import Stall
+from primacy_base.common.progress import poll
 
 LEG_S = 300.0  # without progress, for the former writer to follow and to be accepted as the target
 AGAIN_S = 2.0

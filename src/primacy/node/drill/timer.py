@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 
-from primacy.node.backup.window import parse_weekly_window
+from primacy_base.common.window import parse_weekly_window
 
 LATE_S = 180.0  # other nodes may still have to join a drill that began in the window's last minute
 

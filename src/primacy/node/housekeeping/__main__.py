@@ -9,8 +9,8 @@ from pathlib import Path
 
 from failover_agent import config, plans
 from failover_agent.errors import AgentError
-from primacy.common.errors import Failure
 from primacy.node.housekeeping import job
+from primacy_base.common.errors import Failure
 
 DIRECTORY = Path("/run/failover-housekeeping")
 

@@ -9,14 +9,14 @@ from pathlib import Path
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
-from primacy.common import records, wait
-from primacy.common.files import write_durably
-from primacy.common.logfmt import log
 from primacy.node import databases
 from primacy.node.housekeeping import tables
 from primacy.node.housekeeping.lookout import APPLICATION, Lookout
 from primacy.node.indexes import origin
 from primacy.node.upgrade.findings import listed
+from primacy_base.common import records, wait
+from primacy_base.common.files import write_durably
+from primacy_base.common.logfmt import log
 
 DONE = "done"  # has the postmaster's PID, so that the unit's condition need not start this program
 RECORD = "record.json"

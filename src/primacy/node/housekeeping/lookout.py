@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import psycopg
 
-from primacy.common import wait
 from primacy.node.databases import Connection
 from primacy.node.upgrade.each_table import GaveWay
 from primacy.node.verify import stall
+from primacy_base.common import wait
 
 APPLICATION = "failover-housekeeping"
 EVERY_S = 0.25

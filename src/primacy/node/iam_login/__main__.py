@@ -10,13 +10,13 @@ from pathlib import Path
 
 import click
 
-from primacy.common import records
-from primacy.common.errors import Failure
-from primacy.common.wait import call_with_retry
 from primacy.node.iam_login import ldap, tokens
 from primacy.node.iam_login.keys import KeyStore
 from primacy.node.iam_login.server import ADDRESS, Verifier
 from primacy.node.iam_login.settings import Settings
+from primacy_base.common import records
+from primacy_base.common.errors import Failure
+from primacy_base.common.wait import call_with_retry
 
 PORT = 390  # privileged, so that no other user's process can answer in the verifier's place
 

@@ -11,9 +11,9 @@ from urllib.parse import urlsplit
 import jwt
 import urllib3
 
-from primacy.common import logfmt
-from primacy.common.files import write_durably
 from primacy.node.iam_login.settings import Settings
+from primacy_base.common import logfmt
+from primacy_base.common.files import write_durably
 
 log = logging.getLogger(__name__)
 

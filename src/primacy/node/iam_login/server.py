@@ -11,10 +11,10 @@ from dataclasses import asdict
 from pathlib import Path
 
 from failover_agent.adapters.linux.systemd import NotifySupervisor
-from primacy.common import logfmt, records
 from primacy.node.iam_login import ldap, tokens
 from primacy.node.iam_login.keys import KeyStore
 from primacy.node.iam_login.settings import Settings
+from primacy_base.common import logfmt, records
 
 log = logging.getLogger(__name__)
 

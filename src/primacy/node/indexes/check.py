@@ -20,11 +20,11 @@ from psycopg import errors, sql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.facts import indexes as mark
 from failover_agent.errors import IndexesUnchecked, PostgresFailed
-from primacy.common import wait
 from primacy.node import closed_databases, databases
 from primacy.node.indexes import inspection, origin, pages, probes, suspects
 from primacy.node.indexes.suspects import Index, Partition
 from primacy.node.indexes.verdicts import Verdict, Verdicts, current_lsn
+from primacy_base.common import wait
 
 JOBS = min(8, os.cpu_count() or 1)
 REPORT_S = 2.0

@@ -18,9 +18,9 @@ from psycopg import errors, sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import UpgradeFailed
-from primacy.common import files
 from primacy.node import databases
 from primacy.node.indexes import dependents as on
+from primacy_base.common import files
 
 Answers = Mapping[str, str]  # by behaviour
 Connect = Callable[[str], AbstractContextManager[databases.Connection]]  # to a database, as a superuser

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from failover_agent.errors import IndexesUnchecked
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 
 
 def refuse_unchecked_indexes(status: ClusterStatus) -> None:

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
-from primacy.common import records
 from primacy.node import databases
 from primacy.node.indexes.suspects import Index
+from primacy_base.common import records
 
 FILE = "index-verdicts.json"
 _LSN = """

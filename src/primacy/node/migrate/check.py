@@ -7,7 +7,6 @@ import shutil
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from primacy.common.postgres_versions import same_lock_capacity
 from primacy.node.migrate import (
     catalog,
     check_objects,
@@ -24,6 +23,7 @@ from primacy.node.migrate.server import OLDEST, Server, Session, name
 from primacy.node.migrate.state import Database, Migration, Options
 from primacy.node.migrate.work import Node
 from primacy.node.upgrade.findings import Finding, listed, refusal, warning
+from primacy_base.common.postgres_versions import same_lock_capacity
 
 # Their errors rest on an estimate or on what other programs do, or name a difference that the operator can
 # judge. The others would lose rows or break clients.

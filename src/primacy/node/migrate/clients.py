@@ -12,12 +12,12 @@ from __future__ import annotations
 
 import secrets
 
-from primacy.common.wait import poll
 from primacy.node.migrate import roles
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.replication import NAME
 from primacy.node.migrate.server import POLL_S, Session, Side, name
 from primacy.node.migrate.work import Gate, Work, other
+from primacy_base.common.wait import poll
 
 LOCK_OUT_S = 30
 _TURN = f"{NAME}.turn"

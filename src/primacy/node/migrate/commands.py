@@ -8,8 +8,6 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from primacy.common.units import quantity
-from primacy.common.wait import poll
 from primacy.node.migrate import check as checks
 from primacy.node.migrate import progress
 from primacy.node.migrate.errors import MigrationFailed
@@ -18,6 +16,8 @@ from primacy.node.migrate.server import Server, standbys_have_all
 from primacy.node.migrate.service import RESULT_FILE, STATUS_FILE, WATCH_S
 from primacy.node.migrate.state import Database, Migration, Options, Store
 from primacy.node.migrate.work import Node, Work
+from primacy_base.common.units import quantity
+from primacy_base.common.wait import poll
 
 Json = dict[str, Any]
 TIMEOUT_S = 10.0

@@ -11,9 +11,6 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from primacy.common.progress import Activity
-from primacy.common.progress import poll as poll_while_advancing
-from primacy.common.wait import poll
 from primacy.node.migrate import (
     catalog,
     databases,
@@ -33,6 +30,9 @@ from primacy.node.migrate.replication import LAGGING, Subscription
 from primacy.node.migrate.server import LOCK_WAIT_MS, POLL_S, Server, Session, Side
 from primacy.node.migrate.state import Comparison, Database, Difference
 from primacy.node.migrate.work import Work
+from primacy_base.common.progress import Activity
+from primacy_base.common.progress import poll as poll_while_advancing
+from primacy_base.common.wait import poll
 
 FRESH_S = 3600.0
 CATCH_UP_S = 60.0

@@ -10,7 +10,6 @@ from psycopg.conninfo import make_conninfo
 
 from failover_agent.adapters.postgres.access.session import unprivileged
 from failover_agent.killpoints import crash_point
-from primacy.common.scram import scram_verifier
 from primacy.node.migrate import (
     catalog,
     check_objects,
@@ -30,6 +29,7 @@ from primacy.node.migrate.replication import MARKER, NAME, Subscription
 from primacy.node.migrate.server import Server, Session, literal, name
 from primacy.node.migrate.state import Database, Difference, Migration
 from primacy.node.migrate.work import Work
+from primacy_base.common.scram import scram_verifier
 
 _DEFERRED = f"{NAME}.deferred_index"
 # Indexes that nothing depends on, and that their definition describes completely. They are faster to build

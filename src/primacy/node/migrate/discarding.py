@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import time
 
-from primacy.common.wait import poll
 from primacy.node.migrate import catalog, clients, databases, owners_code, unreplicated
 from primacy.node.migrate.definitions import differences
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import Session
 from primacy.node.migrate.state import Database
 from primacy.node.migrate.work import Work
+from primacy_base.common.wait import poll
 
 LONGEST_S = 300.0  # for all copies: the source's slots remain until then
 WAIT_S = 10  # for a lock, and for replication to replace a row

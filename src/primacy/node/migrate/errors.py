@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from primacy.common.errors import Failure
+from primacy_base.common.errors import Failure
 
 
 class MigrationFailed(Failure):

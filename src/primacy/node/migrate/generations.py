@@ -11,10 +11,10 @@ from typing import Any
 
 from failover_agent.config import Config
 from failover_agent.errors import AgentError
-from primacy.common.wait import call_with_retry
 from primacy.node.control_client import ControlClient
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.work import Gate
+from primacy_base.common.wait import call_with_retry
 
 SOCKET = ".failover-agent"  # beside PostgreSQL's
 PATIENCE_S = 30.0  # for a failover or a restart of an agent

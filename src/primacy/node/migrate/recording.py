@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.errors import AgentError, BackupsOff
-from primacy.common import logfmt, records
 from primacy.node.backup import settings as settings_file
 from primacy.node.backup.record import Record
 from primacy.node.backup.restore.times import from_seconds
@@ -23,6 +22,7 @@ from primacy.node.backup.settings import Settings
 from primacy.node.backup.storage import open_storage
 from primacy.node.migrate.server import Side
 from primacy.node.migrate.state import Migration, Move
+from primacy_base.common import logfmt, records
 
 AGAIN_S = 5.0
 

@@ -12,9 +12,9 @@ from urllib.parse import quote, urlencode
 
 from psycopg.conninfo import conninfo_to_dict
 
-from primacy.common.wait import poll
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import POLL_S, Server, Session, literal, name
+from primacy_base.common.wait import poll
 
 NAME = "primacy_migration"  # of the schema, the publication, the subscription and the source's login here
 MARKER = f"{NAME}.marker"

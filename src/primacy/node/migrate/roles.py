@@ -7,8 +7,8 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from typing import Literal, NamedTuple
 
-from primacy.common import quoting
 from primacy.node.migrate.server import Session, literal, name
+from primacy_base.common import quoting
 
 # Patterns of role names: the cluster's own, and those that RDS manages.
 OWN = "^(postgres|replicator|rewinder|primacy_.*)$"

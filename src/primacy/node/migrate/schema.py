@@ -14,14 +14,14 @@ from subprocess import PIPE
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from failover_agent.adapters.postgres.upgrade.filtered_dump import without_options
-from primacy.common import progress
-from primacy.common.redaction.messages import without_quoted_values
 from primacy.node.migrate import catalog, databases, omitted, owners_code
 from primacy.node.migrate.definitions import differences, reading
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import Server, Session, name
 from primacy.node.migrate.state import Database
 from primacy.node.migrate.work import Work
+from primacy_base.common import progress
+from primacy_base.common.redaction.messages import without_quoted_values
 
 STALLED_S = 6 * 3600.0  # without progress; one statement may build an index or wait for a lock
 _OF_DATABASE = re.compile(rb"\d+; \d+ \d+ (DATABASE|[A-Z ]+ - DATABASE) ")

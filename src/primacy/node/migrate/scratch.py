@@ -17,11 +17,11 @@ from psycopg.conninfo import make_conninfo
 
 from failover_agent.adapters.postgres.plan import SUPERUSER
 from failover_agent.adapters.postgres.upgrade.tools import PORT
-from primacy.common import postgres_conf
-from primacy.common.wait import deadline
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import MEANING, Server
 from primacy.node.upgrade.scratch import LOG, START_S, DidNotStart, serving, spawn
+from primacy_base.common import postgres_conf
+from primacy_base.common.wait import deadline
 
 PREFIX = "primacy-migration-check-"
 RESERVE_BYTES = 256 * 2**20  # for an empty server and its WAL, and for the node itself

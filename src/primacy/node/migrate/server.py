@@ -11,9 +11,9 @@ from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from failover_agent.adapters.postgres.access import session
-from primacy.common import session_options
-from primacy.common.wait import call_with_retry, poll
 from primacy.node.migrate.errors import MigrationFailed
+from primacy_base.common import session_options
+from primacy_base.common.wait import call_with_retry, poll
 
 Side = Literal["source", "target"]
 APPLICATION = "primacy-migration"

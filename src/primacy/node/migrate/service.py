@@ -9,13 +9,13 @@ import time
 from dataclasses import asdict
 from typing import Any
 
-from primacy.common import logfmt
-from primacy.common.files import write_durably
 from primacy.node.migrate import clients, comparison, copying, ending, moves, progress, replication, switch
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.replication import Subscription
 from primacy.node.migrate.state import Database, Store
 from primacy.node.migrate.work import Node, Work
+from primacy_base.common import logfmt
+from primacy_base.common.files import write_durably
 
 ROUND_S = 0.2
 WATCH_S = 2.0

@@ -8,13 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from primacy.common import quoting
 from primacy.node.migrate import catalog
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.roles import Fact, Facts
 from primacy.node.migrate.server import MEANING, Server, Session, literal, name
 from primacy.node.migrate.work import Work
 from primacy.node.upgrade.findings import Finding, listed, refusal, warning
+from primacy_base.common import quoting
 
 # Workers take the database's settings. The subscription's owner overrides these in that database.
 OF_WORKERS = {"role": "none", "array_nulls": "on", "xmloption": "content", "transaction_timeout": "0"}

@@ -8,8 +8,8 @@ import os
 import signal
 from pathlib import Path
 
-from primacy.common import progress
 from primacy.node.migrate.errors import MigrationFailed
+from primacy_base.common import progress
 
 STALLED_S = 7200.0  # in which no server has answered pg_dump, pg_restore or psql
 CLIENTS = ("pg_dump", "pg_dumpall", "pg_restore", "psql")

@@ -6,10 +6,10 @@ import re
 from collections import defaultdict
 from typing import NamedTuple
 
-from primacy.common import quoting
 from primacy.node.migrate import catalog, settings
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import Server, Session, name
+from primacy_base.common import quoting
 
 _POPULATED = f"""
     SELECT c.oid, n.nspname, c.relname FROM {catalog.RELATIONS} AND c.relkind = 'm' AND c.relispopulated"""

@@ -11,12 +11,12 @@ from typing import Protocol
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from primacy.common.files import write_if_other
 from primacy.node.migrate import catalog
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.recording import Recorder
 from primacy.node.migrate.server import Server, Side
 from primacy.node.migrate.state import Migration, Options, Store
+from primacy_base.common.files import write_if_other
 
 
 class Gate(Protocol):

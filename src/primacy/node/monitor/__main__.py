@@ -14,12 +14,12 @@ import click
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.systemd import NotifySupervisor
 from failover_agent.errors import AgentError
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.threads import use_small_stacks
 from primacy.node.monitor import config as configuration
 from primacy.node.monitor.api import Api
 from primacy.node.monitor.client import SOCKET
 from primacy.node.monitor.context import Monitor
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.threads import use_small_stacks
 
 # Modules of this package that have `start(monitor)`.
 PARTS: tuple[str, ...] = (

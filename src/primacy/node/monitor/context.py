@@ -22,13 +22,13 @@ from failover_agent.adapters.http.peers import client_context
 from failover_agent.adapters.postgres.access import session
 from failover_agent.core.lease.turns import partition_key
 from failover_agent.journal import Journal
-from primacy.common.aws_clients import ClientFactory, by_service
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.errors import Failure
-from primacy.common.journal import Entry, Follower
 from primacy.node.control_client import read_socket
 from primacy.node.monitor.client import target
 from primacy.node.monitor.config import MonitorConfig
+from primacy_base.common.aws_clients import ClientFactory, by_service
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.errors import Failure
+from primacy_base.common.journal import Entry, Follower
 
 ROLE = "primacy_monitor"
 FRESH_S = 2.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from primacy.common.cluster_status import ClusterStatus, MemberStatus, PartnerStatus, pair_state
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus, PartnerStatus, pair_state
 
 Json = Mapping[str, Any]
 STEADY_CLONE_S = 20.0

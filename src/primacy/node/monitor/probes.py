@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from failover_agent.core.model import Unknown
-from primacy.common import endpoint_probe
-from primacy.common.cluster_status import ClusterStatus, EndpointStatus
-from primacy.common.endpoint_probe import Attempt
 from primacy.node.monitor import pair
 from primacy.node.monitor.pair import Json
+from primacy_base.common import endpoint_probe
+from primacy_base.common.cluster_status import ClusterStatus, EndpointStatus
+from primacy_base.common.endpoint_probe import Attempt
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

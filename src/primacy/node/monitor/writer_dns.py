@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
-from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor.config import WriterDns
 from primacy.node.monitor.context import Monitor
 from primacy.node.monitor.pair import Json
+from primacy_base.common.cluster_status import ClusterStatus
 
 if TYPE_CHECKING:
     from mypy_boto3_route53 import Route53Client

@@ -14,9 +14,9 @@ from failover_agent import config, plans
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.errors import AgentError
-from primacy.common.errors import Failure
-from primacy.common.files import write_durably
 from primacy.node.prewarm import blocks
+from primacy_base.common.errors import Failure
+from primacy_base.common.files import write_durably
 
 NAME = "failover-prewarm"
 CONNECT_TIMEOUT_S = 10

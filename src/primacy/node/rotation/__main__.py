@@ -10,9 +10,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from failover_agent.adapters import archive
-from primacy.common.logfmt import log
 from primacy.node.rotation import settings as settings_file
 from primacy.node.rotation.settings import RotationFailed, Settings
+from primacy_base.common.logfmt import log
 
 
 class NotPrimary(RotationFailed):

@@ -9,10 +9,10 @@ import psycopg
 from psycopg.sql import SQL, Composable, Identifier, Literal
 
 from failover_agent.core.replication.slots import slot_name
-from primacy.common import quoting, scram, session_options
-from primacy.common.wait import poll
 from primacy.node.rotation.secret import Version
 from primacy.node.rotation.settings import COMMENT, Endpoint, Role, RotationFailed, Settings
+from primacy_base.common import quoting, scram, session_options
+from primacy_base.common.wait import poll
 
 NAME = "failover-rotation"
 CONNECT_TIMEOUT_S = 10

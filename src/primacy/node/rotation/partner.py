@@ -13,11 +13,11 @@ from pathlib import Path
 
 import psycopg
 
-from primacy.common import records
 from primacy.node.rotation import secret
 from primacy.node.rotation.logins import Logins, connect
 from primacy.node.rotation.secret import CURRENT, PREVIOUS, Secret
 from primacy.node.rotation.settings import Result, Results, Role, RotationFailed, Settings
+from primacy_base.common import records
 
 
 def copy(

@@ -12,10 +12,10 @@ from typing import Any
 
 import psycopg
 
-from primacy.common import records
 from primacy.node.rotation import logins, partner, secret, steps
 from primacy.node.rotation.secret import CURRENT, PREVIOUS, Secret
 from primacy.node.rotation.settings import Result, Results, Role, RotationFailed, Settings
+from primacy_base.common import records
 
 STALE_READ_S = 60.0  # for this long after a rotation, a read that lacks its version is taken for outdated
 

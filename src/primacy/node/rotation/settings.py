@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from primacy.common import records
-from primacy.common.errors import Failure
+from primacy_base.common import records
+from primacy_base.common.errors import Failure
 
 PATH = Path("/etc/primacy/rotation.json")
 RESULTS = Path("/var/lib/primacy-rotation/results.json")

@@ -13,11 +13,11 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from primacy.common.wait import wait_until
 from primacy.node.rotation import logins
 from primacy.node.rotation.logins import Logins
 from primacy.node.rotation.secret import CURRENT, MOVE_BACK, PENDING, PREVIOUS, Secret, Version
 from primacy.node.rotation.settings import Role, RotationFailed, Settings
+from primacy_base.common.wait import wait_until
 
 DAY_S = 86400.0
 # An older pending version is replaced. Publishing it could make the next rotation due at once.

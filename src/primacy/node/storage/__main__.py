@@ -15,14 +15,14 @@ from typing import TYPE_CHECKING
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.errors import AgentError
-from primacy.common import records
-from primacy.common.logfmt import log
-from primacy.hosts import filesystem
 from primacy.node.control_client import ControlClient
 from primacy.node.storage import settings as settings_file
 from primacy.node.storage import volumes
 from primacy.node.storage.decision import GIB, HOUR_S, Sample, clone_needs_bytes, decide, primary_of
 from primacy.node.storage.settings import Settings, State
+from primacy_base.common import records
+from primacy_base.common.logfmt import log
+from primacy_base.hosts import filesystem
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -10,7 +10,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from primacy.common.cluster_status import ClusterStatus
+from primacy_base.common.cluster_status import ClusterStatus
 
 GIB, TIB = 1 << 30, 1 << 40
 LOW_FRACTION, LOW_FOR_S = 0.1, 300.0

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from failover_agent.errors import ConfigRefused
-from primacy.common import records
-from primacy.hosts import filesystem
 from primacy.node.storage.decision import Sample
+from primacy_base.common import records
+from primacy_base.hosts import filesystem
 
 PATH = Path("/etc/primacy/storage.json")
 STATE = Path("/run/primacy-storage/state.json")  # lost at boot, like the monotonic clock

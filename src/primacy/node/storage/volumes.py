@@ -10,7 +10,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.errors import ApiRefused
-from primacy.common.shrinking import size_for_copies_gib
+from primacy_base.common.shrinking import size_for_copies_gib
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

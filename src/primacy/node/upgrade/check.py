@@ -13,7 +13,6 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import tools
 from failover_agent.adapters.postgres.upgrade.workspace import Step, Workspace, locations
 from failover_agent.errors import AgentError, UpgradeFailed
-from primacy.common import postgres_conf
 from primacy.node import databases
 from primacy.node.backup import settings as backup_settings
 from primacy.node.indexes.objects import Dependent
@@ -22,6 +21,7 @@ from primacy.node.upgrade.findings import Finding, refusal, warning
 from primacy.node.upgrade.rehearsal import Rehearsal
 from primacy.node.upgrade.scratch import Scratch
 from primacy.node.upgrade.target import Target
+from primacy_base.common import postgres_conf
 
 MB = 1 << 20
 PROGRAMS = ("postgres", "initdb", "pg_upgrade", "pg_dump", "pg_dumpall", "pg_restore", "psql", "vacuumdb")

@@ -9,9 +9,9 @@ from typing import TypeVar
 
 import psycopg
 
-from primacy.common import wait
 from primacy.node import databases
 from primacy.node.verify.stall import Stalled
+from primacy_base.common import wait
 
 Table = TypeVar("Table")
 

@@ -21,14 +21,14 @@ from psycopg import sql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.facts import indexes as mark
 from failover_agent.errors import AgentError, BackupElsewhere, PostgresFailed
-from primacy.common.logfmt import log
-from primacy.common.wait import call_with_retry
 from primacy.node import databases
 from primacy.node.indexes import check, origin
 from primacy.node.upgrade import each_table, extensions, suspects
 from primacy.node.upgrade.findings import Finding, listed
 from primacy.node.upgrade.target import KEEPS_STATISTICS, Target
 from primacy.node.verify.stall import Stalled
+from primacy_base.common.logfmt import log
+from primacy_base.common.wait import call_with_retry
 
 POLL_S = 0.5
 PERMISSION_S = 300.0

@@ -18,14 +18,14 @@ from psycopg.conninfo import make_conninfo
 from failover_agent.adapters.postgres.plan import SUPERUSER, PostgresPlan
 from failover_agent.adapters.postgres.upgrade import filtered_dump, tools
 from failover_agent.adapters.postgres.upgrade.tools import JOBS, PGOPTIONS
-from primacy.common.programs import Finished
-from primacy.common.redaction.messages import without_quoted_values
-from primacy.common.session_options import as_options
 from primacy.node import databases
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
 from primacy.node.upgrade.scratch import Scratch
 from primacy.node.upgrade.target import KEEPS_STATISTICS
+from primacy_base.common.programs import Finished
+from primacy_base.common.redaction.messages import without_quoted_values
+from primacy_base.common.session_options import as_options
 
 ERRORS_SHOWN = 10
 LOCK_WAIT = "--lock-wait-timeout=10s"

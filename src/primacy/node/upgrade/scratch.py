@@ -16,11 +16,11 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server.settings import give_to_postgres
 from failover_agent.adapters.postgres.upgrade.tools import EXPENDABLE, PORT
 from failover_agent.errors import PostgresFailed
-from primacy.common import isolation, programs
-from primacy.common.wait import poll
 from primacy.node import databases
 from primacy.node.upgrade.findings import one_line
 from primacy.node.upgrade.target import Target
+from primacy_base.common import isolation, programs
+from primacy_base.common.wait import poll
 
 LOG = "server.log"
 START_S = 300.0

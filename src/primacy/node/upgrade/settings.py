@@ -11,12 +11,12 @@ from psycopg import sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade.tools import staged
-from primacy.common import postgres_conf, postgres_versions
 from primacy.node import databases
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, refusal, warning
 from primacy.node.upgrade.libraries import install_hint, library_names, load_error
 from primacy.node.upgrade.scratch import DidNotStart, Scratch, complaints
+from primacy_base.common import postgres_conf, postgres_versions
 
 _OF_ROLES_AND_DATABASES = """
 SELECT rolname, datname, unnest(setconfig) FROM pg_db_role_setting

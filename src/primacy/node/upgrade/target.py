@@ -9,8 +9,8 @@ from pathlib import Path
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import ConfigRefused
 from failover_agent.ports import Prepared
-from primacy.common import records
 from primacy.node.upgrade.extensions import Pinned
+from primacy_base.common import records
 
 KEEPS_STATISTICS = 18  # the oldest version whose pg_upgrade does
 

@@ -9,9 +9,9 @@ from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError
 from failover_agent.ports import VERIFY_DUE
-from primacy.common.errors import Failure
 from primacy.node.control_client import ControlClient
 from primacy.node.verify.run import FOLLOWING, Agent, Request, plan_of, verify
+from primacy_base.common.errors import Failure
 
 
 def after_rewind(plan: PostgresPlan, agent: Agent) -> list[str]:

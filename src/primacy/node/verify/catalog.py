@@ -15,9 +15,9 @@ from psycopg import errors as pg_errors
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.common.database_names import PRINTABLE
 from primacy.node.verify import files
 from primacy.node.verify.server import CONNECT_TIMEOUT_S, NAME, Server
+from primacy_base.common.database_names import PRINTABLE
 
 _DATABASES = f"SELECT oid::int8, {PRINTABLE}, datallowconn FROM pg_database WHERE datconnlimit <> -2"  # noqa: S608
 # The main fork of an unlogged relation is not replicated. An index build logs its pages only at the end.

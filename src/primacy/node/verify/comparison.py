@@ -15,7 +15,6 @@ from itertools import count, zip_longest
 from typing import NamedTuple
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.common.wait import poll
 from primacy.node.verify import catalog, files, findings, pages
 from primacy.node.verify.catalog import Relation
 from primacy.node.verify.evidence import Evidence
@@ -23,6 +22,7 @@ from primacy.node.verify.files import Chunk, Place
 from primacy.node.verify.nodes import Nodes, Standby, throttled
 from primacy.node.verify.pages import Outcome, Page
 from primacy.node.verify.server import Unreadable
+from primacy_base.common.wait import poll
 
 CONFIRMATIONS = 2
 MOST_DIFFERENCES = 100  # files of one standby

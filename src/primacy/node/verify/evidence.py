@@ -8,9 +8,9 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from pathlib import Path
 
-from primacy.common.files import write_durably
 from primacy.node.verify.files import Chunk, Place
 from primacy.node.verify.server import Server, Unreadable
+from primacy_base.common.files import write_durably
 
 MOST_PAGES = 200  # of each node, in one run: the root volume is small
 

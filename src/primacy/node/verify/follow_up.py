@@ -13,8 +13,6 @@ from dataclasses import asdict
 from failover_agent import config
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError
-from primacy.common import records
-from primacy.common.errors import Failure
 from primacy.node.control_client import ControlClient
 from primacy.node.verify import checksums, files, findings, suspicion
 from primacy.node.verify.evidence import Evidence
@@ -22,6 +20,8 @@ from primacy.node.verify.findings import Difference
 from primacy.node.verify.run import Agent, plan_of
 from primacy.node.verify.server import Server, Unreadable
 from primacy.node.verify.suspicion import Suspicion
+from primacy_base.common import records
+from primacy_base.common.errors import Failure
 
 
 def follow_up(plan: PostgresPlan, agent: Agent, suspected: Suspicion) -> str:

@@ -15,11 +15,11 @@ from psycopg import errors as pg_errors
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.common.database_names import PRINTABLE
 from primacy.node.verify.comparison import Progress
 from primacy.node.verify.nodes import throttled
 from primacy.node.verify.server import CONNECT_TIMEOUT_S, NAME, first_line
 from primacy.node.verify.stall import ended_if_stalled
+from primacy_base.common.database_names import PRINTABLE
 
 STALLED_S = 600.0  # in which a statement's backend neither computes nor reads
 _DATABASES = f"""

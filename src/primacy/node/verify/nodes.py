@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 
 from failover_agent.core.replication.lsn import show
 from failover_agent.errors import AgentError
-from primacy.common.progress import poll
 from primacy.node.verify.findings import Difference
 from primacy.node.verify.server import Position, Server, Unreadable
+from primacy_base.common.progress import poll
 
 POLL_S = 0.05
 RETRY_S = 1.0

@@ -13,13 +13,13 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.config import Config
 from failover_agent.core.replication.lsn import show
 from failover_agent.errors import AgentError, VerifyRefused
-from primacy.common.cluster_status import ClusterStatus, MemberStatus
 from primacy.node.verify import findings, indexes
 from primacy.node.verify.comparison import MOST_DIFFERENCES, Progress
 from primacy.node.verify.nodes import Nodes, Standby
 from primacy.node.verify.reading import Reading
 from primacy.node.verify.report import Node, Report
 from primacy.node.verify.server import Server, Unreadable
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus
 
 FOLLOWING = ("streaming", "delayed")
 

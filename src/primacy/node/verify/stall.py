@@ -12,7 +12,7 @@ from typing import Any
 
 import psycopg
 
-from primacy.common.progress import Activity, FrequentWakeups, guarded
+from primacy_base.common.progress import Activity, FrequentWakeups, guarded
 
 
 class Stalled(psycopg.OperationalError):

@@ -11,8 +11,8 @@ from pathlib import Path
 from failover_agent.adapters.linux.memory import lock_pages
 from failover_agent.adapters.linux.systemd import NotifySupervisor
 from failover_agent.adapters.probes import sessions
-from primacy.common import programs
-from primacy.common.threads import use_small_stacks
+from primacy_base.common import programs
+from primacy_base.common.threads import use_small_stacks
 from tests.support.postgres_plan import PLAN
 
 RUN = Path("/run/failover-agent")

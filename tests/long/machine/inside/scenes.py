@@ -15,7 +15,7 @@ from typing import Any
 
 import psycopg
 
-from primacy.hosts import memory
+from primacy_base.hosts import memory
 
 QUERY = "select cardinality(array_agg(repeat('x', 100000))) from generate_series(1, 100000)"
 AGENT = "failover-agent.service"

@@ -7,7 +7,7 @@ import getpass
 import pytest
 
 from failover_agent.adapters.postgres.rebuild import transfer
-from primacy.common import programs, wait
+from primacy_base.common import programs, wait
 
 
 @pytest.fixture(autouse=True)

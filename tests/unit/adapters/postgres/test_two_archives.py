@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.archive import FOR_REWIND
-from primacy.inventory.derived import backup_commands
+from primacy_base.inventory.derived import backup_commands
 
 RESTORE = "from failover_agent.adapters.archive import restore, sys; sys.exit(restore('', '', sys.argv[1]))"
 

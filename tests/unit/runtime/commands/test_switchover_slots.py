@@ -14,8 +14,8 @@ from failover_agent.core.replication.slots import Slot
 from failover_agent.errors import AgentError
 from failover_agent.runtime.commands.long_waits import SLOTS_STALLED_S
 from failover_agent.runtime.commands.registry import COMMANDS
-from primacy.common.switchover_loss import SwitchoverLoss
 from primacy.node.control_client import Refused
+from primacy_base.common.switchover_loss import SwitchoverLoss
 
 PLAIN = Slot("plain", 50, logical=True)
 CDC = Slot("cdc", 50, logical=True, failover=True, confirmed=60)

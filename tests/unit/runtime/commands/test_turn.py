@@ -16,7 +16,7 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PostgresFailed
 from failover_agent.runtime import agent
 from failover_agent.runtime.commands.turn import STOP_S
-from primacy.hosts import healthy
+from primacy_base.hosts import healthy
 
 READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
 POOL = Endpoint("pool", "172.16.52.3", 6432, "pool")

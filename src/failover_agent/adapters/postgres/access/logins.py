@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import LoginRefused, PasswordRefused
-from primacy.common import quoting
+from primacy_base.common import quoting
 
 # The functions that pg_rewind calls on its source. The server's error names a revoked privilege.
 _REWINDS = b"""

@@ -19,8 +19,8 @@ from failover_agent.adapters.postgres.plan import (
     PostgresPlan,
 )
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
-from primacy.common import session_options
-from primacy.common.scram import date_of, dated_verifier, is_of
+from primacy_base.common import session_options
+from primacy_base.common.scram import date_of, dated_verifier, is_of
 
 TIMEOUT_S = 5.0
 # Enough connections for all members at once, plus `failoverctl doctor` on each.

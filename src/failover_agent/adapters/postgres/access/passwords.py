@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PostgresFailed
 from failover_agent.json_values import NotUnderstood, decode, encode
-from primacy.common import files
+from primacy_base.common import files
 
 AskMember = Callable[[str], Mapping[str, object] | Unknown]  # returns the member's `for_peers`
 

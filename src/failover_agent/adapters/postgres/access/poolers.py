@@ -1,6 +1,6 @@
 """Notifies poolers before a switchover, so that their clients wait instead of being disconnected.
 
-A watcher (`primacy.hosts.pool_watch`) listens next to each PgBouncer that can be paused. This is best
+A watcher (`primacy_base.hosts.pool_watch`) listens next to each PgBouncer that can be paused. This is best
 effort: without a watcher, or with a transaction that runs too long, clients are disconnected as usual.
 A primary that gives its clients to another generation keeps running, so it also terminates their backends.
 """
@@ -12,7 +12,7 @@ import time
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import MIGRATOR, REPLICATOR, REWINDER
 from failover_agent.errors import PostgresFailed
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 # Both as in pool_watch/login.py.
 CHANNEL = "primacy_handover"

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from failover_agent.adapters.postgres.data_dir import own_size
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.common import files, wait
+from primacy_base.common import files, wait
 
 NEW_AFTER_S = 900.0  # without a refused attempt; longer than a count of the files, or a probe of the archive
 _REFUSED = re.compile(

@@ -15,7 +15,7 @@ from psycopg.types.json import set_json_loads
 
 from failover_agent.adapters.postgres.plan import REPLICATOR, SUPERUSER, PostgresPlan
 from failover_agent.adapters.postgres.replication.standby_names import own_name
-from primacy.common import quoting, session_options
+from primacy_base.common import quoting, session_options
 
 # For local superuser sessions: only they may set the first, and our commits must not wait for a standby.
 _SUPERUSERS = {"session_preload_libraries": "", "synchronous_commit": "local"}

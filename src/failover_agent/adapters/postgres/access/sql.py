@@ -19,7 +19,7 @@ from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
 from failover_agent.adapters.postgres.server import index_check
 from failover_agent.adapters.postgres.server.hot_standby_settings import held_column
 from failover_agent.errors import PostgresFailed
-from primacy.common import progress
+from primacy_base.common import progress
 
 T = TypeVar("T")
 Ask = Callable[[str], "tuple[Any, ...] | None"]

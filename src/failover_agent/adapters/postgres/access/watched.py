@@ -10,7 +10,7 @@ from typing import Any
 
 import psycopg
 
-from primacy.common import progress
+from primacy_base.common import progress
 
 
 class WatchedSession:

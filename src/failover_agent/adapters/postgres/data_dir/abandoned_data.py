@@ -19,7 +19,7 @@ from failover_agent.adapters.postgres.rebuild.initdb_and_clone import moment_of,
 from failover_agent.core.replication.history import restored_timeline
 from failover_agent.errors import AgentError, PostgresFailed, SourceUnavailable
 from failover_agent.killpoints import crash_point
-from primacy.common import files
+from primacy_base.common import files
 
 
 def discard(plan: PostgresPlan, upstream: str, half_restored: bool) -> None:

@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.backup.archive import Unarchived, is_segment
-from primacy.common import files
+from primacy_base.common import files
 
 DONE = ".done"
 READY = ".ready"

@@ -15,7 +15,7 @@ from pathlib import Path
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import DataDirectoryRefused
-from primacy.common import files
+from primacy_base.common import files
 
 _FILE = "global/pg_control"
 _LSN = struct.Struct("=Q")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
-from primacy.common import files
+from primacy_base.common import files
 
 _HINT = "The agent clones this node instead; the old directory is kept beside it."
 

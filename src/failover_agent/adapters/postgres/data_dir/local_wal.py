@@ -12,7 +12,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.model import Unknown
 from failover_agent.errors import DataDirectoryRefused
-from primacy.common import programs
+from primacy_base.common import programs
 
 
 def line_end(plan: PostgresPlan) -> on_disk.Flushed | Unknown:

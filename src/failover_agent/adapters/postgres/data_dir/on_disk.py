@@ -23,7 +23,7 @@ from failover_agent.core.replication import lsn
 from failover_agent.core.replication.history import parse_history as parse_history
 from failover_agent.core.replication.reinit import SINGLE_COPY
 from failover_agent.errors import DataDirectoryDamaged, DataDirectoryRefused, HalfClonedDirectory
-from primacy.common import postgres_versions, programs
+from primacy_base.common import postgres_versions, programs
 
 PROGRAM_TIMEOUT_S = 5.0
 BRIEF_S = 1.0  # while a caller waits for the server to stop

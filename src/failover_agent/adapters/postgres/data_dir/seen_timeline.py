@@ -15,7 +15,7 @@ from pathlib import Path
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
-from primacy.common import files
+from primacy_base.common import files
 
 
 class SeenTimeline:

@@ -30,7 +30,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import PostgresFailed, SourceUnavailable, TablespaceFolderMissing
 from failover_agent.killpoints import crash_point
-from primacy.common import files, programs
+from primacy_base.common import files, programs
 
 _CLONE = "primacy-clone-"
 _REWIND = "primacy-rewind-"

@@ -13,7 +13,7 @@ import re
 from failover_agent.adapters.postgres.file_errors import changing
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.regions.terms import next_own
-from primacy.common import files
+from primacy_base.common import files
 
 MARK = "# Passed over by failover-agent: another node had this timeline, and nobody followed it.\n"
 _HISTORY = re.compile(r"^([0-9A-F]{8})\.history$")

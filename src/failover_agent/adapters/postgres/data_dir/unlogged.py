@@ -24,7 +24,7 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.model import Fork, Unknown
 from failover_agent.errors import PostgresFailed
 from failover_agent.killpoints import crash_point
-from primacy.common import files, unlogged_files
+from primacy_base.common import files, unlogged_files
 
 # Backups, clones and pg_rewind copy nothing with the prefix pgsql_tmp, and PostgreSQL does not look there.
 _NAME = "pgsql_tmp.primacy-unlogged"

@@ -22,8 +22,8 @@ from failover_agent.adapters.postgres.plan import MIGRATOR, RESERVED_FOR, Postgr
 from failover_agent.adapters.postgres.replication.subscriptions import disable_pglogical
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
-from primacy.common import migration_remains, session_options
-from primacy.common.progress import Activity
+from primacy_base.common import migration_remains, session_options
+from primacy_base.common.progress import Activity
 
 STALL_S = 30.0  # clients are locked out meanwhile
 MEMBERS_AT_ONCE = 1000  # from PostgreSQL 16, each GRANT reads all members that the role already has

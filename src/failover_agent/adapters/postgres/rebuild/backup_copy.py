@@ -32,7 +32,7 @@ from failover_agent.core.replication import lsn
 from failover_agent.core.replication.copying import Source, patience_s
 from failover_agent.errors import ArchiveUnavailable, PostgresFailed, SourceUnavailable
 from failover_agent.ports import Progress
-from primacy.common import files, programs, wait
+from primacy_base.common import files, programs, wait
 
 CHOOSE_STALL_S = 60.0
 RETURN_S = 300.0  # a finished copy waits this long for its primary, but no longer than it took

@@ -13,7 +13,7 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir.on_disk import ControlFile
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.replication import lsn
-from primacy.common import isolation, programs, progress
+from primacy_base.common import isolation, programs, progress
 
 COUNT = (sys.executable, "-m", "primacy.node.backup.extract.diverged.count")
 # The programs that it runs have sessions of their own, and a shorter limit.

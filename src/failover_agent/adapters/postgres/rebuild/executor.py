@@ -22,8 +22,8 @@ from failover_agent.adapters.postgres.rebuild.transfer import SHOWN_FROM_BYTES
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed, RestoreFailed
-from primacy.common import database_names, files, programs, units
-from primacy.common.progress import Activity, Watch
+from primacy_base.common import database_names, files, programs, units
+from primacy_base.common.progress import Activity, Watch
 
 Query = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises PostgresFailed
 Progress = Callable[[str], None]

@@ -22,8 +22,8 @@ from failover_agent.core.replication import lsn
 from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import PostgresFailed, RestoreFailed
 from failover_agent.ports import Progress
-from primacy.common import files
-from primacy.common.wait import wait_until
+from primacy_base.common import files
+from primacy_base.common.wait import wait_until
 
 ASK_S = 5.0
 POLL_S = 0.5

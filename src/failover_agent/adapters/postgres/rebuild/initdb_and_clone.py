@@ -29,8 +29,8 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import DataDirectoryRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
-from primacy.common import files, programs
-from primacy.common.scram import scram_verifier
+from primacy_base.common import files, programs
+from primacy_base.common.scram import scram_verifier
 
 INIT_STALL_S = 300.0
 # A line with a severity is the primary's message, about its own volume.

@@ -15,8 +15,8 @@ from failover_agent.core.model import Fork
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.copying import MissingWal
 from failover_agent.errors import ArchiveUnavailable, PostgresFailed
-from primacy.common import programs
-from primacy.common.wait import poll
+from primacy_base.common import programs
+from primacy_base.common.wait import poll
 
 FETCH_S = 300.0  # in a pair, the command gives each archive two minutes
 RETRY_S = 30.0  # of an archive that fails

@@ -47,8 +47,8 @@ from failover_agent.errors import (
 )
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
-from primacy.common import files, programs
-from primacy.common.wait import poll
+from primacy_base.common import files, programs
+from primacy_base.common.wait import poll
 
 RECOVERY_STALL_S = 300.0
 SOURCE_TIMEOUT_S = 10

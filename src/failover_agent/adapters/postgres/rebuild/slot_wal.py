@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
-from primacy.common import files
+from primacy_base.common import files
 
 _SEGMENT = re.compile(r"[0-9A-F]{24}")
 # Without their timeline, the names sort by position. The newest come first, so the copy has no gap.

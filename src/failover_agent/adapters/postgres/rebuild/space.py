@@ -22,7 +22,7 @@ from failover_agent.errors import (
     ReinitRefused,
     SourceUnavailable,
 )
-from primacy.common import files, wait
+from primacy_base.common import files, wait
 
 MIB = 1 << 20
 SPARE = 0.1  # of the copy's size, for what is written meanwhile

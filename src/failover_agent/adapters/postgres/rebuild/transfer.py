@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 
-from primacy.common import programs, progress, units, wait
+from primacy_base.common import programs, progress, units, wait
 
 STALL_S = 300.0
 # The source first checkpoints or lists its files, and gives no sign of that to a role without privileges.

@@ -17,7 +17,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.core.replication.reinit import SINGLE_COPY
 from failover_agent.errors import PostgresFailed
-from primacy.common import wait
+from primacy_base.common import wait
 
 LEAST_FAILURES = 3
 MOST_CLONES = 2  # of the backup, then of the primary. A third copy would only fill the volume

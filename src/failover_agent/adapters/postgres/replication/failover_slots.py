@@ -15,8 +15,8 @@ from failover_agent.adapters.postgres.access.sql import CONNECT_TIMEOUT_S, Ask
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.slots import ANCHOR, AnchorCopies, EnableFailover
-from primacy.common import quoting
-from primacy.common.wait import poll
+from primacy_base.common import quoting
+from primacy_base.common.wait import poll
 
 WAIT_S = 1.0  # for a slot that is in use
 POLL_S = 0.005

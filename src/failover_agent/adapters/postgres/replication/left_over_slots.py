@@ -15,7 +15,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.replication.slots import PREFIX, Slot
 from failover_agent.errors import DataDirectoryRefused
-from primacy.common import files
+from primacy_base.common import files
 
 _MARK = "primacy-of-primary"
 _MOVED_IN = "primacy-of-source"

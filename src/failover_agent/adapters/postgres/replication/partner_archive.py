@@ -26,7 +26,7 @@ from failover_agent.core.model import Fork, Server
 from failover_agent.core.regions.archived_wal import Listing, Segment
 from failover_agent.core.replication.history import parse_history
 from failover_agent.errors import AgentError, ArchiveUnavailable, PostgresFailed
-from primacy.common import files, programs
+from primacy_base.common import files, programs
 
 REQUEST_S = 30.0  # for one listing or file; a takeover gives up sooner, without waiting for the call
 LISTINGS_AT_ONCE = 8

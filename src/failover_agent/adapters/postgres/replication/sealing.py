@@ -22,7 +22,7 @@ from failover_agent.adapters.postgres.server import process, settings
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PostgresFailed
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 COMMAND_TIMEOUT_S = 2.0
 RECEIVER_GONE_S = 2.0

@@ -29,8 +29,8 @@ from failover_agent.core.replication.slots import (
     Subscription,
 )
 from failover_agent.errors import PostgresFailed
-from primacy.common import quoting
-from primacy.common.wait import poll
+from primacy_base.common import quoting
+from primacy_base.common.wait import poll
 
 QUERY_TIMEOUT_S = 2.0
 CHANGE_TIMEOUT_S = 10.0

@@ -20,7 +20,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import process
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.errors import DataDirectoryRefused, PostgresFailed
-from primacy.common import progress, wait
+from primacy_base.common import progress, wait
 
 SHOWN_AFTER_S = 5.0
 REMEMBERED_S = 10.0  # of a server that was then stopped. If no clone begins, it is started and tries again

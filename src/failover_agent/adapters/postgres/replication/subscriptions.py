@@ -15,7 +15,7 @@ from failover_agent.adapters.postgres.access.sql import CONNECT_TIMEOUT_S, Ask
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.replication.slots import Subscription
 from failover_agent.errors import PostgresFailed
-from primacy.common.database_names import CONNECTABLE
+from primacy_base.common.database_names import CONNECTABLE
 
 _UPDATE = "UPDATE pg_subscription SET {} WHERE oid IN ({})"
 # A worker keeps the old setting for its current transaction. Unlike an error, termination does not trigger

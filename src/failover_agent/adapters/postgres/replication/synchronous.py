@@ -32,8 +32,8 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen, waits
 from failover_agent.errors import AgentError, PostgresFailed
-from primacy.common import files
-from primacy.common.wait import poll
+from primacy_base.common import files
+from primacy_base.common.wait import poll
 
 COMMAND_TIMEOUT_S = 3.0
 SHOWN_S = 3.0  # from the reload until a new connection shows it

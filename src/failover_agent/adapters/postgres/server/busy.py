@@ -11,7 +11,7 @@ from failover_agent.adapters.postgres.replication.standby_names import node_of
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.replication.quorum import CommitQuorum
 from failover_agent.errors import PostgresFailed
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 ASK_S = 3.0
 SYNC_SET_S = 10.0  # in async mode, or without a standby, none forms

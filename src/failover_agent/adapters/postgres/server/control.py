@@ -36,8 +36,8 @@ from failover_agent.core.model import SyncSet, Unknown
 from failover_agent.core.replication.quorum import NO_QUORUM, at_start
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
-from primacy.common import files, postgres_conf, programs, progress
-from primacy.common.wait import poll
+from primacy_base.common import files, postgres_conf, programs, progress
+from primacy_base.common.wait import poll
 
 START_STALL_S = 300.0  # a standby may have to wait for WAL
 PROMOTE_STALL_S = 30.0

@@ -17,7 +17,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import process
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.errors import PostgresFailed
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 # Both live until a shutdown or a crash. The postmaster logs a crash before it ends the second of them.
 WITNESSES = ("checkpointer", "background writer")

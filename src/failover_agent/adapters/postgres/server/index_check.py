@@ -10,7 +10,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.facts.indexes import SETTING
 from failover_agent.errors import IndexesUnchecked
 from failover_agent.ports import Progress
-from primacy.common import programs
+from primacy_base.common import programs
 
 PROGRAM = (sys.executable, "-m", "primacy.node.indexes")
 STALL = programs.Stall(120.0)  # it prints a new line every few seconds, and ends the statements that hang

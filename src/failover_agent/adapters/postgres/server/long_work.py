@@ -15,7 +15,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import process
 from failover_agent.core.monitoring.work import Work
 from failover_agent.errors import DataDirectoryRefused
-from primacy.common import progress, wait
+from primacy_base.common import progress, wait
 
 
 @dataclass(slots=True, eq=False)

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 # The interval for finding a newly started postmaster. Its exit is then detected without polling.
 _POLL_S = 0.2

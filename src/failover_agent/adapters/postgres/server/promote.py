@@ -17,7 +17,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import LeaseMovedOn, PostgresFailed
 from failover_agent.killpoints import crash_point
-from primacy.common import files, isolation, programs
+from primacy_base.common import files, isolation, programs
 
 HELPER_TIMEOUT_S = 5.0
 OFFLINE_STALL_S = 30.0

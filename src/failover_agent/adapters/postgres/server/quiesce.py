@@ -17,7 +17,7 @@ from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
 from failover_agent.adapters.postgres.server import process
 from failover_agent.core.replication.slots import slot_name
 from failover_agent.errors import PostgresFailed
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 SETTLE_S = 3.0  # for the sessions to end, and for the successor to flush the last WAL
 POLL_S = 0.005

@@ -11,7 +11,7 @@ import contextlib
 import math
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.common.wait import now
+from primacy_base.common.wait import now
 
 PAUSE_S = 3.0  # enough to start, or to find the next primary
 # A WAL receiver calls itself streaming while it connects, also if it then fails every time.

@@ -29,8 +29,8 @@ from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import NO_QUORUM, CommitQuorum
 from failover_agent.core.replication.slots import slot_name
 from failover_agent.errors import PostgresFailed
-from primacy.common import files, programs
-from primacy.common.postgres_conf import AUTO_CONF, assignments, escaped, quoted
+from primacy_base.common import files, programs
+from primacy_base.common.postgres_conf import AUTO_CONF, assignments, escaped, quoted
 
 ASK_FILES_S = 5.0
 NOTHING_RAISED: Mapping[str, int | str] = MappingProxyType({})

@@ -13,8 +13,8 @@ from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import busy, long_work, process, quiesce
 from failover_agent.errors import PostgresFailed
-from primacy.common import progress
-from primacy.common.wait import now, poll
+from primacy_base.common import progress
+from primacy_base.common.wait import now, poll
 
 KILL_TIMEOUT_S = 10.0
 # Killed processes may still be freeing memory then. The loop waits this much longer, within its watchdog's

@@ -11,7 +11,7 @@ from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.failover.foresight import SwitchoverLoad
 from failover_agent.errors import PostgresFailed
-from primacy.common import unlogged_files, wait
+from primacy_base.common import unlogged_files, wait
 
 ASK_S = 3.0
 LIST_S = 4.0

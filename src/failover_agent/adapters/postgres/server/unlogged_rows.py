@@ -14,7 +14,7 @@ from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.failover.unlogged_loss import UnloggedRows
-from primacy.common import switchover_loss, unlogged_files, wait
+from primacy_base.common import switchover_loss, unlogged_files, wait
 
 SEARCH_S = 8.0  # for all databases
 ASK_S = 2  # for a login, and for each statement

@@ -38,7 +38,7 @@ from failover_agent.core.replication import lsn
 from failover_agent.errors import UpgradeFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Prepared, Progress
-from primacy.common import files
+from primacy_base.common import files
 
 __all__ = ["PGOPTIONS", "LocalUpgrade", "discard", "prepare", "read_prepared"]
 

@@ -19,7 +19,7 @@ from failover_agent.adapters.postgres.upgrade.workspace import Workspace, locati
 from failover_agent.core.facts.indexes import UPGRADED
 from failover_agent.errors import UpgradeFailed
 from failover_agent.ports import Prepared
-from primacy.common import (
+from primacy_base.common import (
     files,
     isolation,
     postgres_conf,
@@ -28,7 +28,7 @@ from primacy.common import (
     progress,
     session_options,
 )
-from primacy.common.redaction.messages import without_quoted_values
+from primacy_base.common.redaction.messages import without_quoted_values
 
 PORT = 50432  # only names the socket
 STALL_S = 300.0

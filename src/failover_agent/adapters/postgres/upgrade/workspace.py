@@ -22,8 +22,8 @@ from pathlib import Path
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import process, settings
 from failover_agent.errors import UpgradeFailed
-from primacy.common import files, programs
-from primacy.common.wait import poll
+from primacy_base.common import files, programs
+from primacy_base.common.wait import poll
 
 CONTROL = "global/pg_control"
 DISABLED_CONTROL = "global/pg_control.old"

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from primacy.cli.console.errors import Failure, not_written
-from primacy.common.files import sync_file
-from primacy.common.redaction.secrets import Secrets
+from primacy_base.common.files import sync_file
+from primacy_base.common.redaction.secrets import Secrets
 
 TOP = "primacy-bundle"
 

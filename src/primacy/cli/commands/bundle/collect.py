@@ -18,9 +18,9 @@ from primacy.cli.commands.bundle import settings
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import escaped
 from primacy.cli.playbook import vault
-from primacy.common import session_options
-from primacy.common.redaction.log_filter import FIELDS, Kind, LogFilter
-from primacy.common.redaction.secrets import Secrets
+from primacy_base.common import session_options
+from primacy_base.common.redaction.log_filter import FIELDS, Kind, LogFilter
+from primacy_base.common.redaction.secrets import Secrets
 
 AT_ONCE = 4  # commands on one host, so that one that hangs on a volume does not hold up the others
 OWN_LOGS = ("failover-agent", "failover-gate", "failover-monitor", "failover-backup", "primacy-pool-watch")

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-from primacy.common import postgres_conf
-from primacy.common.redaction.messages import REMOVED
-from primacy.common.redaction.secrets import SHORTEST, WORD_BELOW, named_in
+from primacy_base.common import postgres_conf
+from primacy_base.common.redaction.messages import REMOVED
+from primacy_base.common.redaction.secrets import SHORTEST, WORD_BELOW, named_in
 
 _ASSIGNED = re.compile(r"""^( *[\w.]+(?: =|:) )['"]?(.*?)['"]?$""", re.MULTILINE)
 _NUMBER = re.compile(r"-?[\d.]+(e[+-]\d+)? ?([kMGT]?B|[um]?s|min|h|d)?|on|off|true|false", re.IGNORECASE)

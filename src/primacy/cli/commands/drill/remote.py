@@ -10,7 +10,7 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.remote import PYTHON, Json, answer_of
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import progress
-from primacy.common.wait import call_with_retry
+from primacy_base.common.wait import call_with_retry
 
 PROGRAM = (*PYTHON, "-m", "failover_agent.drill")
 COMMAND_S = 150.0  # `check` runs doctor

@@ -25,13 +25,13 @@ from primacy.cli.console import consent
 from primacy.cli.console.errors import Canceled, Failure, Interrupted
 from primacy.cli.console.text import note, progress
 from primacy.cli.playbook.screen import Screen
-from primacy.common import units
-from primacy.common.cluster_status import pair_state
-from primacy.common.typed_commands import for_controller
 from primacy.node.backup.extract import names
 from primacy.node.backup.extract.files import ARCHIVE, DEPENDENTS, SCRIPT
 from primacy.node.backup.restore import times
 from primacy.node.backup.restore.plan import COPIED_BYTES_PER_S
+from primacy_base.common import units
+from primacy_base.common.cluster_status import pair_state
+from primacy_base.common.typed_commands import for_controller
 
 SINCE = "2h"
 NICENESS = {

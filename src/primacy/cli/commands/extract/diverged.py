@@ -10,7 +10,7 @@ from primacy.cli.commands.extract.instance import POLL_S, PROGRAM, UNREACHABLE_S
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import note
 from primacy.cli.playbook.screen import Screen
-from primacy.common import wait
+from primacy_base.common import wait
 
 ID = re.compile(r"\d{8}T\d{6}Z")
 FIND_S = 60.0

@@ -13,7 +13,7 @@ from primacy.cli.cluster.remote import Json
 from primacy.cli.console.errors import Failure, Unreachable, not_written
 from primacy.cli.console.text import note
 from primacy.cli.playbook.screen import Screen
-from primacy.common import files, progress, units
+from primacy_base.common import files, progress, units
 
 STALLED_S = 600.0
 RETRY_S = 2.0

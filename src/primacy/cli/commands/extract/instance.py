@@ -23,10 +23,10 @@ from primacy.cli.console.errors import Failure, Interrupted, Unreachable
 from primacy.cli.console.text import note, progress
 from primacy.cli.playbook.run_ansible import play
 from primacy.cli.playbook.screen import Screen
-from primacy.common import units, wait
-from primacy.common.ownership import tag_of
 from primacy.node.backup.extract.files import ARCHIVE
 from primacy.node.backup.served.periods import split
+from primacy_base.common import units, wait
+from primacy_base.common.ownership import tag_of
 
 PROGRAM = (*PYTHON, "-m", "primacy.node.backup.extract")
 SETUP_LIMIT_H = 1

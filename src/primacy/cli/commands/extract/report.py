@@ -10,10 +10,10 @@ from pathlib import Path
 
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.text import note, progress, say
-from primacy.common import units
-from primacy.common.typed_commands import PARTNER
-from primacy.common.units import quantity
 from primacy.node.backup.extract import files, names
+from primacy_base.common import units
+from primacy_base.common.typed_commands import PARTNER
+from primacy_base.common.units import quantity
 
 SHOWN = 10
 DEFAULT_PORT = 5432

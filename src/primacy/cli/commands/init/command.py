@@ -20,8 +20,8 @@ from primacy.cli.commands.init import files, speed
 from primacy.cli.console import arguments, consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note
-from primacy.inventory import storage
-from primacy.inventory.partner import REGION
+from primacy_base.inventory import storage
+from primacy_base.inventory.partner import REGION
 
 INSTANCE_TYPE = r"[a-z][\w-]*\.[\w-]+"
 LISTS = ("zones", "subnets", "client_subnets", "alerts")

@@ -10,8 +10,8 @@ from typing import Any
 
 from primacy.cli.commands.init.editing import line_of
 from primacy.cli.console.errors import Failure, not_written
-from primacy.inventory import Refused, events
-from primacy.inventory.storage import MAX_GIB
+from primacy_base.inventory import Refused, events
+from primacy_base.inventory.storage import MAX_GIB
 
 EXAMPLE = Path(__file__).with_name("example")  # links to the files of inventory/example that need no editing
 COPIED = {

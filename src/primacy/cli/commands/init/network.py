@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note
-from primacy.common.ownership import ROLE, tag_of
 from primacy.controller import aws, read_cluster
+from primacy_base.common.ownership import ROLE, tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import RouteTableTypeDef, SubnetTypeDef, VpcTypeDef

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from primacy.cli.commands.plan import prices
 from primacy.cli.console.text import note
-from primacy.common import units
-from primacy.inventory.storage import BASE_IOPS, BASE_THROUGHPUT, IOPS_PER_THROUGHPUT, MAX_THROUGHPUT
+from primacy_base.common import units
+from primacy_base.inventory.storage import BASE_IOPS, BASE_THROUGHPUT, IOPS_PER_THROUGHPUT, MAX_THROUGHPUT
 
 FILL_S = 3600
 STEP_MIBPS = 25

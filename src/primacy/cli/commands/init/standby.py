@@ -24,8 +24,8 @@ from primacy.cli.commands.init import editing, files, network
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure, not_written
 from primacy.cli.console.text import note
-from primacy.common.files import write_durably
-from primacy.inventory import (
+from primacy_base.common.files import write_durably
+from primacy_base.inventory import (
     Refused,
     copies,
     defaults,

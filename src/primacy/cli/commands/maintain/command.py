@@ -15,8 +15,8 @@ from primacy.cli.console.consent import needless_yes_option
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, utc
 from primacy.cli.playbook.run_ansible import require_complete_collection
-from primacy.inventory.features import is_true
-from primacy.node.backup.window import Window, parse_weekly_window, window_text
+from primacy_base.common.window import Window, parse_weekly_window, window_text
+from primacy_base.inventory.features import is_true
 
 SET_IT = 'Set primacy_maintenance_window to a UTC range such as "Sun 03:00-05:00", and run `primacy apply`.'
 

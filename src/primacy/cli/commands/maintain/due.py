@@ -12,14 +12,14 @@ from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note
-from primacy.common.cluster_status import ClusterStatus, pair_state
-from primacy.common.units import duration
-from primacy.hosts import healthy
-from primacy.hosts.update import minor, pending
-from primacy.hosts.update.host import UNFINISHED
-from primacy.node.backup.window import DAY_S, window_text
 from primacy.node.maintenance import Record
 from primacy.node.monitor.alerts.migration import ENABLED as MIGRATION
+from primacy_base.common.cluster_status import ClusterStatus, pair_state
+from primacy_base.common.units import duration
+from primacy_base.common.window import DAY_S, window_text
+from primacy_base.hosts import healthy
+from primacy_base.hosts.update import minor, pending
+from primacy_base.hosts.update.host import UNFINISHED
 
 UPDATES = "updates"
 CERTIFICATES = "certificates"

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 from primacy.cli.commands.replace import restart
 from primacy.cli.commands.replace.survey import Survey
-from primacy.common import wal_senders
-from primacy.common.ownership import tag_of
 from primacy.controller import replacement
 from primacy.node.maintenance import InstanceEvent, Record
+from primacy_base.common import wal_senders
+from primacy_base.common.ownership import tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import InstanceStatusTypeDef

@@ -25,12 +25,12 @@ from primacy.cli.commands.replace.survey import Settings, Survey, take_survey
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import note, say, utc
 from primacy.cli.playbook import run_ansible
-from primacy.common.switchover_loss import SwitchoverLoss
 from primacy.controller import applied, aws, read_cluster, replacement
-from primacy.inventory import defaults
-from primacy.inventory.features import is_true
-from primacy.node.backup.window import DAY_S
 from primacy.node.maintenance import InstanceEvent
+from primacy_base.common.switchover_loss import SwitchoverLoss
+from primacy_base.common.window import DAY_S
+from primacy_base.inventory import defaults
+from primacy_base.inventory.features import is_true
 
 ATTEMPTS_PER_DAY = 3
 URGENT_S = DAY_S  # this long before its event, a host is moved outside the window

@@ -25,10 +25,11 @@ from primacy.cli.cluster.terminal import operator
 from primacy.cli.commands.maintain import due, steps
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, printable
-from primacy.common.wait import call_with_retry, poll
-from primacy.controller import applied, aws, playbook_lock, processes
+from primacy.controller import applied, aws, playbook_lock
 from primacy.controller.lock_keeper import RENEW_S, describe
 from primacy.node import maintenance
+from primacy_base.common import processes
+from primacy_base.common.wait import call_with_retry, poll
 
 STORE_S = 30.0
 SETTLE_S = 30.0  # after a playbook, an agent may not have heard from every node yet

@@ -12,7 +12,7 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.commands.maintain.due import CERTIFICATES, RESTORE_TEST, SEE_STATUS, UPDATES, VERIFY
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.playbook.run_ansible import play
-from primacy.common.wait import call_with_retry, poll
+from primacy_base.common.wait import call_with_retry, poll
 
 PLAYBOOKS = {UPDATES: "update", CERTIFICATES: "rotate_certificates", RESTORE_TEST: "prove_backup"}
 # The steps that configure hosts, and the options that keep each to its purpose.

@@ -17,9 +17,9 @@ from primacy.cli.commands.maintain import heartbeat, units
 from primacy.cli.console.errors import Failure, not_written
 from primacy.cli.console.text import note, progress, say
 from primacy.cli.playbook import vault
-from primacy.common import programs
-from primacy.common.files import write_durably
-from primacy.common.wait import wait_until
+from primacy_base.common import programs
+from primacy_base.common.files import write_durably
+from primacy_base.common.wait import wait_until
 
 BOOTED = Path("/run/systemd/system")  # the test of sd_booted(3)
 SYSTEM_UNITS = Path("/etc/systemd/system")

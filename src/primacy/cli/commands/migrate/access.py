@@ -12,9 +12,9 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from dataclasses import dataclass, replace
 from typing import Any
 
-from primacy.inventory.hba import POOLERS, TYPES, Rule
-from primacy.inventory.names import OWN
 from primacy.node.upgrade.findings import listed
+from primacy_base.inventory.hba import POOLERS, TYPES, Rule
+from primacy_base.inventory.names import OWN
 
 Json = Mapping[str, Any]
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network

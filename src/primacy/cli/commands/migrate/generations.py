@@ -22,9 +22,9 @@ from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, utc
 from primacy.cli.playbook.run_ansible import play
-from primacy.common import errors, session_options
-from primacy.common.scram import scram_verifier
-from primacy.common.wait import wait_until
+from primacy_base.common import errors, session_options
+from primacy_base.common.scram import scram_verifier
+from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -24,8 +24,8 @@ from primacy.cli.commands.migrate import physical_report, preview, report, sourc
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
 from primacy.cli.playbook.run_ansible import play
-from primacy.common.wait import poll
 from primacy.node.upgrade.findings import listed
+from primacy_base.common.wait import poll
 
 Outcome = tuple[Json, Iterable[str]]
 

@@ -11,10 +11,10 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.errors import Failure, InventoryUnreadable
 from primacy.cli.playbook.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, render
-from primacy.common import adopted_settings, postgres_conf
-from primacy.common.files import remove_durably, sync_directory, write_durably
-from primacy.inventory import defaults
-from primacy.inventory.features import MOVE_IN, is_true
+from primacy_base.common import adopted_settings, postgres_conf
+from primacy_base.common.files import remove_durably, sync_directory, write_durably
+from primacy_base.inventory import defaults
+from primacy_base.inventory.features import MOVE_IN, is_true
 
 FINISHING = "move-in-finishing.json"  # the record's name while `finish` runs site.yml, which ignores it
 SETTINGS = "adopted.conf"  # as after an adoption (roles/adopt)

@@ -8,7 +8,7 @@ import click
 
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.text import say
-from primacy.common.units import duration, size
+from primacy_base.common.units import duration, size
 
 SLOT = "primacy_move_in"
 FOLLOWS = "standby of this cluster"

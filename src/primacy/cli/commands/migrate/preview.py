@@ -16,11 +16,11 @@ import yaml
 
 from primacy.cli.cluster.remote import Json
 from primacy.cli.commands.migrate import access, setting_changes
-from primacy.cli.commands.plan.secrecy import HIDDEN
 from primacy.cli.playbook.run_ansible import play
-from primacy.common import postgres_conf
-from primacy.inventory import extensions
 from primacy.node.upgrade.findings import Finding, listed, warning
+from primacy_base.common import postgres_conf
+from primacy_base.inventory import extensions
+from primacy_base.plan.secrecy import HIDDEN
 
 # They have variables of their own, from which others are derived.
 _WITH_A_VARIABLE = ("max_connections",)

@@ -15,7 +15,7 @@ from primacy.cli.cluster.connection import Cluster, Host, Result
 from primacy.cli.cluster.remote import PYTHON, Json, Refused, answer_of
 from primacy.cli.console.errors import Failure, Interrupted, Unreachable
 from primacy.cli.console.text import progress
-from primacy.common.wait import poll
+from primacy_base.common.wait import poll
 
 PROGRAM = (*PYTHON, "-m", "failover_agent.migration")
 UNIT = "failover-migration.service"

@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from primacy.common.units import duration, size
+from primacy_base.common.units import duration, size
 
 Json = Mapping[str, Any]
 

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from primacy.cli.commands.plan.secrecy import HIDDEN, SECRET_NAME, SECRET_VALUE
-from primacy.common import postgres_conf
-from primacy.hosts import sizing
+from primacy_base.common import postgres_conf
+from primacy_base.hosts import sizing
+from primacy_base.plan.secrecy import HIDDEN, SECRET_NAME, SECRET_VALUE
 
 Json = Mapping[str, Any]
 

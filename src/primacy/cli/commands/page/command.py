@@ -75,7 +75,7 @@ def _serve(cluster: Cluster, port: int, browse: bool) -> None:
 def _save(cluster: Cluster, file: Path) -> None:
     from primacy.cli.commands.page.feed import GROUPINGS, Feed, View
     from primacy.cli.commands.page.files import snapshot
-    from primacy.common.files import write_durably
+    from primacy_base.common.files import write_durably
 
     hint = "Name a file in a directory that you can write to."
     if not file.parent.is_dir():

@@ -18,9 +18,9 @@ from typing import Any
 from primacy.cli.cluster.choose import STATUS
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure, NoMonitor, Unreachable
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.typed_commands import for_controller
 from primacy.node.monitor import pair
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.typed_commands import for_controller
 
 GROUPINGS = ("wait", "statement", "user", "host", "database", "application")
 RANGES_S = (300, 900, 3600, 21600, 86400, 604800)

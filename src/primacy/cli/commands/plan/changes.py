@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from primacy.cli.commands.plan.masking import MASK
+from primacy_base.plan.masking import MASK
 
 Record = Mapping[str, Any]
 # By name: whether it ends client sessions, and what happens.

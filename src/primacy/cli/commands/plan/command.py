@@ -15,13 +15,13 @@ import click
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.commands.apply import ansible_options, apply_options
 from primacy.cli.commands.plan import changes
-from primacy.cli.commands.plan.secrecy import Censor
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable
 from primacy.cli.playbook import vault
 from primacy.cli.playbook.report import HINT
 from primacy.cli.playbook.run_ansible import play
-from primacy.inventory import events
+from primacy_base.inventory import events
+from primacy_base.plan.secrecy import Censor
 
 HAS_CHANGES, ENDS_SESSIONS = 3, 4  # 1 is a failure, and 2 a wrong argument
 WITHOUT_HOSTS = {"ANSIBLE_HOST_PATTERN_MISMATCH": "ignore"}  # a dry run launches none for the later plays

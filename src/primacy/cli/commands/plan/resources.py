@@ -11,15 +11,15 @@ from typing import Any
 
 from primacy.cli.commands.plan import prices
 from primacy.cli.commands.plan.prices import Price
-from primacy.common.ownership import Owner
 from primacy.controller import backup_role, reader_balancer, sns_topic
 from primacy.controller.backup_copy import copy_names
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name
 from primacy.controller.network.endpoints import GATEWAY_SERVICES
 from primacy.controller.partner.witness import table_name
 from primacy.controller.secret_store.published import policy_name
-from primacy.inventory import events
 from primacy.node.monitor.cloudwatch import names
+from primacy_base.common.ownership import Owner
+from primacy_base.inventory import events
 
 Described = Mapping[str, Any]  # from roles/provision/tasks/describe.yml
 FREE = Price(0, prices.INSTANCES_AS_OF)

@@ -12,10 +12,10 @@ from primacy.cli.commands.replace.plan import Plan, Request
 from primacy.cli.commands.replace.survey import Survey, take_survey
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import say
-from primacy.common import shrinking
-from primacy.common.ownership import tag_of
 from primacy.controller import data_volumes, replacement
 from primacy.node.storage.decision import AMPLE_FRACTION, GIB, USABLE_FRACTION
+from primacy_base.common import shrinking
+from primacy_base.common.ownership import tag_of
 
 TAG = "primacy:replace-all"  # on the instances, until the last one has been replaced
 DUE = "due"

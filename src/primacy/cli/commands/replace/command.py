@@ -12,8 +12,8 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console import arguments, consent
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import say
-from primacy.inventory.features import is_true
-from primacy.inventory.storage import MAX_GIB
+from primacy_base.inventory.features import is_true
+from primacy_base.inventory.storage import MAX_GIB
 
 
 def _word(_context: click.Context, _parameter: click.Parameter, typed: str | None) -> str:

@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
 from primacy.cli.commands.replace.survey import Survey
-from primacy.common.ownership import tag_of
 from primacy.controller import aws, replacement
+from primacy_base.common.ownership import tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import InstanceTypeDef, RouteTableTypeDef

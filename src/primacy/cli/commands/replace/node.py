@@ -14,9 +14,9 @@ from primacy.cli.commands.replace.refusals import may_be_promoted
 from primacy.cli.commands.replace.survey import Settings, Survey
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.wait import poll
-from primacy.hosts import healthy
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.wait import poll
+from primacy_base.hosts import healthy
 
 ORDER_S = 120.0  # agents refuse commands for a while after a restart or a failover
 SETTLE_S = 180.0

@@ -12,7 +12,7 @@ from primacy.cli.commands.replace.survey import Settings, Survey
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
 from primacy.cli.playbook.run_ansible import play
-from primacy.common.cluster_status import pair_state
+from primacy_base.common.cluster_status import pair_state
 
 
 def _name(settings: Settings) -> str:

@@ -11,9 +11,9 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.commands.replace import refusals
 from primacy.cli.commands.replace.survey import Settings, Survey, should_answer, take_survey
 from primacy.cli.console.errors import Failure, reported
-from primacy.common.ownership import CLUSTER, tag_of
 from primacy.controller import aws, replacement
 from primacy.controller.replacement import data_volume_of, host_of, zone_of
+from primacy_base.common.ownership import CLUSTER, tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import InstanceTypeDef, VolumeTypeDef

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 from primacy.cli.commands.replace.survey import Survey, should_answer
 from primacy.cli.console.errors import Failure
-from primacy.common.cluster_status import MemberStatus
-from primacy.common.ownership import tag_of
 from primacy.controller import aws, images, protection, read_cluster
 from primacy.controller.replacement import STEP, data_volume_of, host_of
+from primacy_base.common.cluster_status import MemberStatus
+from primacy_base.common.ownership import tag_of
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import InstanceTypeDef

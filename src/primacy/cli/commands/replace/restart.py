@@ -21,14 +21,14 @@ from primacy.cli.commands.replace import egress
 from primacy.cli.commands.replace.survey import Settings, Survey
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import progress
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.ownership import Owner, tag_list, tag_of
-from primacy.common.switchover_loss import SwitchoverLoss
-from primacy.common.wait import call_with_retry, poll
 from primacy.controller import aws, read_cluster, retire_lease
 from primacy.controller.power import Power
-from primacy.hosts import healthy
-from primacy.inventory.features import is_true
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.ownership import Owner, tag_list, tag_of
+from primacy_base.common.switchover_loss import SwitchoverLoss
+from primacy_base.common.wait import call_with_retry, poll
+from primacy_base.hosts import healthy
+from primacy_base.inventory.features import is_true
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import InstanceTypeDef

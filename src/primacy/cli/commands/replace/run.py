@@ -20,8 +20,8 @@ from primacy.cli.commands.replace.survey import Survey, take_survey
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import progress, say
 from primacy.cli.playbook.run_ansible import play
-from primacy.common.wait import wait_until
 from primacy.controller import aws, read_cluster, replacement
+from primacy_base.common.wait import wait_until
 
 AGAIN = "Repeat the command to continue."
 

@@ -15,12 +15,12 @@ from primacy.cli.cluster.choose import status_on
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.commands import iam_policy
 from primacy.cli.console.errors import Failure, Unreachable
-from primacy.common.cluster_status import ClusterStatus, MemberStatus
-from primacy.common.ownership import ROLE, tag_of
 from primacy.controller import aws, read_cluster
 from primacy.controller.replacement import host_of, zone_of
-from primacy.hosts import healthy
-from primacy.inventory import defaults, features, replicas, zones
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus
+from primacy_base.common.ownership import ROLE, tag_of
+from primacy_base.hosts import healthy
+from primacy_base.inventory import defaults, features, replicas, zones
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

@@ -20,7 +20,7 @@ from primacy.cli.cluster.keys import openssh
 from primacy.cli.commands.ssh_key.keyring import Key
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.controller.key_pair import fingerprint
-from primacy.hosts import authorized_keys
+from primacy_base.hosts import authorized_keys
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

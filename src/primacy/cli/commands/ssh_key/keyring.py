@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from primacy.cli.cluster.keys import openssh
-from primacy.common.files import remove_durably, sync_directory, write_durably
 from primacy.controller.read_cluster import SECRETS_LOST, has_secrets
 from primacy.controller.secret_store import directory
-from primacy.inventory.ssh_keys import key_in
+from primacy_base.common.files import remove_durably, sync_directory, write_durably
+from primacy_base.inventory.ssh_keys import key_in
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,13 +19,13 @@ from primacy.cli.commands.ssh_key import delivery
 from primacy.cli.commands.ssh_key.keyring import Key, Keyring
 from primacy.cli.console.errors import Failure, Unreachable, not_written, reported
 from primacy.cli.console.text import note, progress, say
-from primacy.common.ownership import CLUSTER, Owner, tag_of
-from primacy.common.wait import call_with_retry
 from primacy.controller import aws, key_pair
 from primacy.controller.secret_store import working_copy
 from primacy.controller.secret_store.account import Account
 from primacy.controller.secret_store.directory import STATE
-from primacy.inventory import derived, ssh_keys
+from primacy_base.common.ownership import CLUSTER, Owner, tag_of
+from primacy_base.common.wait import call_with_retry
+from primacy_base.inventory import derived, ssh_keys
 
 AGAIN = "Remove the cause, and run `primacy rotate ssh-key --yes` again."
 RESTART = "If the key is lost, add --restart, which stops and starts the hosts that accept none."

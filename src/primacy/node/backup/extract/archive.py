@@ -12,9 +12,6 @@ from functools import cache, lru_cache, partial
 from typing import Any
 
 from failover_agent.core.replication import lsn
-from primacy.common import wait
-from primacy.common.database_names import IS_READABLE
-from primacy.common.errors import Failure
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.extract import drops, names
 from primacy.node.backup.extract.catalog_rows import CATALOGS, PG_CLASS, PG_DATABASE, PG_NAMESPACE
@@ -27,6 +24,9 @@ from primacy.node.backup.served import window
 from primacy.node.backup.served.periods import split, stanza_of
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.wal_gaps import Backup
+from primacy_base.common import wait
+from primacy_base.common.database_names import IS_READABLE
+from primacy_base.common.errors import Failure
 
 OPTIONS = {"time": "--to ", "lsn": "--before ", "timeline": "--timeline "}
 PROGRESS_EVERY_S = 10.0

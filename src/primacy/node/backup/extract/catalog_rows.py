@@ -10,10 +10,10 @@ import struct
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from primacy.common.postgres_versions import FormatUnknown
 from primacy.node.backup.extract import blocks
 from primacy.node.backup.extract.blocks import Block
 from primacy.node.backup.restore.wal_records import HEAP, HEAP2, PageRecord
+from primacy_base.common.postgres_versions import FormatUnknown
 
 CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18, 19)  # also for the layouts in `blocks` and `drops`
 

@@ -10,7 +10,6 @@ import struct
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from primacy.common import quoting
 from primacy.node.backup.extract.catalog_rows import (
     PG_ATTRIBUTE,
     PG_CLASS,
@@ -22,6 +21,7 @@ from primacy.node.backup.extract.catalog_rows import (
 )
 from primacy.node.backup.restore import wal_records
 from primacy.node.backup.restore.wal_records import PageRecord, Record
+from primacy_base.common import quoting
 
 KINDS = {
     "r": "table",

@@ -15,9 +15,6 @@ from typing import Any
 from psycopg import sql
 
 from failover_agent.errors import AgentError, PostgresFailed, RestoreFailed
-from primacy.common import migration_remains, progress
-from primacy.common.database_names import IS_READABLE
-from primacy.common.errors import Failure
 from primacy.node.backup.extract import names, selection
 from primacy.node.backup.extract.diverged import last_state
 from primacy.node.backup.extract.files import ARCHIVE, DEPENDENTS, SCRIPT
@@ -26,6 +23,9 @@ from primacy.node.backup.extract.selection import WITH_DESCENDANTS, Selection
 from primacy.node.backup.extract.undo import rehearsal
 from primacy.node.backup.restore import new_cluster
 from primacy.node.backup.restore.private_server import Connection, PrivateServer
+from primacy_base.common import migration_remains, progress
+from primacy_base.common.database_names import IS_READABLE
+from primacy_base.common.errors import Failure
 
 DATABASES = f"SELECT datname, datconnlimit = -2, datallowconn FROM pg_database WHERE {IS_READABLE}"  # noqa: S608
 PREPARED = "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()"

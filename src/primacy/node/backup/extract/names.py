@@ -6,9 +6,9 @@ import difflib
 import re
 from collections.abc import Collection
 
-from primacy.common import quoting
-from primacy.common.errors import Failure
 from primacy.node.backup.extract.drops import quoted
+from primacy_base.common import quoting
+from primacy_base.common.errors import Failure
 
 Name = tuple[str, ...]  # a table's has two parts
 PART = r'"(?:[^"]|"")+"|[^".]+'

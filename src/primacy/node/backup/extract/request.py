@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from primacy.common import programs, progress
-from primacy.common.errors import Failure
 from primacy.node.backup.restore.private_server import Connection, PrivateServer
+from primacy_base.common import programs, progress
+from primacy_base.common.errors import Failure
 
 STALLED_S = 600.0
 

@@ -10,11 +10,11 @@ import time
 from dataclasses import dataclass
 
 from failover_agent.core.replication import lsn
-from primacy.common import progress
-from primacy.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
 from primacy.node.backup.restore import times
 from primacy.node.backup.runner import NotAllowed, Permission
 from primacy.node.backup.settings import Settings
+from primacy_base.common import progress
+from primacy_base.common.wal_switch import POLL_S, STALLED_S, SWITCH, WAITING
 
 SEGMENT = "SELECT pg_walfile_name(pg_current_wal_lsn())"
 

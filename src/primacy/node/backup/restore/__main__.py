@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 from failover_agent.errors import AgentError
-from primacy.common import records
-from primacy.common.errors import Failure
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
+from primacy_base.common import records
+from primacy_base.common.errors import Failure
 
 if __name__ == "__main__":
     request = Path(sys.argv[1])

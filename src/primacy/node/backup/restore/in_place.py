@@ -12,13 +12,13 @@ from failover_agent.adapters.postgres.plan import MIGRATOR
 from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.core.backup.restoring import from_plain
 from failover_agent.errors import AgentError, RestoreRefused
-from primacy.common import database_names, programs
 from primacy.node.backup.catalog import Catalog, NamedBackup
 from primacy.node.backup.repository import Repository, SearchProgress
 from primacy.node.backup.restore import planner, targets, versions
 from primacy.node.backup.restore.plan import DelayedStandby, Plan, Refusal
 from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
 from primacy.node.backup.settings import Settings
+from primacy_base.common import database_names, programs
 
 PROGRESS_EVERY_S = 5.0
 FIND = programs.Stall(300)

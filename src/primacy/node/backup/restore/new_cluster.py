@@ -24,16 +24,6 @@ from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.adapters.postgres.rebuild.executor import Executor, Position
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
-from primacy.common import (
-    database_names,
-    files,
-    isolation,
-    migration_remains,
-    postgres_conf,
-    programs,
-    progress,
-)
-from primacy.common.units import quantity
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import (
@@ -51,6 +41,16 @@ from primacy.node.backup.restore.server_process import POLL_S, STALLED_S
 from primacy.node.backup.restore.staging.copy import SERVER_SETTINGS, Copy
 from primacy.node.backup.restore.staging.foreign_keys import ChangedTwice
 from primacy.node.backup.settings import Settings
+from primacy_base.common import (
+    database_names,
+    files,
+    isolation,
+    migration_remains,
+    postgres_conf,
+    programs,
+    progress,
+)
+from primacy_base.common.units import quantity
 
 ATTEMPTS = 3
 PROGRESS_EVERY_S = 30.0

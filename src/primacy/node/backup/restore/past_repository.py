@@ -25,11 +25,11 @@ from urllib.parse import parse_qsl, unquote
 from xml.sax.saxutils import escape
 
 from failover_agent.errors import BackupFailed, RestoreFailed
-from primacy.common import files, programs
 from primacy.node.backup.bucket import Bucket, Version
 from primacy.node.backup.past_bucket import PastBucket
 from primacy.node.backup.restore import times
 from primacy.node.backup.storage import open_storage
+from primacy_base.common import files, programs
 
 ADDRESS = "127.0.0.1"
 BUCKET = "past"

@@ -19,7 +19,6 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.errors import BackupFailed, RestoreRefused
-from primacy.common.units import quantity
 from primacy.node.backup.bucket import Bucket, Version, region_of
 from primacy.node.backup.catalog import Catalog, parse_backup_info
 from primacy.node.backup.past_bucket import PastBucket, changes_around
@@ -33,6 +32,7 @@ from primacy.node.backup.served.store import PeriodStore
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.storage import Storage
 from primacy.node.backup.wal_gaps import Backup
+from primacy_base.common.units import quantity
 
 ROOT = "/primacy"
 READ_SEGMENTS = 200

@@ -12,7 +12,7 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from failover_agent.errors import PostgresFailed
-from primacy.common import session_options
+from primacy_base.common import session_options
 
 PORT = 5432
 SESSION = {

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from failover_agent.errors import RestoreFailed
-from primacy.common import programs
-from primacy.common.redaction.messages import without_quoted_values
 from primacy.node.backup import markers
 from primacy.node.backup.restore.private_server import PrivateServer
+from primacy_base.common import programs
+from primacy_base.common.redaction.messages import without_quoted_values
 
 
 def read_all(server: PrivateServer, databases: Sequence[str], query: str, limit_s: float) -> dict[str, Any]:

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 
 from failover_agent.errors import RestoreFailed
-from primacy.common import files, programs, progress
 from primacy.node.backup.restore.private_server import PORT, PrivateServer
 from primacy.node.backup.restore.staging import script
+from primacy_base.common import files, programs, progress
 
 STALLED_S = 600.0  # without progress, for the promotion and the shutdown
 IDLE_S = script.STALLED_S + STALLED_S  # for any other statement, which a server that hangs never answers

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Literal
 
-from primacy.common.postgres_versions import WAL_MAGIC, FormatUnknown
+from primacy_base.common.postgres_versions import WAL_MAGIC, FormatUnknown
 
 CHECKED_VERSIONS = (13, 14, 15, 16, 17, 18, 19)
 PAGE = 8192

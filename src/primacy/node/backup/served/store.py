@@ -18,9 +18,9 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from failover_agent.errors import AgentError
-from primacy.common import records
 from primacy.node.backup.served.periods import Period, split
 from primacy.node.backup.storage import Storage, open_storage
+from primacy_base.common import records
 
 AT_ONCE = 8  # requests
 PARTNER_CONFIG = "pgbackrest-partner.conf"  # beside the cluster's own

@@ -7,8 +7,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover_agent.errors import AgentError
-from primacy.common import records
-from primacy.common.logfmt import log
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore.times import US, from_seconds
@@ -16,6 +14,8 @@ from primacy.node.backup.runner import Permission
 from primacy.node.backup.served import store
 from primacy.node.backup.served.periods import Period, Served, in_order
 from primacy.node.backup.settings import Settings
+from primacy_base.common import records
+from primacy_base.common.logfmt import log
 
 PARTNER_S = 20.0  # nobody waits for the timer
 SWITCH_S = 300  # after this time, no switch is going to record its outcome

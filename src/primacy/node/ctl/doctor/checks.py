@@ -11,7 +11,7 @@ from typing import ParamSpec, TypeVar
 
 from failover_agent.errors import AgentError, CheckTookTooLong
 from failover_agent.ports import Clock
-from primacy.common.threads import Threads, Workers
+from primacy_base.common.threads import Threads, Workers
 
 P = ParamSpec("P")
 K = TypeVar("K")

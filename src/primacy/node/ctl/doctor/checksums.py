@@ -9,14 +9,14 @@ import psycopg
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from primacy.common import records
-from primacy.common.errors import Failure
 from primacy.node.backup import damage, settings
 from primacy.node.backup.record import Record
 from primacy.node.ctl.doctor.checks import Finding
 from primacy.node.monitor.alerts.checksums import LAST_FAILURES, NOTICED_FILE, Noticed
 from primacy.node.verify import suspicion
 from primacy.node.verify.suspicion import Suspicion
+from primacy_base.common import records
+from primacy_base.common.errors import Failure
 
 TIMEOUT_S = 5
 

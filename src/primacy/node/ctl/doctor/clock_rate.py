@@ -9,7 +9,7 @@ from pathlib import Path
 from failover_agent.adapters.linux.systemd import unit_states
 from failover_agent.core.timings import DRIFT_PPM, SLEW_PPM
 from failover_agent.errors import ClockRateUnbound
-from primacy.common import programs
+from primacy_base.common import programs
 
 CHRONY = "chrony.service"
 OTHERS = ("systemd-timesyncd.service", "ntpsec.service", "ntp.service", "openntpd.service")

@@ -13,12 +13,12 @@ from failover_agent.config import Config
 from failover_agent.core.model import LeaseItem, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.errors import Ec2Unreachable
-from primacy.common.aws_clients import by_service
 from primacy.node.ctl.doctor.checks import Finding, attempt, errors_among, once
 from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector
 from primacy.node.ctl.doctor.peers import PeerChecks
 from primacy.node.storage import settings as storage_settings
 from primacy.node.storage import volumes
+from primacy_base.common.aws_clients import by_service
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client

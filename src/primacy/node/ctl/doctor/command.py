@@ -13,12 +13,12 @@ from rich.markup import escape
 from failover_agent import config as configuration
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.errors import AgentError, ConfigRefused
-from primacy.common.threads import Threads
-from primacy.common.units import quantity
 from primacy.node.ctl.doctor import checks
 from primacy.node.ctl.doctor.checks import Finding, Result, examine, problems
 from primacy.node.ctl.output import print_json, stdout_console
 from primacy.node.ctl.table import show_problems
+from primacy_base.common.threads import Threads
+from primacy_base.common.units import quantity
 
 DEADLINE_S = 30.0
 

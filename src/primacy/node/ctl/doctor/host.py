@@ -19,10 +19,10 @@ from failover_agent.core.monitoring.problems import half_rewound, postgres_silen
 from failover_agent.errors import AgentError, FailoverPaused, from_fields
 from failover_agent.gate_plan import gate_plan
 from failover_agent.plans import postgres_plan
-from primacy.common.cluster_status import ClusterStatus, job_of
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.doctor import clock_rate, inspect_host
 from primacy.node.ctl.doctor.checks import Finding, attempt, once
+from primacy_base.common.cluster_status import ClusterStatus, job_of
 
 GATE_UNIT, AGENT_UNIT = "failover-gate.service", "failover-agent.service"
 RUNS = (ServerState.STANDBY, ServerState.PRIMARY)

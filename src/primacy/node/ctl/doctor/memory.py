@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from primacy.common.errors import Failure
-from primacy.hosts import memory as kernel
 from primacy.node.ctl.doctor.checks import Finding
+from primacy_base.common.errors import Failure
+from primacy_base.hosts import memory as kernel
 
 UNIT = "etc/systemd/system/failover-memory.service"
 CONTAINER = "run/systemd/container"  # systemd writes it; the unit does not run there

@@ -18,9 +18,9 @@ from failover_agent.adapters import archive
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError, PostgresFailed, PublishedLoginRefused
-from primacy.common import scram
 from primacy.node.ctl.doctor.checks import Finding
 from primacy.node.rotation import settings as rotation
+from primacy_base.common import scram
 
 DIGESTS = Path("/etc/primacy/logins.json")
 TIMEOUT_S = 5

@@ -15,7 +15,7 @@ import psycopg
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
-from primacy.common.database_names import PRINTABLE, printable
+from primacy_base.common.database_names import PRINTABLE, printable
 
 TIMEOUT_S = 2
 

@@ -7,13 +7,13 @@ import shlex
 from failover_agent.core.regions.partner import SLOT_OWNER
 from failover_agent.core.regions.source import SourceServer, head
 from failover_agent.core.replication.slots import slot_name
-from primacy.common import quoting
-from primacy.common.wait import poll
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import fence, logical_slots, patroni
 from primacy.node.migrate.physical.logical_slots import LogicalSlot
 from primacy.node.migrate.physical.move import Move, answering
 from primacy.node.migrate.physical.survey import Json
+from primacy_base.common import quoting
+from primacy_base.common.wait import poll
 
 APPLICATION = "source"
 REPLAY_S = 10.0

@@ -20,13 +20,13 @@ from failover_agent.adapters.postgres.rebuild.space import SPARE
 from failover_agent.config import Config
 from failover_agent.core.replication.slots import slot_name
 from failover_agent.plans import postgres_plan
-from primacy.common import scram
-from primacy.common.units import size
-from primacy.hosts import make_locales
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import description, indexes, patroni
 from primacy.node.migrate.physical.survey import Address, Json, Request, Source, Survey
 from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
+from primacy_base.common import scram
+from primacy_base.common.units import size
+from primacy_base.hosts import make_locales
 
 # Their errors name a loss or a risk that the operator can judge. The others would stop the move halfway.
 IGNORABLE = (

@@ -7,9 +7,9 @@ from dataclasses import asdict
 from pathlib import Path
 
 from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
-from primacy.common import quoting
-from primacy.hosts import collations, inspect_server
 from primacy.node.migrate.physical.survey import Json, Request, Source, Survey
+from primacy_base.common import quoting
+from primacy_base.hosts import collations, inspect_server
 
 # Beyond `adopted_settings`: what the agent depends on, or names the source's files.
 _NOT_CARRIED = re.compile(

@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 
 from failover_agent.errors import BackupsOff
-from primacy.common import programs
-from primacy.common.units import duration, size
 from primacy.node.backup import settings
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore.plan import COPIED_BYTES_PER_S
 from primacy.node.migrate.physical.move import Move
+from primacy_base.common import programs
+from primacy_base.common.units import duration, size
 
 UNIT = "failover-backup.service"
 LEAST_S = 120.0  # for its checkpoint and its last WAL

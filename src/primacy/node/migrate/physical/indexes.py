@@ -14,9 +14,6 @@ from functools import partial
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.facts import indexes as mark
 from failover_agent.errors import PostgresFailed
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.units import size
-from primacy.hosts import collations
 from primacy.node import databases
 from primacy.node.indexes import check, objects, origin, preview, probes, suspects
 from primacy.node.indexes import dependents as on
@@ -24,6 +21,9 @@ from primacy.node.indexes.status import is_checking_indexes
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical.survey import Json, Source, Survey
 from primacy.node.upgrade.findings import Finding, listed, warning
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.units import size
+from primacy_base.hosts import collations
 
 SMALL_BYTES = 64 << 20  # so much is left to the pause, if the source lacks amcheck
 _DEFAULT_ORDER = f"{on.LIBC_ORDER}:{probes.DEFAULT}"

@@ -22,11 +22,11 @@ from failover_agent.adapters.postgres.server.settings import give_to_postgres
 from failover_agent.core.model import Fork
 from failover_agent.core.regions.source import SourceServer
 from failover_agent.core.replication.slots import PREFIX
-from primacy.common import files, programs
-from primacy.common.units import size
-from primacy.common.wait import wait_until
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical.move import Move, answering
+from primacy_base.common import files, programs
+from primacy_base.common.units import size
+from primacy_base.common.wait import wait_until
 
 RESTART_S = 600.0  # for the replay, the restartpoint or the start
 EVERY_S = 0.05

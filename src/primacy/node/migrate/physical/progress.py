@@ -5,10 +5,10 @@ from __future__ import annotations
 from failover_agent.core.model import Unknown
 from failover_agent.core.regions.source import Handover, SourceServer
 from failover_agent.errors import SourcePromoted
-from primacy.common.cluster_status import ClusterStatus
-from primacy.hosts.healthy import HEALTHY, is_parked
 from primacy.node.migrate.physical.move import Move, answering
 from primacy.node.migrate.physical.survey import Json
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.hosts.healthy import HEALTHY, is_parked
 
 _FINISHING = {
     "code": "Busy",

@@ -7,9 +7,9 @@ from psycopg.sql import SQL, Identifier, Literal
 from failover_agent.adapters.postgres.access import foreign
 from failover_agent.adapters.postgres.plan import MOVER, REPLICATOR, REWINDER, SUPERUSER
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
-from primacy.common import scram, session_options
-from primacy.hosts import pgbouncer_auth
 from primacy.node.migrate.physical.survey import Connection, Request, Source, Survey
+from primacy_base.common import scram, session_options
+from primacy_base.hosts import pgbouncer_auth
 
 MONITORS = ("primacy_monitor", "primacy_exporter")  # they log in by the local socket, without a password
 CHECKPOINTS_SINCE = 150000  # the role pg_checkpoint

@@ -14,12 +14,12 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 from psycopg.rows import dict_row
 
-from primacy.common import adopted_settings, session_options
-from primacy.common.database_names import CONNECTABLE
-from primacy.hosts import collations
 from primacy.node.indexes import probes
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.upgrade.findings import one_line
+from primacy_base.common import adopted_settings, session_options
+from primacy_base.common.database_names import CONNECTABLE
+from primacy_base.hosts import collations
 
 Json = dict[str, Any]
 Connection = psycopg.Connection[Any]

@@ -23,10 +23,6 @@ from failover_agent.core.regions.partner import qualified
 from failover_agent.core.regions.source import NAME, Handover, SourceServer, State
 from failover_agent.errors import AgentError
 from failover_agent.killpoints import crash_point
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.database_names import CONNECTABLE
-from primacy.common.units import size
-from primacy.common.wait import poll, wait_until
 from primacy.node.indexes.status import is_checking_indexes, refuse_unchecked_indexes
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import actions, fence, first_backup, indexes, logical_slots, patroni
@@ -34,6 +30,10 @@ from primacy.node.migrate.physical.move import START, Move, answering
 from primacy.node.migrate.physical.survey import STANDBYS, UNLOGGED, Json
 from primacy.node.primary_change import PrimaryChange
 from primacy.node.upgrade.findings import one_line
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.database_names import CONNECTABLE
+from primacy_base.common.units import size
+from primacy_base.common.wait import poll, wait_until
 
 EVERY_S = 0.1
 WHILE_PRIMARY_S = 0.25  # between two looks at a source that still writes

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
 
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.files import write_durably
-from primacy.common.records import load
 from primacy.node.backup import checks
 from primacy.node.backup.record import STATE_FILE, BackupState
 from primacy.node.monitor.pair import Json
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.files import write_durably
+from primacy_base.common.records import load
 
 TERM_FILE = "writer-term"  # failover-backup.path watches it
 FIRST_FILE = "first-backup"

@@ -11,11 +11,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from primacy.common import records
-from primacy.common.journal import Entry
 from primacy.node.monitor.pair import Json
 from primacy.node.verify import files, suspicion
 from primacy.node.verify.suspicion import Suspicion
+from primacy_base.common import records
+from primacy_base.common.journal import Entry
 
 NOTICED_FILE = "checksum-failures.json"
 AGAIN_S = 60.0

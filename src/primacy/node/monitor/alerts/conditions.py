@@ -11,12 +11,12 @@ from functools import wraps
 from typing import Any
 
 from failover_agent.core.replication.slots import PREFIX
-from primacy.common.cluster_status import ClusterStatus, MemberStatus, Problem
-from primacy.common.units import duration, size
 from primacy.node import schedule
 from primacy.node.monitor import pair
 from primacy.node.monitor.alerts.stops import running_s
 from primacy.node.verify.suspicion import Suspicion
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus, Problem
+from primacy_base.common.units import duration, size
 
 Json = pair.Json
 HOUR_S, DAY_S = 3600.0, 86400.0

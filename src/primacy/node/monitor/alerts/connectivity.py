@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor.alerts.conditions import (
     Finding,
     Findings,
@@ -12,6 +11,7 @@ from primacy.node.monitor.alerts.conditions import (
     on_this_node,
     problems_named,
 )
+from primacy_base.common.cluster_status import ClusterStatus
 
 
 @needs("cluster")

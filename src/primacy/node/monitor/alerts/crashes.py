@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections import deque
 
-from primacy.common.journal import Entry
-from primacy.common.units import duration
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
+from primacy_base.common.journal import Entry
+from primacy_base.common.units import duration
 
 RECENT_S = 600.0  # how long a crash keeps the alert raised
 KEPT = 1000

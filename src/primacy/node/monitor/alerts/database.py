@@ -14,10 +14,10 @@ from typing import Any
 
 import psycopg
 
-from primacy.common import commit_library
 from primacy.node.monitor.alerts.checksums import LAST_FAILURES
 from primacy.node.monitor.pair import Json
 from primacy.node.monitor.session import Connect, Session
+from primacy_base.common import commit_library
 
 EVERY_S = 15.0
 OUTDATED_S = 60.0

@@ -5,9 +5,9 @@ from __future__ import annotations
 import socket
 from pathlib import Path
 
-from primacy.common.units import duration
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
+from primacy_base.common.units import duration
 
 WINDOW_S = 300.0
 # teardown.yml rejects all clients until this file's modification time.

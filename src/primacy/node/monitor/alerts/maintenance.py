@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
-from primacy.common.units import duration
-from primacy.node.backup.window import parse_weekly_window
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import HOUR_S, Finding, Findings, Json, Seen, needs
+from primacy_base.common.units import duration
+from primacy_base.common.window import parse_weekly_window
 
 OUTDATED_S = 300.0  # a monitor that cannot read DynamoDB would miss the runs
 

@@ -9,11 +9,11 @@ from pathlib import Path
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from primacy.common.journal import Entry
-from primacy.common.units import duration, size
-from primacy.hosts import memory as kernel
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs, on_this_node
+from primacy_base.common.journal import Entry
+from primacy_base.common.units import duration, size
+from primacy_base.hosts import memory as kernel
 
 RECENT_S = 600.0  # how long a refusal or a kill keeps its alert raised
 MIB = 1 << 20

@@ -9,10 +9,10 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.parser import text_string_to_metric_families
 
-from primacy.hosts.update import pending as updates
 from primacy.node.monitor.alerts.table import ALERTS
 from primacy.node.monitor.context import gauge
 from primacy.node.monitor.pair import Json
+from primacy_base.hosts.update import pending as updates
 
 Families = Sequence[Metric] | None  # None: the source is silent or damaged
 

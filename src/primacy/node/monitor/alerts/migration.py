@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from primacy.common.units import duration, size
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
+from primacy_base.common.units import duration, size
 
 STATUS = Path("/run/failover-migration/status.json")
 ENABLED = Path("/etc/systemd/system/multi-user.target.wants/failover-migration.service")

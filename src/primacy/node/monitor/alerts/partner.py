@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator
 
 from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily, Metric
 
-from primacy.common.units import duration, size
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Condition, Finding, Findings, Json, Seen, needs, reported
+from primacy_base.common.units import duration, size
 
 PAIRED = ("writer", "standby", "taking over")
 GAUGES = (

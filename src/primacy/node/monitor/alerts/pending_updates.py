@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from primacy.common.units import duration
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import DAY_S, Finding, Findings, Json, Seen, needs
+from primacy_base.common.units import duration
 
 NAMED = 5  # packages in one alert
 

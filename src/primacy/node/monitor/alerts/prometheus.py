@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from primacy.common.units import duration
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
+from primacy_base.common.units import duration
 
 HOST = "mon1"
 # The playbooks write it once Prometheus is verified, and delete it before they stop Prometheus.

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from primacy.common import records
-from primacy.common.units import duration
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import HOUR_S, Finding, Findings, Json, Seen, needs
 from primacy.node.rotation import settings
+from primacy_base.common import records
+from primacy_base.common.units import duration
 
 TIMER_SILENT_S = 1200.0  # longer than the service's timeout
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 
-from primacy.common.cluster_status import ClusterStatus, MemberStatus
 from primacy.node.monitor import pair
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import (
@@ -21,6 +20,7 @@ from primacy.node.monitor.alerts.conditions import (
     on_this_node,
 )
 from primacy.node.monitor.probes import SLOW_STORE_S
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus
 
 
 def writer_connections_failing(seen: Seen, limit_s: float) -> Findings:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-from primacy.common import records
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
 from primacy.node.storage import settings
+from primacy_base.common import records
 
 TIMER_SILENT_S = 360.0  # longer than the service's timeout
 

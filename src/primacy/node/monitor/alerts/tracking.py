@@ -14,9 +14,9 @@ from dataclasses import asdict, dataclass, replace
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from primacy.common.redaction.messages import without_quoted_values
 from primacy.node.monitor.alerts.conditions import Findings, Json
 from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
+from primacy_base.common.redaction.messages import without_quoted_values
 
 REACHABILITY = ("node-down", "monitor-down")
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from failover_agent.core.replication.reinit import SINGLE_COPY, remedy_for_damage
-from primacy.common import records
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.typed_commands import for_controller
 from primacy.node.backup import damage
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
 from primacy.node.verify.findings import CHECKSUM_FAILURE
+from primacy_base.common import records
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.typed_commands import for_controller
 
 MARKING_S = 30.0  # the alert waits this long for the mark, so that its notification can name the relation
 

@@ -14,11 +14,6 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from primacy.common import records
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.files import write_durably
-from primacy.hosts.memory import SERVER
-from primacy.hosts.update import pending as updates
 from primacy.node.backup import settings as backup_settings
 from primacy.node.monitor import pair
 from primacy.node.monitor.alerts import (
@@ -44,6 +39,11 @@ from primacy.node.monitor.alerts.conditions import NEAR_MISSES_WINDOW_S, Json, S
 from primacy.node.monitor.alerts.table import ALERTS
 from primacy.node.monitor.alerts.tracking import Active
 from primacy.node.monitor.context import Monitor
+from primacy_base.common import records
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.files import write_durably
+from primacy_base.hosts.memory import SERVER
+from primacy_base.hosts.update import pending as updates
 
 T = TypeVar("T")
 

@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING, Any
 from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws.client import code_of
-from primacy.common import programs
-from primacy.common.errors import Failure
-from primacy.common.files import write_durably
-from primacy.common.journal import field_text
-from primacy.common.redaction.log_filter import FIELDS, LogFilter
+from primacy_base.common import programs
+from primacy_base.common.errors import Failure
+from primacy_base.common.files import write_durably
+from primacy_base.common.journal import field_text
+from primacy_base.common.redaction.log_filter import FIELDS, LogFilter
 
 if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient

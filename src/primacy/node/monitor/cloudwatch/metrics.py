@@ -13,10 +13,10 @@ from botocore.exceptions import ClientError
 from prometheus_client.core import Metric
 
 from failover_agent.adapters.aws.client import code_of
-from primacy.common.cluster_status import ClusterStatus
 from primacy.node.monitor import pair
 from primacy.node.monitor.cloudwatch import names
 from primacy.node.monitor.pair import Json
+from primacy_base.common.cluster_status import ClusterStatus
 
 if TYPE_CHECKING:
     from mypy_boto3_cloudwatch import CloudWatchClient

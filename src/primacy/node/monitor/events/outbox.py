@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from primacy.common.files import write_durably
 from primacy.node.monitor.pair import Json
+from primacy_base.common.files import write_durably
 
 MOST = 500  # of waiting events and of remembered deliveries, per target; the oldest are dropped
 RESOLVED_AFTER_S = 30.0  # a restarted monitor needs this long to hear the others' alerts again

@@ -15,9 +15,9 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.config import Part
-from primacy.common.errors import Failure
 from primacy.node.monitor.history import lost_commits
 from primacy.node.monitor.pair import Json
+from primacy_base.common.errors import Failure
 
 if TYPE_CHECKING:
     from mypy_boto3_sns import SNSClient

@@ -9,9 +9,9 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 
-from primacy.common import endpoint_probe, logfmt
-from primacy.common.endpoint_probe import Attempt
 from primacy.node.monitor.probes import Target
+from primacy_base.common import endpoint_probe, logfmt
+from primacy_base.common.endpoint_probe import Attempt
 
 FRESH_S = 5.0  # an older journal entry is read too late to time anything
 IDLE_S = 5.0

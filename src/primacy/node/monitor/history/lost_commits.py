@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from primacy.common.typed_commands import PARTNER
-from primacy.common.units import quantity
+from primacy_base.common.typed_commands import PARTNER
+from primacy_base.common.units import quantity
 
 DIVERGED = "commits that only this cluster had are kept in diverged/ on its nodes"
 NOT_ARRIVED = "whatever had not arrived from the partner, whose history has the count once it has rejoined"

@@ -10,8 +10,8 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from primacy.common import logfmt
 from primacy.node.monitor.history import lost_commits
+from primacy_base.common import logfmt
 
 PREFIX = "change#"  # never `history#`: agents refuse to rejoin if they cannot parse a key there
 KEPT_CHANGES = 100  # nodes may not delete items, so keys are reused

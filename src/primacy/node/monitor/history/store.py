@@ -20,10 +20,10 @@ from failover_agent import json_values
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError
 from failover_agent.ports import LeaseStore
-from primacy.common.cluster_status import ClusterStatus
-from primacy.common.files import write_durably
 from primacy.node.monitor.history.changes import DEFAULT_LIMIT, Change, read_changes
 from primacy.node.monitor.history.records import Record, Records, key_of
+from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.files import write_durably
 
 CACHED_S = 10.0
 REPLAY_S = 10.0  # a new monitor first reads the recent journal

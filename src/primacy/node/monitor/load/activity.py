@@ -10,9 +10,9 @@ from typing import Any
 
 import psycopg
 
-from primacy.common.sql_text import command_of, without_literals
 from primacy.node.monitor.load import sample
 from primacy.node.monitor.session import Connect, Session
+from primacy_base.common.sql_text import command_of, without_literals
 
 STATEMENT_CHARS = 1024
 OLDEST_WAITERS = 20  # pg_blocking_pids briefly locks the lock manager, so it is not called for all

@@ -14,9 +14,9 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any
 
-from primacy.common.journal import Entry
 from primacy.node.monitor.load.files import HOUR_S, HourFiles
 from primacy.node.monitor.load.sample import OTHER
+from primacy_base.common.journal import Entry
 
 UNKNOWN = "(unknown)"
 REASONS = {

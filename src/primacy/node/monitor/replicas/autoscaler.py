@@ -17,8 +17,6 @@ from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.core.replication import lsn
-from primacy.common.cluster_status import ClusterStatus, MemberStatus, job_of
-from primacy.common.records import from_json
 from primacy.node.items import Attributes
 from primacy.node.monitor import pair
 from primacy.node.monitor.context import Monitor
@@ -27,6 +25,8 @@ from primacy.node.monitor.replicas import item
 from primacy.node.monitor.replicas.decision import decide
 from primacy.node.monitor.replicas.meter import Meter
 from primacy.node.monitor.replicas.model import Load, Node, Plan, Seen
+from primacy_base.common.cluster_status import ClusterStatus, MemberStatus, job_of
+from primacy_base.common.records import from_json
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2.type_defs import FilterTypeDef

@@ -10,10 +10,10 @@ import json
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
-from primacy.common.records import from_json
 from primacy.node.items import Attributes, Item
 from primacy.node.monitor.replicas.lifecycle import is_overdue
 from primacy.node.monitor.replicas.model import Orders, Plan, Policy, Replica
+from primacy_base.common.records import from_json
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

@@ -8,9 +8,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from primacy.common import programs
 from primacy.node.backup.extract.catalog_rows import CATALOGS, PG_CLASS, PG_DATABASE
 from primacy.node.backup.extract.diverged.waldump import Relation
+from primacy_base.common import programs
 
 STALL = programs.Stall(60.0)
 MOST_DATABASES = 8  # each one requires starting a single-user server

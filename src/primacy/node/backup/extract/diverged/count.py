@@ -20,14 +20,14 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.core.replication import lsn
-from primacy.common import programs
-from primacy.common.postgres_versions import FormatUnknown
 from primacy.node.backup import wal_gaps
 from primacy.node.backup.extract import drops, names
 from primacy.node.backup.extract.diverged import waldump
 from primacy.node.backup.extract.diverged.catalogs import STALL, Catalogs, Table
 from primacy.node.backup.extract.diverged.kept import KeptWal
 from primacy.node.backup.extract.diverged.waldump import Tally
+from primacy_base.common import programs
+from primacy_base.common.postgres_versions import FormatUnknown
 
 NO_END = 1 << 64
 ROWS_S = 10.0  # for the WAL after the fork

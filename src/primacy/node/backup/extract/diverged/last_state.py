@@ -13,7 +13,6 @@ from typing import Any
 
 from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.core.replication import lsn
-from primacy.common.errors import Failure
 from primacy.node.backup import wal_gaps
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.extract.diverged.kept import DESCRIPTION, KeptWal
@@ -23,6 +22,7 @@ from primacy.node.backup.restore.archived_wal import Reader
 from primacy.node.backup.restore.plan import Plan, Refusal
 from primacy.node.backup.settings import Settings
 from primacy.node.backup.wal_gaps import Backup
+from primacy_base.common.errors import Failure
 
 
 class WithKeptWal(Repository):

@@ -11,13 +11,13 @@ from typing import Any
 
 from failover_agent import config
 from failover_agent.errors import BackupsOff
-from primacy.common.errors import Failure
 from primacy.node.backup import settings
 from primacy.node.backup.extract import dump, spelling
 from primacy.node.backup.extract.diverged import last_state
 from primacy.node.backup.extract.diverged.kept import KeptWal
 from primacy.node.backup.extract.files import ARCHIVE, DEPENDENTS, SCRIPT, fork_schema
 from primacy.node.backup.extract.request import Request
+from primacy_base.common.errors import Failure
 
 FORK_SCRIPT = "fork.sql.gz"
 

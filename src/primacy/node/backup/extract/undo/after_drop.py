@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from primacy.common.quoting import literal
 from primacy.node.backup.extract.request import Restored
 from primacy.node.backup.extract.selection import rows, values
 from primacy.node.backup.extract.undo import privileges, script, survivors
@@ -13,6 +12,7 @@ from primacy.node.backup.extract.undo.definitions import Definitions, Entry
 from primacy.node.backup.extract.undo.losses import PG_CLASS, PG_NAMESPACE, Losses
 from primacy.node.backup.extract.undo.script import Part, Rows, Script
 from primacy.node.backup.restore.private_server import Connection
+from primacy_base.common.quoting import literal
 
 SECTIONS = ("pre-data", "post-data")
 IS_DROPPED = "is_dropped"  # a psql variable of the rehearsal, which has run the script's drop already

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass
 
-from primacy.common.errors import Failure
 from primacy.node.backup.extract.request import Restored
 from primacy.node.backup.extract.selection import Selection, rows
 from primacy.node.backup.extract.undo import privileges, script
 from primacy.node.backup.extract.undo.script import Part, Rows, Script
 from primacy.node.backup.restore.private_server import Connection
+from primacy_base.common.errors import Failure
 
 # A partition is part of its parent's copy. The rows of a foreign one are on another server.
 _TABLES = """

@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 import psycopg
 
-from primacy.common.units import quantity
 from primacy.node.backup.extract.selection import rows
 from primacy.node.backup.restore.private_server import Connection
+from primacy_base.common.units import quantity
 
 # By name, because a column that is added again comes last.
 _TABLES = """

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from primacy.common.quoting import literal
 from primacy.node.backup.extract.undo.script import block
 from primacy.node.backup.restore.private_server import Connection
+from primacy_base.common.quoting import literal
 
 # REVOKE on a table also revokes on its columns, so those have a later turn.
 _ALL = """

@@ -14,7 +14,6 @@ from typing import Any
 from psycopg import sql
 
 from failover_agent.errors import AgentError
-from primacy.common import programs
 from primacy.node.backup.extract import files
 from primacy.node.backup.extract.request import Restored
 from primacy.node.backup.extract.selection import Selection
@@ -22,6 +21,7 @@ from primacy.node.backup.extract.undo import after_drop, beside, contents, defin
 from primacy.node.backup.extract.undo.definitions import Definitions
 from primacy.node.backup.extract.undo.script import EXACT, Script
 from primacy.node.backup.restore.private_server import Connection
+from primacy_base.common import programs
 
 # As in the user's session on the primary, whose settings the script must not depend on.
 OWN_SETTINGS = dict.fromkeys(

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from primacy.common import quoting, session_options
 from primacy.node.backup.restore.private_server import Connection
+from primacy_base.common import quoting, session_options
 
 # With these, a value has the same exact text in every session.
 EXACT = {"extra_float_digits": 3, "lc_monetary": "C", "xmloption": "content"}

@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from typing import NamedTuple
 
-from primacy.common.quoting import literal
 from primacy.node.backup.extract.selection import rows
 from primacy.node.backup.extract.undo.losses import PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_TYPE, Losses
 from primacy.node.backup.extract.undo.script import Rows, block
 from primacy.node.backup.restore.private_server import Connection
+from primacy_base.common.quoting import literal
 
 Address = tuple[int, int]  # the OIDs of a catalog and of an object
 

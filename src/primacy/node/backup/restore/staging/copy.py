@@ -16,12 +16,12 @@ from typing import Any
 import psycopg
 
 from failover_agent.errors import PostgresFailed, RestoreFailed
-from primacy.common import database_names, files, progress
 from primacy.node import closed_databases
 from primacy.node.backup.restore.private_server import PrivateServer
 from primacy.node.backup.restore.staging import detaching, masking, residue, script, triggers
 from primacy.node.backup.restore.staging.errors import described
 from primacy.node.backup.restore.staging.masking import Masked
+from primacy_base.common import database_names, files, progress
 
 SERVER_SETTINGS = {**script.SERVER_SETTINGS, **residue.SERVER_SETTINGS}
 # The restore's own server overrides it on its command line.

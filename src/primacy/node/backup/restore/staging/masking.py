@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 import psycopg
 
-from primacy.common import progress
-from primacy.common.units import quantity
 from primacy.node.backup.restore.private_server import Connection, PrivateServer
 from primacy.node.backup.restore.staging import derived, foreign_keys, script, triggers
 from primacy.node.backup.restore.staging.errors import described, masking_failed
+from primacy_base.common import progress
+from primacy_base.common.units import quantity
 
 # The functions of views and indexes expect the database's own settings. They run as the relation's owner.
 OWN_SETTINGS = dict.fromkeys(("search_path", "TimeZone", "DateStyle", "IntervalStyle"))

@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import psycopg
 
-from primacy.common import files
 from primacy.node.backup.restore.private_server import Connection, PrivateServer
 from primacy.node.backup.restore.staging.errors import described, masking_failed
 from primacy.node.backup.restore.staging.masking import OWN_SETTINGS, Masked
+from primacy_base.common import files
 
 # A recycled segment keeps its old contents, and a worker's snapshot would keep dead rows.
 SERVER_SETTINGS = {"wal_recycle": "off", "wal_keep_size": 0, "autovacuum": "off"}

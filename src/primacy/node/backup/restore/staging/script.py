@@ -10,10 +10,10 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from primacy.common import programs, progress
 from primacy.node.backup.restore.private_server import Connection, PrivateServer
 from primacy.node.backup.restore.staging.errors import first_in_output, masking_failed
 from primacy.node.backup.restore.staging.script_text import problem_in
+from primacy_base.common import programs, progress
 
 STALLED_S = 3600.0  # without progress; a script may wait for a lock or another server
 SERVER_SETTINGS = {"log_destination": "stderr", "log_line_prefix": "%m [%p] %q%x|%i|%d|"}

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from primacy.common import quoting
+from primacy_base.common import quoting
 
 WHOLE_ROW = "*"
 _COPY_NOTHING = (

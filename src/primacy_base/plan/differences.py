@@ -14,7 +14,7 @@ from typing import Any
 
 import yaml
 
-from ....common import postgres_conf
+from ..common import postgres_conf
 
 ABSENT, PRESENT = "absent", "present"
 SETTING = re.compile(r"^[ \t]*-?([\w.*-]+)[ \t]*=[ \t]*(.*?)[ \t]*$", re.MULTILINE)  # of INI files and units

@@ -14,7 +14,7 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from ..common import programs
+from . import programs
 
 PROC = Path("/proc")
 SOURCE = Path(__file__).resolve().parents[2]
@@ -64,7 +64,7 @@ def tell(process: str, text: str) -> None:
 
 
 def start_keeper(program: str, request: Mapping[str, object]) -> subprocess.Popen[str]:
-    """Start a program of this package, with the request as its argument. Its output ends once it is ready."""
+    """Start a controller program, with the request as its argument. Its output ends once it is ready."""
     return subprocess.Popen(
         [sys.executable, "-m", f"primacy.controller.{program}", json.dumps(request)],
         cwd=SOURCE,

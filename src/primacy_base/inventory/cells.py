@@ -89,7 +89,7 @@ _OPERATIONS = (
         ("with the old postgresql_version, set `primacy_backup: true` and run"
          " `primacy backup enable`; or keep a standby on the old version with"
          " `primacy upgrade --hold-back NODE`",),
-        ("src/primacy/inventory/upgrade.py", "the cluster has no backups"),
+        ("src/primacy_base/inventory/upgrade.py", "the cluster has no backups"),
     ),
     Cell(
         "blue-green", "partner", "NotInAPair", Basis.POSTGRESQL,
@@ -112,7 +112,7 @@ _OPERATIONS = (
         "the generations' WAL files have the same names, so they cannot share an archive",
         ("let the archive's location in both commands depend on primacy_generation"
          " (docs/how-to/upgrade-postgresql.md)",),
-        ("src/primacy/inventory/generations.py", "WAL files have the same names"),
+        ("src/primacy_base/inventory/generations.py", "WAL files have the same names"),
     ),
     Cell(
         "migrate", "partner", "NotInAPair", Basis.POSTGRESQL,
@@ -139,7 +139,7 @@ _OPERATIONS = (
         Cell(
             operation, "move-in", "MigrationInProgress", Basis.POSTGRESQL, reason,
             ("run `primacy migrate finish`",),
-            ("src/primacy/inventory/features.py", 'records["move-in"]'),
+            ("src/primacy_base/inventory/features.py", 'records["move-in"]'),
         )
         for operation, reason in (
             ("major-upgrade", "physical replication needs one major version on both sides"),
@@ -208,7 +208,7 @@ _FEATURES = (
         "rotation", "parameter", "ParameterRefused", Basis.PRECONDITION,
         "the parameter would keep the old password",
         ("have the role's clients read its secret", "take the role out of primacy_secrets_parameters"),
-        ("src/primacy/inventory/secret_store.py", "a parameter would keep its old password"),
+        ("src/primacy_base/inventory/secret_store.py", "a parameter would keep its old password"),
     ),
     Cell(
         "rotation", "old-pgbouncer", "RotationRefused", Basis.PRECONDITION,
@@ -227,7 +227,7 @@ _FEATURES = (
         "iam-logins", "pooled-login", "IamLoginRefused", Basis.POSTGRESQL,
         "a pooler logs in with a password of its own, and cannot pass a token on",
         ("connect these roles to PostgreSQL's port",),
-        ("src/primacy/inventory/iam_logins.py", "poolers cannot pass tokens"),
+        ("src/primacy_base/inventory/iam_logins.py", "poolers cannot pass tokens"),
     ),
     Cell(
         "replicas", "no-backups", "ReplicasRefused", Basis.PRECONDITION,

@@ -1,6 +1,6 @@
 """Keeps secrets out of a plan. Pure, and imported by plugins/callback/plan.py.
 
-The inventory's values are known by their origin (primacy.inventory.indirect). What a host has now may once
+The inventory's values are known by their origin (inventory/indirect.py). What a host has now may once
 have come from anywhere, so it is judged by its name and its shape.
 """
 

@@ -6,10 +6,10 @@ import tomllib
 from importlib import metadata
 from pathlib import Path
 
-PACKAGES = ("primacy", "failover_agent")
+PACKAGES = ("primacy", "failover_agent", "primacy_base")
 ALREADY_COMPARED = "_PRIMACY_VERSIONS_COMPARED"  # `primacy` sets this for the Ansible that it starts
 # Links to directories. ansible-galaxy drops them when it installs from a relative path, and reports success.
-LINKS = ("playbooks/internal/group_vars", "plugins/module_utils/primacy", "roles/file_set/library")
+LINKS = ("playbooks/internal/group_vars", "plugins/module_utils/primacy_base", "roles/file_set/library")
 
 
 def incompleteness(collection: Path) -> str:

@@ -1,0 +1,1 @@
+"""The layer below the agent and `primacy`. It also runs uninstalled, so it imports itself relatively."""
