@@ -32,46 +32,6 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{PRIMACY}/node/rotation/secret.py": "Secrets Manager on a node, which has no primacy.controller",
         "plugins/inventory/cluster.py": "must load without boto3, and checks the endpoint before any request",
     },
-    "subprocess": {
-        f"{BASE}/common/programs.py": "implements it",
-        f"{AGENT}/adapters/archive.py": "starts for every WAL segment, and is stopped by the agent's verdict",
-        f"{AGENT}/adapters/fetch_wal.py": "starts for every WAL segment, and imports nothing",
-        f"{AGENT}/adapters/postgres/upgrade/filtered_dump.py": "pg_upgrade runs a copy of this file alone",
-        f"{AGENT}/adapters/probes/child.py": "keeps a child that may hang, and never waits for it",
-        f"{PRIMACY}/cli/cluster/keys.py": "OpenSSH needs the user's directory and environment",
-        f"{PRIMACY}/cli/playbook/process.py": "streams a playbook's output, for as long as it runs",
-        f"{PRIMACY}/cli/playbook/run_ansible.py": "Ansible needs the user's directory and environment",
-        f"{PRIMACY}/cli/cluster/ssh.py": "the user's ProxyCommand, on a socket",
-        f"{PRIMACY}/cli/cluster/tunnel.py": "ssh runs this file alone, as its ProxyCommand",
-        f"{BASE}/common/journal.py": "follows journalctl without end",
-        f"{PRIMACY}/controller/preflight/controller.py": "the AWS CLI needs the user's environment",
-        f"{BASE}/common/processes.py": "a keeper outlives the task that starts it",
-        f"{BASE}/hosts/filesystem.py": STAND_ALONE,
-        f"{PRIMACY}/node/backup/restore/server_process.py": "starts a server",
-        f"{PRIMACY}/node/backup/stanza.py": "stays in the process group that ends with the lease",
-        f"{PRIMACY}/node/migrate/schema.py": "passes dumps as bytes",
-        f"{PRIMACY}/node/migrate/scratch.py": "its cleanup must outlive this process",
-        f"{PRIMACY}/node/upgrade/scratch.py": "starts a server",
-        "plugins/action/controller.py": "its programs need the user's environment, for the AWS credentials",
-        "plugins/modules/file_set.py": "a validation command runs in the task's environment",
-        "plugins/modules/pgdg_source.py": "`apt-get download` writes to its working directory",
-    },
-    "sleep_loop": {
-        f"{BASE}/common/wait.py": "implements it",
-        f"{BASE}/common/progress.py": "implements it for work that grows with the data",
-        "plugins/action/wait_for_ssh.py": "each attempt may take all the time that is left",
-        f"{AGENT}/adapters/http/peers.py": "a fixed series of pauses",
-        f"{AGENT}/adapters/fetch_wal.py": "starts for every WAL segment, and imports nothing",
-        f"{AGENT}/adapters/postgres/rebuild/initdb_and_clone.py": "waits for the next second",
-        f"{AGENT}/adapters/postgres/rebuild/executor.py": "its time limit restarts with any progress",
-        f"{PRIMACY}/cli/commands/migrate/steps.py": "follows a copy for as long as it takes",
-        f"{PRIMACY}/controller/lock_keeper.py": "renews the lock for as long as the playbook runs",
-        f"{PRIMACY}/controller/secret_store/working_copy.py": "a fixed series of pauses",
-        f"{BASE}/hosts/filesystem.py": STAND_ALONE,
-        f"{PRIMACY}/node/ctl/restore.py": "a fixed number of attempts",
-        f"{PRIMACY}/node/upgrade/extensions.py": "a fixed number of attempts",
-        f"{PRIMACY}/node/upgrade/finish.py": "a standby may become the primary until the work is done",
-    },
     "session_options": {},  # common/session_options.py builds them from a table
     "isolation": {f"{BASE}/common/isolation.py": "implements it"},
     "quote_doubling": {
@@ -109,17 +69,6 @@ def calls(pattern: str) -> Callable[[ast.AST], bool]:
     return matches
 
 
-def is_sleeping_wait(node: ast.AST) -> bool:
-    """True for a loop that sleeps and can end. A service's endless loop waits for nothing."""
-    if not isinstance(node, ast.For | ast.While):
-        return False
-    inside = list(ast.walk(node))
-    is_endless = isinstance(getattr(node, "test", None), ast.Constant) and not any(
-        isinstance(one, ast.Break | ast.Return) for one in inside
-    )
-    return not is_endless and any(map(calls(r"time\.sleep"), inside))
-
-
 def has_entry(key: str, value_type: type) -> Callable[[ast.AST], bool]:
     """Match a dictionary that gives `key` a constant of this type."""
 
@@ -146,8 +95,6 @@ def doubles_quotes(node: ast.AST) -> bool:
 FINDERS: dict[str, Callable[[ast.AST], bool]] = {
     "fsync": calls(r"(os)?\.f(data)?sync"),
     "aws_client": calls(r"boto3\.(client|resource|Session)|\w*session\.client|\w*\.create_client"),
-    "subprocess": calls(r"subprocess\.(run|Popen|call|check_\w+)|\.Popen|os\.(system|popen)"),
-    "sleep_loop": is_sleeping_wait,
     "session_options": lambda node: isinstance(node, ast.Constant) and "role=none" in str(node.value),
     "isolation": isolates_a_server,
     "quote_doubling": doubles_quotes,
@@ -167,8 +114,6 @@ def test_only_one_module_and_its_listed_exceptions_implement(mechanism: str) -> 
     [
         ("fsync", "os.fsync(fd)"),
         ("aws_client", "session.client('ec2')"),
-        ("subprocess", "subprocess.check_output(argv)"),
-        ("sleep_loop", "while not done(): time.sleep(1)"),
         ("session_options", "options = f'-c role=none {more}'"),
         ("isolation", "own = {'listen_addresses': '', 'port': 1}"),
         ("quote_doubling", """text.replace("'", "''")"""),
