@@ -1,5 +1,5 @@
 ---
-# For `primacy plan`, after this role has run in check mode: what src/primacy/cli/commands/plan/resources.py lists.
+# For `primacy plan`, after this role has run in check mode: what src/primacy/cli/plan/resources.py lists.
 - name: Record the values that decide which resources the cluster has # noqa: var-naming[no-role-prefix]
   ansible.builtin.set_fact:
     plan_cluster:

@@ -188,7 +188,7 @@ _OPERATIONS = (
         "stop", "migration", "MigrationInProgress", Basis.POSTGRESQL,
         "the other side's replication slots would keep all its WAL meanwhile",
         ("run `primacy migrate finish` or `primacy migrate abort`",),
-        ("src/primacy/cli/commands/power.py", '{"migration": '),
+        ("src/primacy/cli/commands/power/command.py", '{"migration": '),
     ),
 )
 

@@ -18,8 +18,9 @@ from click.testing import CliRunner
 
 from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
-from primacy.cli.commands import last_commits, power_side
-from primacy.cli.commands import power as commands
+from primacy.cli.commands import last_commits
+from primacy.cli.commands.power import command as commands
+from primacy.cli.commands.power import side as power_side
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.controller import aws, lock_keeper, power, read_cluster, stop_instance
 from primacy.controller.cloudwatch_layout import alarms

@@ -6,10 +6,9 @@ import json
 
 from click.testing import CliRunner
 
-from primacy.cli.cluster import lasting, operations
+from primacy.cli.cluster import inventory_files, lasting, operations
 from primacy.cli.cluster.connection import Cluster, Result
 from primacy.cli.cluster.inventory import Host
-from primacy.cli.commands import iam_policy
 from primacy.cli.commands.replace import command, run
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.controller import aws, machines, read_cluster, replacement
@@ -61,7 +60,7 @@ class Shop(Cluster):
         monkeypatch.setattr(aws, "client", lambda *_: self.ec2)
         monkeypatch.setattr(aws, "STEP_S", 0.02)
         monkeypatch.setattr(replacement, "CHANGE_S", 2)
-        monkeypatch.setattr(iam_policy, "variables", lambda *_: self.variables)
+        monkeypatch.setattr(inventory_files, "variables", lambda *_: self.variables)
         monkeypatch.setattr(operations, "locked", lambda *_: contextlib.nullcontext())
         monkeypatch.setattr(lasting, "run", Shop.run)
         monkeypatch.setattr(

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from ec2_lab.api import connect_endpoints
-from primacy.cli.commands import iam_policy
+from primacy.cli.cluster import inventory_files
 from primacy.cli.commands.maintain import repairs
 from primacy.controller import applied
 from tests.contract.provisioning.locked_region import TABLE, region_with_table
@@ -45,7 +45,7 @@ def test_another_controller_sees_what_differs_from_the_last_complete_run(region,
     shutil.copy(region.inventory, first)
     second = shutil.copytree(first, tmp_path / "second")
     monkeypatch.setenv("ANSIBLE_INVENTORY", str(second))
-    sources = iam_policy.variables((), repairs.VARIABLES)["ansible_inventory_sources"]
+    sources = inventory_files.variables((), repairs.VARIABLES)["ansible_inventory_sources"]
     task = {"ansible.builtin.include_role": {"name": "primacy", "tasks_from": "record_applied"}}
     (tmp_path / "play.yml").write_text(
         json.dumps([{"hosts": "localhost", "gather_facts": False, "tasks": [task]}])

@@ -20,7 +20,7 @@ from botocore.exceptions import ClientError
 
 from ec2_lab.api import instance_events
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
-from primacy.cli.commands import iam_policy
+from primacy.cli.cluster import inventory_files
 from primacy.cli.commands.maintain import command
 from primacy.cli.commands.replace import restart, run
 from primacy.controller import applied, replacement
@@ -40,7 +40,7 @@ def replaced(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     fleet.settings |= {"primacy_auto_replace": True, "primacy_maintenance_window": window(DAY_S)}
     monkeypatch.setattr(run, "replace", lambda _cluster, planned: hosts.append(planned.host))
     monkeypatch.setattr(command, "_in_window", lambda *_: None)
-    monkeypatch.setattr(iam_policy, "variables", lambda *_, **__: fleet.settings)
+    monkeypatch.setattr(inventory_files, "variables", lambda *_, **__: fleet.settings)
     fleet.settings["ansible_inventory_sources"] = [str(fleet.folder)]
     (fleet.folder / "group_vars").mkdir()
     applied.record(fleet.dynamodb, TABLE, "shop", [str(fleet.folder)])

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from ansible_collections.primacy.primacy.plugins.filter import inventory as filters
 
-from primacy.cli.commands import iam_policy
+from primacy.cli.cluster import inventory_files
 from primacy_base.inventory import copies, definitions, features, variables
 from primacy_base.inventory.indirect import Plain
 
@@ -99,7 +99,7 @@ def test_our_commands_read_the_plain_names(tmp_path: Path) -> None:
     (tmp_path / "group_vars").mkdir()
     (tmp_path / "group_vars/all.yml").write_text(json.dumps(PLAIN))
 
-    read = iam_policy.variables([str(tmp_path)], list(RELEASED))
+    read = inventory_files.variables([str(tmp_path)], list(RELEASED))
 
     assert {name: read[name] for name in RELEASED} == RELEASED
 

@@ -12,11 +12,12 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 
-from primacy.cli.cluster import connection, inventory, safeguards
-from primacy.cli.commands import ctl, iam_policy, procedure, remove, restore, rolling, upgrade
+from primacy.cli.cluster import connection, inventory, inventory_files, safeguards
+from primacy.cli.commands import ctl, remove, restore, rolling, upgrade
 from primacy.cli.console.errors import Failure
 from primacy.cli.main import main
 from primacy.cli.playbook.run_ansible import PLAYBOOKS, Outcome
+from primacy.cli.shared import failoverctl, procedure
 from primacy.node.ctl.topics import all_topics
 
 DOCUMENTED = {topic.name for topic in all_topics()}
@@ -76,13 +77,14 @@ def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Shop:
     described = {"surplus": ["db3"], "instance_types": {"db": "b"}, "instances": [["db1", "db", "a"]]}
     monkeypatch.setattr(inventory, "read", shop.read)
     monkeypatch.setattr(connection.Cluster, "link", lambda _, host: host)
-    monkeypatch.setattr(ctl, "_any_node", lambda cluster: cluster.node("db1"))
-    monkeypatch.setattr(ctl, "any_standby", lambda cluster: cluster.node("db2"))
+    monkeypatch.setattr(failoverctl, "_any_node", lambda cluster: cluster.node("db1"))
+    monkeypatch.setattr(failoverctl, "any_standby", lambda cluster: cluster.node("db2"))
+    monkeypatch.setattr(failoverctl, "attach", shop.attach)
     monkeypatch.setattr(ctl, "attach", shop.attach)
     for module in (procedure, restore, upgrade):
         monkeypatch.setattr(module, "play", shop.play)
     for module in (rolling, remove):
         monkeypatch.setattr(module, "describe", lambda *_: described)
     monkeypatch.setattr(safeguards, "after_playbooks", lambda *_: [])
-    monkeypatch.setattr(iam_policy, "variables", lambda *_: shop.settings)
+    monkeypatch.setattr(inventory_files, "variables", lambda *_: shop.settings)
     return shop

@@ -11,10 +11,11 @@ import pytest
 from click.testing import CliRunner, Result
 
 from primacy.cli.cluster import connection, inventory, safeguards
-from primacy.cli.commands import ctl, procedure
+from primacy.cli.commands import ctl
 from primacy.cli.console.errors import Unreachable
 from primacy.cli.main import main
 from primacy.cli.playbook.run_ansible import Outcome
+from primacy.cli.shared import failoverctl, procedure
 
 OLD = ("db1", "db2")
 NEW = ("db201", "db202")
@@ -68,6 +69,7 @@ def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Shop:
     monkeypatch.setattr(inventory, "read", shop.read)
     monkeypatch.setattr(connection.Cluster, "link", lambda _, host: host)
     monkeypatch.setattr(connection.Cluster, "run", lambda _, *args: shop.run(*args))
+    monkeypatch.setattr(failoverctl, "attach", shop.attach)
     monkeypatch.setattr(ctl, "attach", shop.attach)
     return shop
 

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from primacy.cli.commands import power
+from primacy.cli.commands.power import command as power
 from primacy.controller.power import Stop
 
 pytestmark = pytest.mark.guard

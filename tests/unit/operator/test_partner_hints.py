@@ -11,11 +11,11 @@ from click.testing import CliRunner
 from failover_agent.errors import NoWritePermission, WitnessUnreachable
 from primacy.cli.cluster import inventory
 from primacy.cli.cluster.inventory import host_of
-from primacy.cli.commands import ctl
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, InventoryUnreadable
 from primacy.cli.console.text import printable
 from primacy.cli.main import main
+from primacy.cli.shared import failoverctl
 from primacy_base.common.typed_commands import for_operator
 
 FOR_PARTNER = "`primacy -i PARTNER_INVENTORY status`"
@@ -70,7 +70,7 @@ def test_the_controller_and_a_node_address_the_same_cluster(
 ) -> None:
     with hints.given(["all/shop"]):
         on_controller = printable(printable(message))
-        for assignment in ctl.environment(host_of("db1", {}), is_verb=True)[2:]:
+        for assignment in failoverctl.environment(host_of("db1", {}), is_verb=True)[2:]:
             monkeypatch.setenv(*assignment.split("=", 1))
 
     assert (on_controller, for_operator(message)) == (expected, expected)

@@ -14,8 +14,9 @@ import yaml
 from ansible.parsing.vault import VaultLib, VaultSecret
 from tests.unit.roles.region import ROOT
 
-from primacy.cli.commands.plan import changes, command, prices, report
 from primacy.cli.console.errors import Failure
+from primacy.cli.plan import changes, prices, report
+from primacy.cli.plan import show as command
 from primacy.cli.playbook import run_ansible
 from primacy_base.plan.masking import MASK
 from primacy_base.plan.secrecy import HIDDEN

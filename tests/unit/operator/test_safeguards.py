@@ -121,7 +121,7 @@ def test_a_failed_retirement_of_a_generation_names_its_silence(monkeypatch) -> N
     cluster = cluster_with({}, hosts=hosts, nodes=[], sources=(), run=Mock())
     ec2 = Mock(**{"describe_instances.return_value": {"Reservations": []}})
     monkeypatch.setattr(generations, "_ec2", lambda *_: nullcontext(ec2))
-    monkeypatch.setattr(generations, "_postgres", lambda *_: {"version": 18})
+    monkeypatch.setattr(generations, "postgres_settings", lambda *_: {"version": 18})
     monkeypatch.setattr(generations, "play", fail)
 
     with pytest.raises(Failure) as raised:

@@ -18,14 +18,15 @@ from click.testing import CliRunner
 from tests.unit.operator.shop import Shop, shop
 
 from primacy.cli.cluster import inventory
-from primacy.cli.commands import config, ctl, dsn, procedure, rolling
-from primacy.cli.commands.completion import failoverctl_command
+from primacy.cli.commands import config, dsn, rolling
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.help import EXAMPLES
 from primacy.cli.main import main
 from primacy.cli.playbook import run_ansible
 from primacy.cli.playbook.run_ansible import PLAYBOOKS
+from primacy.cli.shared import failoverctl, procedure
+from primacy.cli.shared.completion import failoverctl_command
 from primacy_base.hosts.update import host as update_host
 
 __all__ = ["shop"]
@@ -126,7 +127,7 @@ def test_every_command_has_an_example_of_its_own(shop: Shop) -> None:
 
 
 def test_every_playbook_for_users_has_a_command() -> None:
-    sources = "".join(file.read_text() for file in Path(procedure.__file__).parent.rglob("*.py"))
+    sources = "".join(file.read_text() for file in Path(procedure.__file__).parents[1].rglob("*.py"))
     documented = [file for file in PLAYBOOKS.glob("*.yml") if file.read_text().startswith("---\n#")]
 
     lacking = {file.stem for file in documented if f'"{file.stem}"' not in sources}
@@ -328,7 +329,7 @@ def test_a_restore_in_place_applies_the_declared_roles_or_says_how(
 
 
 def test_a_failed_restore_in_place_applies_nothing(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ctl, "attach", lambda *_, **__: 1)
+    monkeypatch.setattr(failoverctl, "attach", lambda *_, **__: 1)
 
     assert (shop.run("restore --in-place --to latest -y").exit_code, shop.played) == (1, [])
 

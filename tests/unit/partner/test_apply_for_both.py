@@ -13,8 +13,8 @@ from click.testing import CliRunner
 from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.partner.clusters import Cluster
 
-from primacy.cli.cluster import connection, pair
-from primacy.cli.commands import apply, iam_policy
+from primacy.cli.cluster import connection, inventory_files, pair
+from primacy.cli.commands.apply import command as apply
 from primacy.cli.console.errors import Failure
 from primacy.cli.main import main
 from primacy.cli.playbook.run_ansible import Outcome
@@ -73,7 +73,7 @@ def both(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Both:
     )
     both.write(first="shop")
     monkeypatch.setattr(apply, "play", both.play)
-    monkeypatch.setattr(iam_policy, "variables", lambda sources, *_: partner_place.written(sources))
+    monkeypatch.setattr(inventory_files, "variables", lambda sources, *_: partner_place.written(sources))
     monkeypatch.setattr(pair, "state_of", lambda cluster: both.of(cluster.inventory).state)
     monkeypatch.setattr(connection.Cluster, "name", property(lambda cluster: cluster.inventory[0]))
     return both

@@ -12,7 +12,7 @@ import yaml
 from click.testing import CliRunner, Result
 from tests.unit.ec2_lab.api_lab import Lab
 
-from primacy.cli.commands import iam_policy
+from primacy.cli.cluster import inventory_files
 from primacy.cli.commands.init import editing
 from primacy.cli.console import hints
 from primacy.cli.main import main
@@ -64,7 +64,7 @@ def _place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def _first(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(iam_policy, "variables", plainly)
+    monkeypatch.setattr(inventory_files, "variables", plainly)
     typed(FIRST)
 
 
@@ -82,7 +82,7 @@ def test_ansible_reads_two_clusters_that_name_each_other_and_their_secrets(lab: 
 
     assert done.exit_code == 0, done.output
     names = ["primacy_partner", "primacy_witness_region", *standby.READ]
-    shop, dr = (iam_policy.variables([str(place)], names) for place in (SHOP, DR))
+    shop, dr = (inventory_files.variables([str(place)], names) for place in (SHOP, DR))
     for one, other in ((shop, dr), (dr, shop)):
         partner.check(one)
         named = one["primacy_partner"]

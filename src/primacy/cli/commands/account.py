@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import procedure
-from primacy.cli.commands.procedure import Procedure
+from primacy.cli.shared import procedure
+from primacy.cli.shared.procedure import Procedure
 
 
 @procedure.command("verify-account")

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 import click
 
+from primacy.cli.cluster import inventory_files
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import iam_policy, procedure
-from primacy.cli.commands.on_node import CHANGE, REPORT, verb
-from primacy.cli.commands.procedure import Procedure, outage_option
-from primacy.cli.commands.rolling import ONE_AT_A_TIME, accepted
 from primacy.cli.console.errors import Failure
+from primacy.cli.shared import procedure
+from primacy.cli.shared.procedure import ONE_AT_A_TIME, Procedure, accepted, outage_option
+from primacy.cli.shared.verbs import CHANGE, REPORT, verb
 from primacy_base.inventory import defaults
 from primacy_base.inventory.features import is_true
 
@@ -40,7 +40,7 @@ def disable(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool) -> P
 
 def _switch(cluster: Cluster, extra: Sequence[str], *, is_wanted: bool, accept_outage: bool) -> Procedure:
     """The playbook follows the inventory, so it would do the opposite of the command if they disagreed."""
-    values = iam_policy.variables(cluster.inventory, ["primacy_backup"], extra)
+    values = inventory_files.variables(cluster.inventory, ["primacy_backup"], extra)
     if is_true(defaults.setting(values, "primacy_backup")) != is_wanted:
         message = f"the inventory has backups turned {'off' if is_wanted else 'on'}"
         hint = f"Set `primacy_backup: {str(is_wanted).lower()}` in it, and repeat the command."

@@ -13,12 +13,12 @@ from primacy.cli.cluster.choose import choose
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.description import describe
 from primacy.cli.cluster.remote import Json
-from primacy.cli.commands.completion import NodeName
-from primacy.cli.commands.ctl import AS_POSTGRES
-from primacy.cli.commands.on_node import CHANGE, verb
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import escaped, note
 from primacy.cli.playbook import vault
+from primacy.cli.shared.completion import NodeName
+from primacy.cli.shared.failoverctl import AS_POSTGRES
+from primacy.cli.shared.verbs import CHANGE, verb
 from primacy_base.common import session_options
 from primacy_base.inventory import aliases
 from primacy_base.plan.secrecy import HIDDEN, SECRET_NAME, SECRET_VALUE, Censor

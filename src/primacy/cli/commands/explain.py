@@ -7,9 +7,9 @@ import sys
 import click
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import ctl
-from primacy.cli.commands.completion import NodeName
 from primacy.cli.console import hints
+from primacy.cli.shared import failoverctl
+from primacy.cli.shared.completion import NodeName
 
 
 def _names(_context: click.Context, _parameter: click.Parameter, incomplete: str) -> list[str]:
@@ -31,5 +31,5 @@ def explain(cluster: Cluster, name: tuple[str, ...], node: str | None, as_json: 
     if bool(name) == bool(node):
         raise click.UsageError("Give either NAME or --node.")
     if node:
-        sys.exit(ctl.run_verb(cluster, node, ["explain", *(["--json"] if as_json else [])]))
+        sys.exit(failoverctl.run_verb(cluster, node, ["explain", *(["--json"] if as_json else [])]))
     report_errors(explain_name)(" ".join(name), as_json=as_json, program=hints.program())

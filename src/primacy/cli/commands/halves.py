@@ -7,8 +7,8 @@ from collections.abc import Sequence
 import click
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import procedure
-from primacy.cli.commands.procedure import Procedure
+from primacy.cli.shared import procedure
+from primacy.cli.shared.procedure import Procedure
 
 SEE_PLAN = "`primacy plan` lists the changes."
 

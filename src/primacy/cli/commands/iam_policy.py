@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from primacy.cli.cluster import inventory_files
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure, not_written, reported
 from primacy.cli.console.text import note, printable
@@ -17,15 +18,6 @@ from primacy.cli.playbook.run_ansible import WITH_COLLECTION, inventory_options,
 
 if TYPE_CHECKING:
     from primacy.controller.preflight.controller_policy import Settings
-from primacy_base.inventory import aliases
-
-# Without the plugins that look up instances, Ansible needs no credentials.
-OFFLINE = {
-    "ANSIBLE_INVENTORY_ENABLED": "ansible.builtin.yaml",
-    "ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED": "0",
-    "ANSIBLE_INVENTORY_UNPARSED_FAILED": "0",
-}
-RENDER_S = 120.0
 
 
 @click.command("iam-policy", short_help="Print the controller's IAM policy as JSON.")
@@ -75,7 +67,7 @@ def iam_policy(
         raise Failure("BadArgument", "--directory writes all parts", "Omit --part.")
     if backup_copy and (part or directory or buckets):
         raise Failure("BadArgument", "--backup-copy prints one policy of its own", "Omit the other options.")
-    settings = policies.Settings(variables(cluster.inventory, policies.VARIABLES))
+    settings = policies.Settings(inventory_files.variables(cluster.inventory, policies.VARIABLES))
     _report_unread(cluster.inventory)
     if not re.fullmatch(r"[\w.-]+", settings.cluster) or not re.fullmatch(r"[a-z0-9-]+", settings.region):
         message = f"primacy_cluster is '{settings.cluster}' and primacy_region is '{settings.region}'"
@@ -141,25 +133,11 @@ def _write(directory: Path, prefix: str, parts: Sequence[object]) -> list[str]:
     return list(map(str, files))
 
 
-def variables(sources: Sequence[str], names: Sequence[str], extra: Sequence[str] = ()) -> dict[str, Any]:
-    """Return those of these variables that the inventory sets, as Ansible renders them."""
-    select = f"{{% set names = {aliases.both_names(names)} | select('in', query('varnames', '.')) | list %}}"
-    placeholder = json.dumps({"primacy_instance": {"id": "i-0"}})  # for the ProxyCommand
-    args = ("localhost", "-e", placeholder, *extra, *inventory_options(sources))
-    values, output = render(select, "dict(names | zip(query('vars', *names)))", args, OFFLINE, RENDER_S)
-    if values is None:
-        cause = output.rpartition("[ERROR]")[2][:1500]
-        hint = "Correct them. For a vault file, set ANSIBLE_VAULT_PASSWORD_FILE."
-        message = f"Ansible could not read the inventory's variables:\n{cause}"
-        raise Failure("InventoryUnreadable", message, hint)
-    return aliases.released(values)
-
-
 def _report_unread(sources: Sequence[str]) -> None:
     """Name the settings that have no effect, as the playbooks do. Only this needs the collection."""
     unread = "hostvars | primacy.primacy.unknown_settings(groups.all | union(['localhost']) | sort)"
     args = ("localhost", *WITH_COLLECTION, *inventory_options(sources))
-    sentences, _ = render("", unread, args, OFFLINE, RENDER_S)
+    sentences, _ = render("", unread, args, inventory_files.OFFLINE, inventory_files.RENDER_S)
     if sentences is None:
         note("could not look for misspelt settings; that needs the collection primacy.primacy")
     for sentence in sentences or ():

@@ -17,9 +17,9 @@ import click
 
 from primacy.cli.cluster.choose import PATIENCE_S
 from primacy.cli.cluster.connection import Cluster, Host, close_channel, none_answers
-from primacy.cli.commands.completion import node_names
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import escaped, note
+from primacy.cli.shared.completion import node_names
 from primacy_base.common.journal import field_text
 
 DEFAULT_UNITS = ("failover-*", "primacy-*", "pacemaker", "corosync", "prometheus*")

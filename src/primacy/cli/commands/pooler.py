@@ -7,8 +7,9 @@ from collections.abc import Sequence
 import click
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import procedure
-from primacy.cli.commands.procedure import Procedure
+from primacy.cli.cluster.generation import as_group_db, postgres_settings
+from primacy.cli.shared import procedure
+from primacy.cli.shared.procedure import Procedure
 
 
 @procedure.command("passwords")
@@ -21,9 +22,8 @@ def passwords(cluster: Cluster, _extra: Sequence[str]) -> Procedure:
     if not (cluster.generations() and any(host.group == "db_previous" for host in cluster.hosts)):
         return Procedure("pool_passwords", effect, asks=False)
 
-    from primacy.cli.commands.migrate import generations  # slow to import
-
-    source, variables = generations.as_group_db(cluster.nodes[0].generation, generations.version_of(cluster))
+    version = int(postgres_settings(cluster, cluster.nodes)["version"])
+    source, variables = as_group_db(cluster.nodes[0].generation, version)
     return Procedure("pool_passwords", effect, variables, asks=False, more_sources=[source])
 
 

@@ -8,11 +8,11 @@ import click
 
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.description import describe
-from primacy.cli.commands import procedure
-from primacy.cli.commands.completion import NodeName
-from primacy.cli.commands.procedure import Procedure
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
+from primacy.cli.shared import procedure
+from primacy.cli.shared.completion import NodeName
+from primacy.cli.shared.procedure import Procedure
 
 LOSSES = (
     "PostgreSQL keeps running, without failover and synchronous replication. Any IAM logins end, and a load"

@@ -10,13 +10,13 @@ from typing import Any
 import click
 
 from failover_agent.errors import AgentError
-from primacy.cli.cluster import pair
+from primacy.cli.cluster import inventory_files, pair
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import ctl, iam_policy, on_node, procedure
-from primacy.cli.commands.procedure import Procedure
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, progress
 from primacy.cli.playbook.run_ansible import NAME_IT, play
+from primacy.cli.shared import failoverctl, procedure, verbs
+from primacy.cli.shared.procedure import Procedure
 from primacy.node.backup.restore import targets, times
 from primacy_base.inventory import defaults
 
@@ -30,7 +30,7 @@ ONLY_IN_PLACE = {
 ONLY_INTO = {"source": "--from", "extra": "-e", "verbose": "--verbose"}
 
 
-@click.command(params=on_node.parameters_of(WAY))
+@click.command(params=verbs.parameters_of(WAY))
 @click.option("--in-place", is_flag=True, help="Roll this cluster back, and discard all later commits.")
 @click.option(
     "--into",
@@ -69,7 +69,7 @@ def restore(cluster: Cluster, /, in_place: bool, into: str | None, **given: Any)
 
 def _in_place(cluster: Cluster, given: Mapping[str, Any]) -> None:
     """The restore's exit status and JSON stand, whatever becomes of the privileges."""
-    status = ctl.run_verb(cluster, None, on_node.typed_words(WAY))
+    status = failoverctl.run_verb(cluster, None, verbs.typed_words(WAY))
     if status or given["dry_run"]:
         sys.exit(status)
     if given["restore_roles"]:
@@ -122,7 +122,7 @@ def _into(cluster: Cluster, into: str, target: Mapping[str, object], given: dict
 def _backups_of(cluster: Cluster) -> dict[str, Any]:
     """Return where the cluster keeps its backups, from the inventory's files alone: its nodes may be lost."""
     names = ("primacy_cluster", "primacy_backup_bucket", "primacy_backup_kms_key")
-    values = iam_policy.variables(cluster.inventory, names)
+    values = inventory_files.variables(cluster.inventory, names)
     if not values.get("primacy_cluster"):
         raise Failure(
             "NotConfigured", "no cluster is named whose backups to restore", f"Add --from. {NAME_IT}"

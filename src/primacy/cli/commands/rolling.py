@@ -7,21 +7,16 @@ from collections.abc import Sequence
 
 import click
 
+from primacy.cli.cluster import inventory_files
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.description import describe
-from primacy.cli.commands import iam_policy, procedure
-from primacy.cli.commands.completion import NodeName
-from primacy.cli.commands.procedure import Procedure, outage_option
 from primacy.cli.console.consent import lose_unlogged_option
+from primacy.cli.shared import procedure
+from primacy.cli.shared.completion import NodeName
+from primacy.cli.shared.procedure import ONE_AT_A_TIME, Procedure, accepted, outage_option
 
-ONE_AT_A_TIME = "one at a time. That ends their sessions. A primary hands over to a standby before its turn."
 UNLOGGED = "update_lose_unlogged_rows"
 OTHER_GROUPS = ("nat", "pool", "quorum", "mon", "app")
-
-
-def accepted(variable: str, is_accepted: bool) -> dict[str, object]:
-    """Return the variable for a flag. Without the flag, the inventory's value applies."""
-    return {variable: True} if is_accepted else {}
 
 
 @procedure.command("restart")
@@ -96,7 +91,9 @@ def update(
     if no_reboot:
         variables["update_reboot"] = False
     if skip:
-        declared = iam_policy.variables(cluster.inventory, ["update_skip_hosts"]).get("update_skip_hosts")
+        declared = inventory_files.variables(cluster.inventory, ["update_skip_hosts"]).get(
+            "update_skip_hosts"
+        )
         variables["update_skip_hosts"] = [*re.findall(r"[\w.-]+", str(declared or "")), *skip]
     effect = f"This updates and restarts the hosts of {cluster.name} where that is due, {ONE_AT_A_TIME}"
     return Procedure("update", effect, variables)

@@ -13,11 +13,11 @@ from primacy.cli.cluster import operations, pair, safeguards
 from primacy.cli.cluster.choose import STATUS_TIMEOUT_S, require_primary
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.remote import PYTHON
-from primacy.cli.commands.ctl import AS_POSTGRES
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure, Interrupted
 from primacy.cli.console.text import printable, utc
 from primacy.cli.playbook.run_ansible import play, playbook_argv
+from primacy.cli.shared.failoverctl import AS_POSTGRES
 
 SETTINGS = "/etc/primacy/rotation.json"
 PROGRAM = (*AS_POSTGRES, *PYTHON, "-m", "failover_agent.rotation")

@@ -10,7 +10,7 @@ import click
 from primacy.cli.cluster.choose import STATUS_TIMEOUT_S, require_primary
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.terminal import attach, operator
-from primacy.cli.commands.completion import node_names
+from primacy.cli.shared.completion import node_names
 
 PRIMARY = "primary"
 

@@ -15,14 +15,14 @@ from primacy.cli.cluster.choose import PATIENCE_S, choose, status_on
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.remote import Json
 from primacy.cli.cluster.terminal import attach
-from primacy.cli.commands import ctl, on_node
-from primacy.cli.commands.completion import NodeName
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import note, printable, utc
+from primacy.cli.shared import failoverctl, verbs
+from primacy.cli.shared.completion import NodeName
 
 
-@click.command(params=on_node.parameters_of(["status"]))
+@click.command(params=verbs.parameters_of(["status"]))
 @click.option("--node", type=NodeName(), metavar="NAME", help="Show only what this node knows.")
 @click.pass_obj
 def status(
@@ -41,7 +41,7 @@ def status(
         hint += hints.if_lost(cluster.inventory)
         raise Unreachable(f"cluster {cluster.name}", "all nodes are stopped", hint)
     if watch or interval_s or node:
-        sys.exit(ctl.run_verb(cluster, node, on_node.typed_words(["status"])))
+        sys.exit(failoverctl.run_verb(cluster, node, verbs.typed_words(["status"])))
 
     try:
         choice = choose(cluster)
@@ -53,8 +53,8 @@ def status(
     if as_json:
         click.echo(json.dumps(status_on(cluster, choice.node) | more, indent=2))
         return
-    argv = [*ctl.environment(choice.node, is_verb=True), "failoverctl", "status"]
-    exit_status = ctl.unless_missing(choice.node, attach(cluster.link(choice.node), argv))
+    argv = [*failoverctl.environment(choice.node, is_verb=True), "failoverctl", "status"]
+    exit_status = failoverctl.unless_missing(choice.node, attach(cluster.link(choice.node), argv))
     lines = (*_how_to_start(cluster), *_lines(more), *_how_to_avoid(more["cut_off"], choice.primary))
     click.echo("\n".join(["", *map(printable, lines)]))
     sys.exit(exit_status)

@@ -18,12 +18,12 @@ from primacy.cli.cluster.choose import STATUS, STATUS_TIMEOUT_S, require_primary
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.pair import SEE_STATUS
 from primacy.cli.cluster.safeguards import Safeguard
-from primacy.cli.commands.ctl import AS_POSTGRES
-from primacy.cli.commands.procedure import finishing
 from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable, say
 from primacy.cli.playbook.run_ansible import play, playbook_argv
+from primacy.cli.shared.failoverctl import AS_POSTGRES
+from primacy.cli.shared.procedure import finishing
 from primacy_base.common import session_options
 from primacy_base.common.cluster_status import ClusterStatus, pair_state
 

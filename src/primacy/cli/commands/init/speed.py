@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from primacy.cli.commands.plan import prices
 from primacy.cli.console.text import note
+from primacy.cli.plan import prices
 from primacy_base.common import units
 from primacy_base.inventory.storage import BASE_IOPS, BASE_THROUGHPUT, IOPS_PER_THROUGHPUT, MAX_THROUGHPUT
 

@@ -19,7 +19,7 @@ from typing import Any
 
 import click
 
-from primacy.cli.commands import iam_policy
+from primacy.cli.cluster import inventory_files
 from primacy.cli.commands.init import editing, files, network
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure, not_written
@@ -106,7 +106,7 @@ def init(
 def _read(source: Path) -> First:
     written = partner_place.written([str(source)])
     values = {name: written[name] for name in AS_WRITTEN if name in written}
-    values |= iam_policy.variables([str(source)], RENDERED)
+    values |= inventory_files.variables([str(source)], RENDERED)
     for name in REQUIRED:
         if not values.get(name):
             hint = "Name the directory of a cluster's inventory, as `primacy init` writes it."
@@ -120,7 +120,7 @@ def _endpoints(source: Path, written: Values) -> Any:
     """Render the endpoints, whose ports are often the roles' defaults."""
     missing = (name for name in ("postgresql_port", "primacy_pool_port") if name not in written)
     extra = [word for name in missing for word in ("-e", f'{{"{name}": {defaults.literals()[name]}}}')]
-    return iam_policy.variables([str(source)], ["primacy_endpoints"], extra)["primacy_endpoints"]
+    return inventory_files.variables([str(source)], ["primacy_endpoints"], extra)["primacy_endpoints"]
 
 
 def _require_room(first: First, name: str, region: str, directory: Path) -> None:
@@ -297,7 +297,7 @@ def _write_copy(first: First, directory: Path, settings: Values) -> None:
 
 def _verify(first: First, new: Path, settings: Values, removed: Collection[str]) -> None:
     """Have Ansible read the copy: a setting in a vault or a hosts file was not edited, and may prevail."""
-    found = iam_policy.variables([str(new)], RENDERED)
+    found = inventory_files.variables([str(new)], RENDERED)
     literal = {name: one for name, one in settings.items() if name in RENDERED and "{{" not in str(one)}
     wrong = {name for name, one in literal.items() if found.get(name) != one} | (found.keys() & set(removed))
     if Path(found["primacy_secrets_dir"]).resolve() != new.resolve() / ".secrets":

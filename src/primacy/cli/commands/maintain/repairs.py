@@ -11,9 +11,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
 
-from primacy.cli.cluster import operations, safeguards, switchover
+from primacy.cli.cluster import inventory_files, operations, safeguards, switchover
 from primacy.cli.cluster.connection import Cluster, Host
-from primacy.cli.commands import iam_policy
 from primacy.cli.commands.maintain import due, losses
 from primacy.cli.commands.maintain.losses import Checks, Loss
 from primacy.cli.commands.maintain.run import CHECK, STALE, UPDATE_IT, Run
@@ -111,7 +110,9 @@ class Repairs:
 
     @cached_property
     def _settings(self) -> Settings:
-        return Settings(iam_policy.variables(self._cluster.inventory, VARIABLES, self._extra), self._extra)
+        return Settings(
+            inventory_files.variables(self._cluster.inventory, VARIABLES, self._extra), self._extra
+        )
 
     def _survey(self) -> Survey:
         survey = take_survey(self._cluster, self._settings)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from primacy.cli.cluster import clients, safeguards
 from primacy.cli.cluster.choose import STATUS, choose, require_primary
 from primacy.cli.cluster.connection import Cluster, Host
-from primacy.cli.cluster.remote import PYTHON
+from primacy.cli.cluster.generation import as_group_db, postgres_settings
 from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, utc
@@ -46,10 +46,6 @@ SILENCE = (
     ),
     *("--comment=primacy migrate", 'alertname=~"Primacy(AllNodes|Host|Monitor|Exporter)Unreachable"'),
 )
-AGENT_CONFIG = """
-import json, yaml
-print(json.dumps(yaml.safe_load(open("/etc/failover-agent/agent.yml"))["postgres"]))
-"""
 
 
 def has_next(cluster: Cluster) -> bool:
@@ -65,7 +61,7 @@ def serving(cluster: Cluster) -> Cluster:
 def check(cluster: Cluster, version: int, tries_launch: bool) -> None:
     """Refuse what rules out a next generation. `tries_launch` adds what `create` would refuse at first."""
     cluster.reload()
-    current = _postgres(cluster, cluster.nodes)
+    current = postgres_settings(cluster, cluster.nodes)
     number = _next_number(cluster)
     progress(f"Checking that {cluster.name} can have a generation {number} with PostgreSQL {version}")
     request = {"generation_number": number, "generation_version": version}
@@ -76,7 +72,7 @@ def check(cluster: Cluster, version: int, tries_launch: bool) -> None:
 
 def create(cluster: Cluster, version: int) -> dict[str, Any]:
     """Build the next generation, and return the fields with which its migration service reads this one."""
-    current = _postgres(cluster, cluster.nodes)
+    current = postgres_settings(cluster, cluster.nodes)
     number = _next_number(cluster)
     try:
         progress(f"Launching the instances of generation {number}")
@@ -149,7 +145,7 @@ def after_finish(cluster: Cluster) -> None:
 
     with contextlib.closing(serving(cluster)) as promoted:
         _require_clients(promoted, "abort")
-    version = _postgres(cluster, new)["version"]
+    version = postgres_settings(cluster, new)["version"]
 
     _close_role(cluster)  # while the old generation is still the group db
     _retag(cluster, new, CURRENT)  # first: an inventory without the group db cannot be read
@@ -164,7 +160,7 @@ def after_abort(cluster: Cluster) -> None:
     cluster.reload()
     if new := _members(cluster, NEXT):
         _require_clients(cluster, "finish")
-        version = _postgres(cluster, cluster.nodes)["version"]
+        version = postgres_settings(cluster, cluster.nodes)["version"]
         _close_role(cluster)
         _retire(cluster, new, version)
 
@@ -172,7 +168,7 @@ def after_abort(cluster: Cluster) -> None:
 def resume_retirement(cluster: Cluster) -> bool:
     """Retire the nodes that an interrupted `finish` or `abort` has left running. False if there are none."""
     if left := [node for node in _members(cluster, RETIRED) if node.state in ("pending", "running")]:
-        _retire(cluster, left, _postgres(cluster, cluster.nodes)["version"])
+        _retire(cluster, left, postgres_settings(cluster, cluster.nodes)["version"])
     return bool(left)
 
 
@@ -297,16 +293,6 @@ def _next_number(cluster: Cluster) -> int:
     return max(1, *recorded, *(host.generation for host in cluster.hosts)) + 1
 
 
-def _postgres(cluster: Cluster, nodes: Sequence[Host]) -> dict[str, Any]:
-    """Return the agent's settings for PostgreSQL, from the first of `nodes` that answers."""
-    argv = [*PYTHON, "-c", AGENT_CONFIG]
-    for _, outcome in cluster.on_each(nodes, lambda node: cluster.run(node, argv)):
-        if not isinstance(outcome, Failure) and outcome.ok:
-            return dict(json.loads(outcome.stdout))
-    hint = "Check that the instances are running."
-    raise Failure("RemoteCommandFailed", f"none of {_names(nodes)} reports its PostgreSQL version", hint)
-
-
 def _close_role(cluster: Cluster) -> None:
     """Remove the temporary superuser from the current generation, which may be out of reach."""
     try:
@@ -338,18 +324,6 @@ def _play_next(cluster: Cluster, name: str, number: int, version: int, *options:
     """Run a playbook that sees the generation `number` as the group db."""
     source, variables = as_group_db(number, version)
     play(f"internal/{name}", (*cluster.sources, source), _extra_vars(variables), *options)
-
-
-def as_group_db(number: int, version: int) -> tuple[str, dict[str, object]]:
-    """Return the inventory source and the variables that make the next generation a playbook's group db."""
-    variables = {"check_allows_two_generations": True, "postgresql_version": version}
-    own = {"generation_number": number, "postgresql_adopt_host": "", "restore_cluster": ""}
-    return f"generation={number},", {**variables, **own}
-
-
-def version_of(cluster: Cluster) -> int:
-    """Return the major version of the nodes that the cluster addresses."""
-    return int(_postgres(cluster, cluster.nodes)["version"])
 
 
 def _extra_vars(variables: Mapping[str, object]) -> str:

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from primacy.cli.cluster import inventory_files
 from primacy.cli.cluster.choose import status_on
 from primacy.cli.cluster.connection import Cluster, Host
-from primacy.cli.commands import iam_policy
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.controller import aws, read_cluster
 from primacy.controller.replacement import host_of, zone_of
@@ -45,7 +45,7 @@ class Settings:
 
     @classmethod
     def read(cls, cluster: Cluster, extra: Sequence[str]) -> Settings:
-        settings = cls(iam_policy.variables(cluster.inventory, VARIABLES, extra), extra)
+        settings = cls(inventory_files.variables(cluster.inventory, VARIABLES, extra), extra)
         if not all(map(settings.get, ("primacy_cluster", "primacy_region", "primacy_azs"))):
             hint = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY."
             raise Failure("NotConfigured", "primacy_cluster, primacy_region or primacy_azs is not set", hint)

@@ -25,7 +25,7 @@ from primacy.cli.cluster import operations, pair, safeguards
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.commands import last_commits
-from primacy.cli.commands.power_side import (
+from primacy.cli.commands.power.side import (
     AGAIN,
     ORDER_S,
     Side,

@@ -10,9 +10,8 @@ from typing import Any
 
 import click
 
-from primacy.cli.cluster import pair
+from primacy.cli.cluster import inventory_files, pair
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import iam_policy
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, say
@@ -93,7 +92,7 @@ def _sides(cluster: Cluster, other: Cluster, extra: Sequence[str]) -> tuple[Side
 
 
 def _side(cluster: Cluster, extra: Sequence[str]) -> Side:
-    values = iam_policy.variables(cluster.inventory, VARIABLES, extra)
+    values = inventory_files.variables(cluster.inventory, VARIABLES, extra)
     is_stored = values.get("primacy_secrets") == "secrets-manager"
     directory = "" if is_stored else str(Path(values.get("primacy_secrets_dir", "")).expanduser().resolve())
     name = str(values.get("primacy_cluster", ""))

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from primacy.cli.commands.plan import changes, prices, resources
-from primacy.cli.commands.plan.changes import Record
+from primacy.cli.plan import changes, prices, resources
+from primacy.cli.plan.changes import Record
 
 Json = dict[str, Any]
 FIRST_RUN = {

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from primacy.cli.commands.plan import prices
-from primacy.cli.commands.plan.prices import Price
+from primacy.cli.plan import prices
+from primacy.cli.plan.prices import Price
 from primacy.controller import backup_role, reader_balancer, sns_topic
 from primacy.controller.backup_copy import copy_names
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name

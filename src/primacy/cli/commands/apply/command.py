@@ -3,49 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Sequence
 
 import click
 
 from primacy.cli.cluster import inventory, pair
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import apply_pair
+from primacy.cli.commands.apply import apply_pair
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, say
+from primacy.cli.plan.show import show_plan
 from primacy.cli.playbook.run_ansible import Outcome, play
+from primacy.cli.shared.site_options import ansible_options, apply_options
 
-PARTS = ("settings", "roles")
 BEHIND = re.compile(r"^HostsBehind: .*", re.MULTILINE)
 HOSTS_BEHIND = 3
-OPTIONS = (
-    click.option(
-        "--only",
-        type=click.Choice(PARTS),
-        help="Only PostgreSQL's settings and pg_hba.conf, or only the roles, databases and extensions.",
-    ),
-    pair.extra_vars_option,
-    click.option("-l", "--limit", metavar="HOSTS", help="Configure only these hosts, such as db2."),
-    click.option("--skip-tags", metavar="TAGS", help="As for ansible-playbook."),
-    click.option("--start-at-task", metavar="NAME", help="As for ansible-playbook."),
-    click.option(
-        "-v", "--verbose", count=True, help="Print Ansible's output. -vv is Ansible's -v, and so on."
-    ),
-)
-Command = TypeVar("Command", bound=Callable[..., Any])
-
-
-def apply_options(command: Command) -> Command:
-    """Add the options that `apply` and `plan` share."""
-    for option in reversed(OPTIONS):
-        command = option(command)
-    return command
-
-
-def ansible_options(extra: Sequence[str], verbose: int, passed_on: Mapping[str, str | None]) -> list[str]:
-    named = [f"--{name.replace('_', '-')}={value}" for name, value in passed_on.items() if value is not None]
-    return [*extra, *named, *["--verbose"] * (verbose - 1)]
 
 
 @click.command(short_help="Build the cluster, or update it to match the inventory.")
@@ -79,16 +52,11 @@ def apply(
     if partner and is_partial:
         raise click.UsageError("--partner applies only to a whole run. Run this for each cluster instead.")
     both = None if is_partial else apply_pair.find(cluster, partner, extra)
-    if dry_run:
-        from primacy.cli.commands.plan.command import plan  # which imports this module
-
-        context = click.get_current_context()
-        for one in [side.cluster for side in both] if both else [cluster]:
-            context.obj = one
-            context.invoke(plan, only=only, extra=extra, verbose=verbose, **passed_on)
-        return
-
     options = ansible_options(extra, verbose, passed_on)
+    if dry_run:
+        for one in [side.cluster for side in both] if both else [cluster]:
+            show_plan(one, only, options, is_verbose=verbose > 0)
+        return
 
     def run(playbook: str, one: Cluster, tell: Callable[[str], None]) -> Outcome:
         try:

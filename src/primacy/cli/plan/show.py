@@ -1,4 +1,4 @@
-"""`primacy plan`: runs the playbooks in check mode, and reports what they would do."""
+"""Runs the playbooks in check mode, and prints what they would do."""
 
 from __future__ import annotations
 
@@ -13,52 +13,31 @@ from typing import Any
 import click
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands.apply import ansible_options, apply_options
-from primacy.cli.commands.plan import changes
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable
+from primacy.cli.plan import changes
 from primacy.cli.playbook import vault
 from primacy.cli.playbook.report import HINT
 from primacy.cli.playbook.run_ansible import play
 from primacy_base.inventory import events
 from primacy_base.plan.secrecy import Censor
 
-HAS_CHANGES, ENDS_SESSIONS = 3, 4  # 1 is a failure, and 2 a wrong argument
 WITHOUT_HOSTS = {"ANSIBLE_HOST_PATTERN_MISMATCH": "ignore"}  # a dry run launches none for the later plays
 
 
-@click.command(short_help="Show what `apply` would do, and the monthly cost.")
-@click.option("--json", "as_json", is_flag=True, help="Print the plan as JSON.")
-@click.option("--exit-code", is_flag=True, help="Exit with 3 if there are changes, or 4 if sessions end.")
-@apply_options
-@click.pass_obj
-def plan(
-    cluster: Cluster,
-    /,
-    *,
-    as_json: bool,
-    exit_code: bool,
-    only: str | None,
-    extra: Sequence[str],
-    verbose: int,
-    **passed_on: str | None,
-) -> None:
-    """Show what `apply` would create or change, what would restart, and what the cluster costs.
-
-    It runs the playbooks with --check, so it changes nothing, and fails where `apply` would refuse. It takes
-    the options of `apply`. With --only, or a --limit without localhost, it leaves out resources and costs.
-    """
-    from primacy.cli.commands.plan import report  # imports boto3
+def show_plan(
+    cluster: Cluster, only: str | None, options: Sequence[str], *, is_verbose: bool, as_json: bool = False
+) -> dict[str, Any]:
+    """Print the plan, and return it. `options` are Ansible's."""
+    from primacy.cli.plan import report  # imports boto3
 
     # The playbook finds them too, but only after the checks whose messages quote values.
     secrets = vault.indirect_values(cluster.inventory) or []
     hide = Censor([*secrets, *map(events.shown, secrets)]).text
     playbook = f"internal/plan_{only}" if only else "internal/plan"
-    options = ansible_options(extra, verbose, passed_on)
-    made = report.build(_check(playbook, cluster.inventory, hide, options, is_verbose=verbose > 0), hide)
+    made = report.build(_check(playbook, cluster.inventory, hide, options, is_verbose=is_verbose), hide)
     click.echo(json.dumps(made, indent=2) if as_json else "\n".join(map(printable, report.lines(made))))
-    if exit_code and made["has_changes"]:
-        raise SystemExit(ENDS_SESSIONS if report.ends_sessions(made) else HAS_CHANGES)
+    return made
 
 
 def _check(

@@ -14,9 +14,8 @@ from typing import Any
 
 import click
 
-from primacy.cli.cluster import inventory, pair, safeguards
+from primacy.cli.cluster import inventory, inventory_files, pair, safeguards
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands import iam_policy
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress, say
@@ -26,6 +25,7 @@ from primacy_base.inventory.features import is_true
 Tell = Callable[[str], None]
 THEN_APPLY = "Then the whole inventory is applied."
 FOR_REPLACEMENT = "Then the whole inventory is applied, so that automatic replacement stays enabled."
+ONE_AT_A_TIME = "one at a time. That ends their sessions. A primary hands over to a standby before its turn."
 TEMPLATE = re.compile("{[{%#]")
 
 verbose_option = click.option("-v", "--verbose", is_flag=True, help="Print Ansible's output.")
@@ -80,6 +80,11 @@ def command(name: str) -> Callable[[Callable[..., Procedure]], click.Command]:
         return made
 
     return decorate
+
+
+def accepted(variable: str, is_accepted: bool) -> dict[str, object]:
+    """Return the variable for a flag. Without the flag, the inventory's value applies."""
+    return {variable: True} if is_accepted else {}
 
 
 def take_options(given: dict[str, Any]) -> Options:
@@ -175,7 +180,9 @@ class _Run:
             return THEN_APPLY
         if not self.procedure.follows_an_edit:
             return ""
-        values = iam_policy.variables(self.cluster.inventory, ["primacy_auto_replace"], self.options.extra)
+        values = inventory_files.variables(
+            self.cluster.inventory, ["primacy_auto_replace"], self.options.extra
+        )
         return FOR_REPLACEMENT if is_true(values.get("primacy_auto_replace")) else ""
 
     def _arguments(self) -> list[str]:

@@ -1,0 +1,1 @@
+"""`primacy apply`: builds or updates a cluster, or both of a pair."""

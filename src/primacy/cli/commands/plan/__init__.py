@@ -1,1 +1,0 @@
-"""`primacy plan`: what site.yml would create or change, and what the cluster costs."""

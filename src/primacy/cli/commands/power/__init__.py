@@ -1,0 +1,1 @@
+"""`primacy stop` and `primacy start`: switch a whole cluster off and on."""

@@ -1,0 +1,1 @@
+"""Finds what site.yml would create or change, and what the cluster costs."""
