@@ -127,7 +127,7 @@ def test_every_command_has_an_example_of_its_own(shop: Shop) -> None:
 
 
 def test_every_playbook_for_users_has_a_command() -> None:
-    sources = "".join(file.read_text() for file in Path(procedure.__file__).parents[1].rglob("*.py"))
+    sources = "".join(file.read_text() for file in Path(rolling.__file__).parent.rglob("*.py"))
     documented = [file for file in PLAYBOOKS.glob("*.yml") if file.read_text().startswith("---\n#")]
 
     lacking = {file.stem for file in documented if f'"{file.stem}"' not in sources}
