@@ -17,6 +17,8 @@ install_wheel() {
     PYTHONPATH=$pip venv/bin/python -m pip install --quiet --disable-pip-version-check --no-input --no-cache-dir \
         --no-compile "$@" --constraint constraints.txt "./$brought"
     ln -sfn venv/bin bin
+    # Isolated mode: it runs as root, and no PYTHON variable of its caller may choose its code.
+    sed -i '1s/python$/python -I/' venv/bin/primacy-node
     # The timers' programs cannot write here, and would compile their modules at every start.
     venv/bin/python -m compileall -q venv/lib/python3*/site-packages/failover_agent venv/lib/python3*/site-packages/primacy*/
     venv/bin/python - <<'IMPORT'

@@ -17,6 +17,7 @@ class AgentError(Exception):
     """An anticipated error, with a message and a hint."""
 
     remedy: ClassVar[str] = ""  # general advice for this class; `hint` is specific to one occurrence
+    answer: Mapping[str, Any] = {}  # what the command has found besides, which JSON shows next to the fields
 
     def __init__(
         self, message: str, *, hint: str, object: str = "", value: str = "", expected: str = ""

@@ -11,6 +11,7 @@ from primacy.cli.console.errors import Failure
 
 Json = dict[str, Any]
 PYTHON = ("/opt/failover-agent/current/venv/bin/python", "-I")
+NODE_PROGRAM = "/opt/failover-agent/current/venv/bin/primacy-node"
 NOT_FOUND = 127  # the exit status for a missing program
 
 

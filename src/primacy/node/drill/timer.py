@@ -9,7 +9,13 @@ from primacy_base.common.window import parse_weekly_window
 
 LATE_S = 180.0  # other nodes may still have to join a drill that began in the window's last minute
 
-if __name__ == "__main__" and parse_weekly_window(sys.argv[1]).opened_at(time.time(), LATE_S) is not None:
-    from primacy.node.drill.__main__ import main
 
-    main(["scheduled", "--window", sys.argv[1]])
+def main() -> None:
+    if parse_weekly_window(sys.argv[1]).opened_at(time.time(), LATE_S) is not None:
+        from primacy.node.drill.__main__ import main
+
+        main(["scheduled", "--window", sys.argv[1]])
+
+
+if __name__ == "__main__":
+    main()

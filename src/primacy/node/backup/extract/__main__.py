@@ -35,7 +35,7 @@ def answer(step: str, request: dict[str, Any]) -> dict[str, Any]:
     return dump.run(Request(**request))
 
 
-if __name__ == "__main__":
+def main() -> None:
     try:
         with contextlib.redirect_stdout(sys.stderr):
             result = answer(sys.argv[1], json.loads(sys.argv[2]))
@@ -43,3 +43,7 @@ if __name__ == "__main__":
         result = error.fields()
     print(json.dumps(result))
     sys.exit("error" in result)
+
+
+if __name__ == "__main__":
+    main()

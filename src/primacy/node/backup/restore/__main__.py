@@ -11,7 +11,8 @@ from primacy.node.backup.restore.new_cluster import NewCluster, Request
 from primacy_base.common import records
 from primacy_base.common.errors import Failure
 
-if __name__ == "__main__":
+
+def main() -> None:
     request = Path(sys.argv[1])
     result = request.with_name("result.json")
     result.unlink(missing_ok=True)
@@ -21,3 +22,7 @@ if __name__ == "__main__":
         sys.exit(str(error))
     except OSError as error:
         sys.exit(str(Failure("RestoreFailed", str(error))))
+
+
+if __name__ == "__main__":
+    main()

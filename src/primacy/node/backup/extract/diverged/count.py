@@ -217,9 +217,13 @@ def _commands(
     return commands
 
 
-if __name__ == "__main__":
+def main() -> None:
     try:
         result = count(Request(**json.loads(sys.argv[1])))
     except (OSError, programs.TookTooLong) as error:
         result = {"unreadable": str(error)}
     print(json.dumps(result))
+
+
+if __name__ == "__main__":
+    main()
