@@ -17,7 +17,7 @@ from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgr
 from manual.table import table
 from primacy.node import monitor
 from primacy.node.backup import record
-from primacy.node.monitor.alerts import metrics as joined
+from primacy.node.monitor import metrics as joined
 from primacy.node.monitor.alerts import partner
 from primacy_base.hosts.pool_watch import waiting
 from primacy_base.hosts.update import pending as updates

@@ -15,7 +15,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.node.monitor.alerts import metrics
+from primacy.node.monitor import metrics
 from primacy.node.monitor.alerts.database import Database
 from primacy_base.hosts.update import services as update_services
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until

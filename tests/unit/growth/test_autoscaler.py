@@ -12,7 +12,8 @@ from failover_agent.errors import ReplicasRefused
 from failover_agent.journal import Journal
 from primacy.controller import replicas as controller
 from primacy.node.ctl.replicas import order
-from primacy.node.monitor.replicas import autoscaler, item, lifecycle
+from primacy.node.monitor import autoscaler
+from primacy.node.monitor.replicas import item, lifecycle
 from primacy.node.monitor.replicas.meter import Meter
 from primacy.node.monitor.replicas.model import Policy
 

@@ -17,9 +17,9 @@ from primacy.node.backup.record import STATE_FILE, BackupState, Record
 from primacy.node.backup.wal_gaps import Backup, name_of
 from primacy.node.monitor.alerts import backups
 from primacy.node.monitor.alerts.database import ArchivedSegments, ReplayLag
-from primacy.node.monitor.alerts.watcher import Watcher
 from primacy.node.monitor.config import MonitorConfig
 from primacy.node.monitor.context import Monitor
+from primacy.node.monitor.watcher import Watcher
 
 LOCKS = {"at": 1, "longest_wait_s": 99, "waiting": 1, "sessions": []}
 

@@ -12,8 +12,8 @@ from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from primacy.controller.cloudwatch import CloudWatch, Request
 from primacy.controller.cloudwatch_layout import ALARMS, dashboard
-from primacy.node.monitor.alerts.metrics import parse
 from primacy.node.monitor.cloudwatch import metrics, names
+from primacy.node.monitor.metrics import parse
 from primacy_base.common.errors import Failure
 
 DOCS = Path(__file__).parents[3] / "docs"

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from primacy.node.monitor.alerts import conditions, watcher
+from primacy.node.monitor import watcher
+from primacy.node.monitor.alerts import conditions
 
 
 @pytest.mark.parametrize(("age_s", "down"), [(0, ["db3"]), (watcher.LEAVING_S + 1, ["db3", "db4"])])

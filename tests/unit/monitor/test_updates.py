@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from primacy.node.ctl.table import updates_line
-from primacy.node.monitor.alerts import metrics
+from primacy.node.monitor import metrics
 from primacy_base.hosts.update import pending as updates
 
 PLAN = """\

@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
 EVERY_S = 5.0  # two attempts for each check of the alerts
 STORE_EVERY_S = 10.0
-SLOW_STORE_S = 0.5  # DynamoDB normally answers within milliseconds
 POOLER_PORT_FILE = "pooler-port"  # next to the targets of events, if the nodes run a pooler
 
 

@@ -19,7 +19,7 @@ from primacy.node.ctl.doctor.cloud import API_TIMEOUT_S, client
 from primacy.node.ctl.doctor.host import RUNS, Host
 from primacy.node.ctl.doctor.inspect_aws import prove_may_write
 from primacy.node.ctl.doctor.unprotected_commits import outside
-from primacy.node.monitor.probes import SLOW_STORE_S
+from primacy.node.monitor.alerts.service import SLOW_STORE_S
 
 T = TypeVar("T")
 

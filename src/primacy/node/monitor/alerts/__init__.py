@@ -1,1 +1,1 @@
-"""Alerts, the facts that they are evaluated on, and the node's `/metrics`."""
+"""Alerts, and the facts that they are evaluated on."""

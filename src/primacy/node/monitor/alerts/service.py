@@ -19,8 +19,9 @@ from primacy.node.monitor.alerts.conditions import (
     needs,
     on_this_node,
 )
-from primacy.node.monitor.probes import SLOW_STORE_S
 from primacy_base.common.cluster_status import ClusterStatus, MemberStatus
+
+SLOW_STORE_S = 0.5  # DynamoDB normally answers within milliseconds
 
 
 def writer_connections_failing(seen: Seen, limit_s: float) -> Findings:

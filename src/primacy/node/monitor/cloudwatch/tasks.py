@@ -5,11 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from primacy.node.monitor.alerts.metrics import parse
 from primacy.node.monitor.cloudwatch import metrics, names
 from primacy.node.monitor.cloudwatch.known_names import KnownNames
 from primacy.node.monitor.cloudwatch.logs import Forwarder
 from primacy.node.monitor.context import Monitor
+from primacy.node.monitor.metrics import parse
 from primacy_base.common.redaction.log_filter import Kind, LogFilter
 
 TURN_S = 10.0  # the period of the alarms on Serving

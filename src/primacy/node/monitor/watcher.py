@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from primacy.node.backup import settings as backup_settings
-from primacy.node.monitor import pair
+from primacy.node.monitor import metrics, pair
 from primacy.node.monitor.alerts import (
     backups,
     checksums,
@@ -25,7 +25,6 @@ from primacy.node.monitor.alerts import (
     ldap_sync,
     logins,
     memory,
-    metrics,
     migration,
     partner,
     prometheus,
