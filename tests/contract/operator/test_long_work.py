@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from primacy.cli.cluster import lasting
-from primacy.node.ctl import long_work
+from primacy.node import long_work
 from rehearsal.waiting import wait_for
 from tests.support.one_agent import OneAgent, one_agent
 

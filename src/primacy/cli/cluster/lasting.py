@@ -1,6 +1,6 @@
 """Runs a command whose work outlives the connection, and finds that work again.
 
-The node's part is `primacy.node.ctl.long_work`.
+The node's part is `primacy.node.long_work`.
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ def control_client(config_path: Path) -> ControlClient:
 
 def outlive_connection(config_path: Path, *, joins: bool = False) -> None:
     """Let the rest of this command continue if its connection is lost. See `long_work.detach`."""
-    from primacy.node.ctl import long_work
+    from primacy.node import long_work
 
     command = shlex.join(("failoverctl", *sys.argv[1:]))
     long_work.detach(long_work.home_of(control_socket(config_path)), command, joins=joins)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from primacy.node.ctl import long_work
+from primacy.node import long_work
 from primacy.node.ctl.control import control_socket
 from primacy.node.ctl.output import print_json
 from primacy_base.common.errors import Failure

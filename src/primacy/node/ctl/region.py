@@ -12,10 +12,10 @@ import click
 from failover_agent.errors import AgentError, LossNotAccepted
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
-from primacy.node.ctl.long_work import RUN_VARIABLE
 from primacy.node.ctl.orders import lose_unlogged_option, operator, reason_option
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
 from primacy.node.ctl.switchover import consents_to_unlogged, show_emptied
+from primacy.node.long_work import RUN_VARIABLE
 from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
 from primacy_base.common.switchover_loss import SwitchoverLoss

@@ -15,11 +15,11 @@ from typing import Any
 import click
 
 from failover_agent.errors import AgentError, NoMonitor
-from primacy.node import schedule
+from primacy.node import long_work, schedule
 from primacy.node.backup import settings as backup_settings
 from primacy.node.backup import watchdog
 from primacy.node.control_client import ControlClient
-from primacy.node.ctl import long_work, table
+from primacy.node.ctl import table
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import OperatorConsole, print_json, report_errors, stdout_console
 from primacy.node.monitor import pair

@@ -17,8 +17,8 @@ from psycopg.conninfo import make_conninfo
 from failover_agent import config, json_values, paths
 from failover_agent.adapters.postgres.plan import SUPERUSER
 from failover_agent.errors import AgentError
+from primacy.node import long_work
 from primacy.node.backup import settings as backup_settings
-from primacy.node.ctl import long_work
 from primacy.node.migrate import commands, generations, stall
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.recording import Recorder
