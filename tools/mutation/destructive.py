@@ -45,6 +45,8 @@ DECIDING = (
     "src/primacy/cli/commands/power/side.py",
     "src/primacy/cli/shared/procedure.py",
     "src/primacy/cli/commands/replace/*.py",
+    "src/primacy/cli/hosts/*.py",
+    "src/primacy/cli/hosts/replacement/*.py",
     "src/primacy/cli/commands/restore.py",
     "src/primacy/cli/commands/ssh_key/rotation.py",
     "src/primacy/cli/commands/teardown.py",

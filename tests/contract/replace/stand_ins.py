@@ -9,8 +9,9 @@ from click.testing import CliRunner
 from primacy.cli.cluster import inventory_files, lasting, operations
 from primacy.cli.cluster.connection import Cluster, Result
 from primacy.cli.cluster.inventory import Host
-from primacy.cli.commands.replace import command, run
+from primacy.cli.commands.replace import command
 from primacy.cli.console.errors import Failure, Unreachable
+from primacy.cli.hosts.replacement import run
 from primacy.controller import aws, machines, read_cluster, replacement
 from primacy_base.common.ownership import tag_of
 from tests.contract.provisioning.governed import REGION

@@ -5,8 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from primacy.cli.commands.replace import node, partners, run
 from primacy.cli.console.errors import Failure
+from primacy.cli.hosts import node
+from primacy.cli.hosts.replacement import partners, run
 from primacy.controller import replacement
 from primacy.controller.replacement import data_volume_of
 from tests.contract.replace.stand_ins import A, B

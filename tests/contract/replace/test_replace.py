@@ -8,7 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from primacy.cli.cluster import operations
-from primacy.cli.commands.replace import partners
+from primacy.cli.hosts.replacement import partners
 from primacy.controller import aws, data_volumes, protection, replacement
 from primacy.controller.preflight import controller_policy
 from primacy.controller.replacement import data_volume_of, zone_of

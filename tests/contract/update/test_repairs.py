@@ -22,7 +22,8 @@ from ec2_lab.api import instance_events
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from primacy.cli.cluster import inventory_files
 from primacy.cli.commands.maintain import command
-from primacy.cli.commands.replace import restart, run
+from primacy.cli.hosts import restart
+from primacy.cli.hosts.replacement import run
 from primacy.controller import applied, replacement
 from primacy.node import maintenance
 from primacy.node.monitor import instance_events as monitored

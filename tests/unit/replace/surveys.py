@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from primacy.cli.commands.replace.survey import Settings, Survey
+from primacy.cli.hosts.survey import Settings, Survey
 from primacy_base.common.errors import Failure
 from primacy_base.common.ownership import ROLE, tag_list
 

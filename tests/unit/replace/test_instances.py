@@ -9,7 +9,7 @@ import pytest
 from tests.unit.ec2_lab.api_lab import IMAGE, fresh_lab
 from tests.unit.replace.surveys import error_of, survey_of
 
-from primacy.cli.commands.replace import plan
+from primacy.cli.hosts.replacement import plan
 from primacy.controller import aws, protection, replacement, stop_instance, terminate_instances
 from primacy.controller.power import Power
 from primacy.controller.replacement import HOST, KEPT_FOR, OUTDATED, data_volume_of

@@ -7,8 +7,8 @@ from unittest.mock import Mock
 import pytest
 from tests.unit.replace.surveys import instance, survey_of
 
-from primacy.cli.commands.replace import run
-from primacy.cli.commands.replace.plan import Plan, Request
+from primacy.cli.hosts.replacement import run
+from primacy.cli.hosts.replacement.plan import Plan, Request
 
 pytestmark = pytest.mark.guard
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from primacy.cli.commands.replace.node import part_of
+from primacy.cli.hosts.node import part_of
 from primacy_base.common import shrinking
 from primacy_base.common.ownership import tag_list
 

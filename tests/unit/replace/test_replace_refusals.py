@@ -8,8 +8,10 @@ import pytest
 from tests.unit.replace.surveys import HEALTHY, error_of, instance, survey_of
 
 from primacy.cli.commands.maintain import losses
-from primacy.cli.commands.replace import all_nodes, refusals, restart
-from primacy.cli.commands.replace.refusals import REFUSED
+from primacy.cli.commands.replace import all_nodes
+from primacy.cli.hosts import restart
+from primacy.cli.hosts.replacement import refusals
+from primacy.cli.hosts.replacement.refusals import REFUSED
 from primacy.controller import protection, replacement
 from primacy.node.maintenance import Record
 

@@ -9,8 +9,8 @@ from tests.unit.replace.surveys import error_of, instance
 
 from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
-from primacy.cli.commands.replace import restart
 from primacy.cli.console.errors import Unreachable
+from primacy.cli.hosts import restart
 
 pytestmark = pytest.mark.guard
 

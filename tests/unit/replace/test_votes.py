@@ -6,8 +6,9 @@ import pytest
 
 from primacy.cli.cluster.connection import Result
 from primacy.cli.commands.maintain import losses
-from primacy.cli.commands.replace import node, refusals, survey
 from primacy.cli.console.errors import Failure, Unreachable
+from primacy.cli.hosts import node, survey
+from primacy.cli.hosts.replacement import refusals
 from primacy.controller import aws, read_cluster
 from primacy.node.maintenance import Record
 from primacy_base.common.ownership import ROLE, tag_list

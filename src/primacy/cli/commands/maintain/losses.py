@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from primacy.cli.commands.replace import restart
-from primacy.cli.commands.replace.survey import Survey
+from primacy.cli.hosts import restart
+from primacy.cli.hosts.survey import Survey
 from primacy.controller import replacement
 from primacy.node.maintenance import InstanceEvent, Record
 from primacy_base.common import wal_senders

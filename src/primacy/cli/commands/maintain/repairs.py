@@ -16,13 +16,13 @@ from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.commands.maintain import due, losses
 from primacy.cli.commands.maintain.losses import Checks, Loss
 from primacy.cli.commands.maintain.run import CHECK, STALE, UPDATE_IT, Run
-from primacy.cli.commands.replace import plan, refusals
-from primacy.cli.commands.replace import run as replace_run
-from primacy.cli.commands.replace.restart import Restarter
-from primacy.cli.commands.replace.survey import VARIABLES as SURVEY_VARIABLES
-from primacy.cli.commands.replace.survey import Settings, Survey, take_survey
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import note, say, utc
+from primacy.cli.hosts.replacement import plan, refusals
+from primacy.cli.hosts.replacement import run as replace_run
+from primacy.cli.hosts.restart import Restarter
+from primacy.cli.hosts.survey import VARIABLES as SURVEY_VARIABLES
+from primacy.cli.hosts.survey import Settings, Survey, take_survey
 from primacy.cli.playbook import run_ansible
 from primacy.controller import applied, aws, read_cluster, replacement
 from primacy.node.maintenance import InstanceEvent

@@ -7,11 +7,11 @@ import math
 from collections.abc import Iterator
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands.replace import plan, refusals, run
-from primacy.cli.commands.replace.plan import Plan, Request
-from primacy.cli.commands.replace.survey import Survey, take_survey
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import say
+from primacy.cli.hosts.replacement import plan, refusals, run
+from primacy.cli.hosts.replacement.plan import Plan, Request
+from primacy.cli.hosts.survey import Survey, take_survey
 from primacy.controller import data_volumes, replacement
 from primacy.node.storage.decision import AMPLE_FRACTION, GIB, USABLE_FRACTION
 from primacy_base.common import shrinking

@@ -56,8 +56,9 @@ def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, 
     new node copies the primary, and the old data volume is kept. After an interruption, repeat the command to
     continue.
     """
-    from primacy.cli.commands.replace import all_nodes, partners, plan, run  # slow to import
-    from primacy.cli.commands.replace.survey import Settings, take_survey
+    from primacy.cli.commands.replace import all_nodes  # slow to import
+    from primacy.cli.hosts.replacement import partners, plan, run
+    from primacy.cli.hosts.survey import Settings, take_survey
     from primacy.controller import aws
 
     _check_options(given, is_all=is_all)

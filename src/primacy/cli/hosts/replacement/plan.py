@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands.replace import refusals
-from primacy.cli.commands.replace.survey import Settings, Survey, should_answer, take_survey
 from primacy.cli.console.errors import Failure, reported
+from primacy.cli.hosts.replacement import refusals
+from primacy.cli.hosts.survey import Settings, Survey, should_answer, take_survey
 from primacy.controller import aws, replacement
 from primacy.controller.replacement import data_volume_of, host_of, zone_of
 from primacy_base.common.ownership import CLUSTER, tag_of

@@ -17,10 +17,10 @@ from failover_agent.core.lease.turns import partition_key
 from primacy.cli.cluster import pair, switchover
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.safeguards import Safeguard
-from primacy.cli.commands.replace import egress
-from primacy.cli.commands.replace.survey import Settings, Survey
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import progress
+from primacy.cli.hosts import egress
+from primacy.cli.hosts.survey import Settings, Survey
 from primacy.controller import aws, read_cluster, retire_lease
 from primacy.controller.power import Power
 from primacy_base.common.cluster_status import ClusterStatus

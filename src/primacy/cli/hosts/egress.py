@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
-from primacy.cli.commands.replace.survey import Survey
+from primacy.cli.hosts.survey import Survey
 from primacy.controller import aws, replacement
 from primacy_base.common.ownership import tag_of
 

@@ -14,11 +14,12 @@ from functools import partial
 from primacy.cli.cluster import operations, safeguards
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.safeguards import Safeguard
-from primacy.cli.commands.replace import egress, node, partners, plan, refusals
-from primacy.cli.commands.replace.plan import Plan
-from primacy.cli.commands.replace.survey import Survey, take_survey
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import progress, say
+from primacy.cli.hosts import egress, node
+from primacy.cli.hosts.replacement import partners, plan, refusals
+from primacy.cli.hosts.replacement.plan import Plan
+from primacy.cli.hosts.survey import Survey, take_survey
 from primacy.cli.playbook.run_ansible import play
 from primacy.controller import aws, read_cluster, replacement
 from primacy_base.common.wait import wait_until

@@ -10,10 +10,10 @@ from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 from primacy.cli.cluster import lasting, switchover
 from primacy.cli.cluster.choose import status_on
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands.replace.refusals import may_be_promoted
-from primacy.cli.commands.replace.survey import Settings, Survey
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
+from primacy.cli.hosts.replacement.refusals import may_be_promoted
+from primacy.cli.hosts.survey import Settings, Survey
 from primacy_base.common.cluster_status import ClusterStatus
 from primacy_base.common.wait import poll
 from primacy_base.hosts import healthy

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from primacy.cli.commands.replace.survey import Survey, should_answer
 from primacy.cli.console.errors import Failure
+from primacy.cli.hosts.survey import Survey, should_answer
 from primacy.controller import aws, images, protection, read_cluster
 from primacy.controller.replacement import STEP, data_volume_of, host_of
 from primacy_base.common.cluster_status import MemberStatus

@@ -8,9 +8,9 @@ import click
 
 from primacy.cli.cluster import pair
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.commands.replace.survey import Settings, Survey
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
+from primacy.cli.hosts.survey import Settings, Survey
 from primacy.cli.playbook.run_ansible import play
 from primacy_base.common.cluster_status import pair_state
 

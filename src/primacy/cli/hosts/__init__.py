@@ -1,0 +1,1 @@
+"""Operations on one host that several commands share: survey, take out, restart and replace."""

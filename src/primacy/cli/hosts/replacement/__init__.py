@@ -1,0 +1,1 @@
+"""Plans the replacement of one host's instance, and carries it out."""
