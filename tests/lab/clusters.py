@@ -14,11 +14,20 @@ SETTINGS = {"max_prepared_transactions": "10"}
 SHARED = ClusterSpec(
     nodes=3, settings=SETTINGS, backup=True, plain_ansible=True, variables={"pgpool_split_roles": ["app"]}
 )
-ONE_NODE = ClusterSpec(nodes=1)
-TWO_NODES = ClusterSpec(nodes=2, mode="quorum")
-BALANCED = ClusterSpec(nodes=3, stack="agents", reader_balancer=True)
-SMALL_VOLUMES = ClusterSpec(
+# At the writer's address, clients lose PgBouncer itself when the primary moves.
+POOLED = ClusterSpec(
+    nodes=3,
+    stack="agents",
+    pooler="pgbouncer",
+    pool_vip=resets.POOL_VIP,
+    backup=True,
+    reader_balancer=True,
+    variables={"pgbouncer_pool_mode": "transaction", "primacy_prewarm": True},
+)
+# Its volumes are small, so that a load fills them soon.
+TWO_NODES = ClusterSpec(
     nodes=2,
+    mode="quorum",
     variables={
         "primacy_data_volume_gib": 1,
         "primacy_pooler": "none",
@@ -96,7 +105,7 @@ BLUE_GREEN = ClusterSpec(
         "primacy_replicas": {"max": 1},
     },
 )
-SMALLEST_UPGRADABLE = ClusterSpec(nodes=1, stack="agents", backup=True, upgradable_to=18)
+ONE_NODE = ClusterSpec(nodes=1, stack="agents", backup=True, upgradable_to=18)
 UPGRADABLE_PAIR = ClusterSpec(
     nodes=1,
     stack="agents",
@@ -125,7 +134,5 @@ INIT_PACEMAKER = InitSpec(
     nodes=3, stack="pacemaker", options=("--production", "--alerts=none", "--ha-stack=pacemaker")
 )
 
-# Only tests/long uses this one.
-WITH_POOL_VIP = ClusterSpec(nodes=3, stack="agents", pooler="pgbouncer", pool_vip=resets.POOL_VIP)
-
-ALL = [spec for spec in tuple(globals().values()) if isinstance(spec, ClusterSpec)]
+KINDS = {name: spec for name, spec in tuple(globals().items()) if isinstance(spec, ClusterSpec)}
+ALL = list(KINDS.values())

@@ -21,7 +21,7 @@ from tests.lab.sessions import busy_session, restart_agent
 
 pytestmark = pytest.mark.lab
 
-SPEC = clusters.BALANCED
+SPEC = clusters.POOLED
 
 
 @pytest.fixture(scope="module")

@@ -40,7 +40,7 @@ RAISED = {
     "primacy_data_volume_throughput": 200,
 }
 BATCH = "insert into bulk select repeat('x', 7000) from generate_series(1, 8192)"  # a page each: 64 MiB
-SPEC = clusters.SMALL_VOLUMES
+SPEC = clusters.TWO_NODES
 
 
 @pytest.fixture(scope="module")

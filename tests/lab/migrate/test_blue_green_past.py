@@ -28,7 +28,7 @@ from tests.lab.operator.command import primacy
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
-SPEC = clusters.SMALLEST_UPGRADABLE
+SPEC = clusters.ONE_NODE
 GREEN = "db201"
 COMMAND_S = 1200
 COMMITS = 20  # before and after each time that is restored

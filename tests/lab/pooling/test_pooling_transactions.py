@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
@@ -13,21 +13,16 @@ import pytest
 from rehearsal.clients.program import Program
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
-from tests.lab.conftest import SPEC
+from tests.lab import clusters
+from tests.lab.labs import copy_of
 
 from . import patient_clients
 from .hangs import assert_replaced_when_suspended
 
-pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+pytestmark = pytest.mark.lab
 
 # Raise both to measure the longest wait.
 CLIENTS, SWITCHOVERS = int(os.environ.get("CLIENTS", "20")), int(os.environ.get("SWITCHOVERS", "2"))
-# At the writer's address clients lose PgBouncer itself when the primary moves.
-POOLED = {
-    "primacy_pooler": "pgbouncer",
-    "pgbouncer_pool_mode": "transaction",
-    "primacy_vip_pool": "172.16.52.3",
-}
 LISTEN = "select count(*) from pg_stat_activity where usename = 'primacy_pool_watch'"
 SETTLED = "a pooler of this zone"
 KILL_WATCH = ("systemctl", "kill", "--kill-whom=main", "--signal=KILL", "primacy-pool-watch.service")
@@ -35,9 +30,13 @@ SOON_S = 60.0
 
 
 @pytest.fixture(scope="module")
-def pooled(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
-    log = tmp_path_factory.mktemp("pgbouncer") / "site.log"
-    cluster.play("site.yml", SPEC, print, log, "-e", json.dumps(POOLED))
+def cluster() -> Iterator[Cluster]:
+    with copy_of(clusters.POOLED) as copy:
+        yield copy
+
+
+@pytest.fixture(scope="module")
+def pooled(cluster: Cluster) -> Cluster:
     create = "drop table if exists patient; create table patient (client int)"
     cluster.lab.execute(cluster.app, "psql", "service=writer", "-Xqc", create)
     wait_for("each zone to be led to its own pooler", partial(is_settled, cluster), SOON_S)

@@ -8,23 +8,21 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 import pytest
 
 from rehearsal.aws import nat_of
 from rehearsal.clients.program import Program
 from rehearsal.clients.recorder import Recorder
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.errors import BuildFailed
 from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
-from tests.lab.conftest import SPEC
-from tests.lab.labs import CONNECT_S
+from tests.lab import clusters
+from tests.lab.labs import CONNECT_S, copy_of
 from tests.lab.pooling import patient_clients
-from tests.lab.pooling.test_pooling_transactions import POOLED, SOON_S, is_settled
+from tests.lab.pooling.test_pooling_transactions import SOON_S, is_settled
 
-from . import updating
 from .updating import (
     MINOR,
     OTHERS,
@@ -36,16 +34,14 @@ from .updating import (
     on,
     publish,
     starts,
+    update,
     versions,
 )
 
-pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+pytestmark = pytest.mark.lab
 
+SPEC = clusters.POOLED
 LIFETIME_S = 10  # of a connection in the application's own pool
-
-
-def update(cluster: Cluster, spec: ClusterSpec, *words: str, **settings: Any) -> str:
-    return updating.update(cluster, spec, *words, **(settings | POOLED))
 
 
 class Killed(Exception):
@@ -53,10 +49,13 @@ class Killed(Exception):
 
 
 @pytest.fixture(scope="module")
-def pooled(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
-    if not is_settled(cluster):
-        log = tmp_path_factory.mktemp("pgbouncer") / "site.log"
-        cluster.play("site.yml", SPEC, print, log, "-e", json.dumps(POOLED))
+def cluster() -> Iterator[Cluster]:
+    with copy_of(SPEC) as copy:
+        yield copy
+
+
+@pytest.fixture(scope="module")
+def pooled(cluster: Cluster) -> Cluster:
     create = "create table if not exists patient (client int)"
     cluster.lab.execute(cluster.app, "psql", "service=writer", "-Xqc", create)
     return cluster

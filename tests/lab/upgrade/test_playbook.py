@@ -9,14 +9,17 @@ import pytest
 
 from rehearsal.clients.program import Program
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import copy_of, written_to
 from tests.lab.pooling import patient_clients
-from tests.lab.pooling.test_pooling_transactions import LISTEN, POOLED, is_settled
+from tests.lab.pooling.test_pooling_transactions import LISTEN, is_settled
 
 from .playbook import NEW, OLD, SPEC, UPGRADE, Controller, everywhere, paths, versions
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+
+POOLED = {"pgbouncer_pool_mode": "transaction", "primacy_vip_pool": clusters.POOLED.pool_vip}
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ from .install import install_stranded
 
 pytestmark = pytest.mark.long
 
-SPEC = clusters.WITH_POOL_VIP
+SPEC = clusters.POOLED
 
 
 @pytest.fixture(scope="module")

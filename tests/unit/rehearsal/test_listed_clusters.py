@@ -11,7 +11,7 @@ from primacy_base.inventory import changes, defaults
 
 
 def test_the_number_of_clusters_does_not_grow_unnoticed():
-    assert len(clusters.ALL) == 22
+    assert len(clusters.ALL) == 19
 
 
 def test_one_cluster_changes_every_port_and_the_mount_point():
@@ -28,7 +28,7 @@ def test_no_two_clusters_differ_only_in_a_default_or_in_how_ansible_runs():
             spec,
             stack="pacemaker" if spec.stack == "pacemaker" else "agents",
             pooler=spec.pooler or ("pgpool" if spec.stack == "pgpool" else "none"),
-            mode=spec.mode or ("quorum" if spec.nodes >= 3 else "async"),
+            mode=spec.mode or "quorum",
             plain_ansible=False,
         )
         for spec in clusters.ALL
