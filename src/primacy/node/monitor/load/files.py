@@ -11,8 +11,11 @@ import errno
 import shutil
 import sqlite3
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Any
+
+Values = Sequence[object] | Mapping[str, object]  # of a query's parameters
 
 HOUR_S = 3600
 HOURS = 7 * 24 + 1
@@ -55,7 +58,7 @@ class HourFiles:
         found = (int(path.stem) for path in self._directory.glob("*.sqlite") if path.stem.isdecimal())
         return sorted(hour for hour in found if since - HOUR_S < hour < until)
 
-    def read(self, hour: int, query: str, *values: object) -> list[tuple]:  # type: ignore[type-arg]
+    def read(self, hour: int, query: str, values: Values = ()) -> list[tuple[Any, ...]]:
         """Return a query's rows; none if the file is gone, empty or corrupt."""
         with self._lock, contextlib.ExitStack() as stack:
             try:

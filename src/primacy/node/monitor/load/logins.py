@@ -121,7 +121,7 @@ class FailedLogins:
         counts: Counter[tuple[str, ...]] = Counter()
         times: dict[tuple[str, ...], tuple[float, float]] = {}
         for hour in reversed(self._files.hours(since, until)):
-            for *who, n, first_at, last_at in self._files.read(hour, _READ, since):
+            for *who, n, first_at, last_at in self._files.read(hour, _READ, (since,)):
                 key = tuple(who)
                 if key not in counts and len(counts) >= KINDS_MAX:
                     key = (UNKNOWN, UNKNOWN, OTHER, key[3])

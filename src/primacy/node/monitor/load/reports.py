@@ -10,12 +10,12 @@ import json
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Any
 
 from primacy.node.monitor.load.files import HOUR_S, HourFiles
 from primacy.node.monitor.load.sample import DIMENSIONS, OTHER, Locks
-from primacy.node.monitor.load.store import SAMPLED, STEPS_S
+from primacy.node.monitor.load.store import SAMPLED, STEPS_S, WAITS
 
 BY = ("wait", *DIMENSIONS)
 LARGEST = 10
@@ -23,9 +23,37 @@ CANDIDATES = 100
 EARLIER_CHAINS = 20
 PLOT_STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1200, 1800)  # then whole hours
 
-_SOURCES = "source IN (SELECT id FROM sources WHERE CASE WHEN ?1 IS NULL THEN is_primary ELSE node = ?1 END)"
-_ROWS = f"FROM load WHERE {_SOURCES} AND step = ?2 AND dimension = ?3 AND at >= ?4 AND at < ?5"
-_NAME = "(SELECT names.name FROM names WHERE id = {})"
+# The rows of one node, or of whichever node was the primary.
+_SOURCES = "SELECT id FROM sources WHERE CASE WHEN :node IS NULL THEN is_primary ELSE node = :node END"
+_LOCKS = f"""
+    SELECT look FROM locks
+     WHERE source IN ({_SOURCES}) AND at >= :since AND at < :until
+     ORDER BY at DESC LIMIT :room"""  # noqa: S608
+
+# `part` has the rows of one dimension and step. Its `key` numbers the name by which the sessions are grouped.
+_PART = f"""
+    WITH part AS (
+        SELECT at - at % :point_s AS point, source, wait, n, iif(:names = {WAITS}, wait, name) AS key
+          FROM load
+         WHERE source IN ({_SOURCES})
+           AND step = :step AND dimension = :dimension AND at >= :since AND at < :until
+    )"""  # noqa: S608
+_SAMPLED = """
+    SELECT point, (SELECT node FROM sources WHERE id = source), sum(n) FROM part GROUP BY point, source"""
+_LARGEST = """
+    SELECT (SELECT name FROM names WHERE id = key), sum(n) AS total FROM part
+     GROUP BY key ORDER BY total DESC LIMIT :candidates"""
+# `chosen` has the same rows, without the key of a name that is not among :chosen.
+_CHOSEN = """,
+    chosen_keys AS (
+        SELECT id FROM names WHERE dimension = :names AND name IN (SELECT value FROM json_each(:chosen))
+    ),
+    chosen AS (SELECT point, wait, n, iif(key IN chosen_keys, key, NULL) AS key FROM part)"""
+_SUMS_BY_POINT = """
+    SELECT (SELECT name FROM names WHERE id = key), point, sum(n) FROM chosen GROUP BY key, point"""
+_SUMS_BY_WAIT = """
+    SELECT (SELECT name FROM names WHERE id = key), (SELECT name FROM names WHERE id = wait), sum(n)
+      FROM chosen GROUP BY key, wait"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +76,7 @@ def load(files: HourFiles, period: Period, by: str, points: int) -> dict[str, An
         sampled[at] += n
         nodes[at] = node
     sums: dict[str, Counter[int]] = defaultdict(Counter)
-    for name, at, n in reader.sums(by, f"at - at % {step}"):
+    for name, at, n in reader.sums(by, _SUMS_BY_POINT):
         sums[name][at] += n
 
     def values(of: Counter[int]) -> list[float | None]:
@@ -78,7 +106,7 @@ def top(files: HourFiles, period: Period, dimensions: tuple[str, ...] = BY) -> d
     answer: dict[str, Any] = {"node": period.node, "since": period.since, "until": period.until}
     for by in dimensions:
         sums: dict[str, Counter[str]] = defaultdict(Counter)
-        for name, wait, n in reader.sums(by, _NAME.format("wait")):
+        for name, wait, n in reader.sums(by, _SUMS_BY_WAIT):
             sums[name][wait] += n
         total = sum(of.total() for of in sums.values())
         answer |= {"sampled_s": sampled, "average": _ratio(total, sampled) if sampled else None}
@@ -96,11 +124,10 @@ def top(files: HourFiles, period: Period, dimensions: tuple[str, ...] = BY) -> d
 
 def earlier_locks(files: HourFiles, period: Period) -> list[Locks]:
     """Return the chains with most waiting sessions of each of the last minutes that had any, newest first."""
-    query = f"SELECT look FROM locks WHERE {_SOURCES} AND at >= ?2 AND at < ?3 ORDER BY at DESC LIMIT ?4"  # noqa: S608
     chains: list[Locks] = []
     for hour in reversed(files.hours(period.since, period.until)):
         if room := EARLIER_CHAINS - len(chains):
-            rows = files.read(hour, query, period.node, period.since, period.until, room)
+            rows = files.read(hour, _LOCKS, asdict(period) | {"room": room})
             chains += [json.loads(text) for (text,) in rows]
     return chains
 
@@ -128,7 +155,7 @@ def _spans(since: int, until: int, steps: tuple[int, ...]) -> Iterator[tuple[int
 
 
 class _Reader:
-    """Queries one period in all its files. The SQL is composed from this module's constants only."""
+    """Queries one period in all its files."""
 
     def __init__(self, files: HourFiles, period: Period, step_s: int) -> None:
         self._files = files
@@ -143,33 +170,31 @@ class _Reader:
 
     def sampled(self) -> Iterator[tuple[int, str, int]]:
         """Yield a step's start, a node, and a number of its samples."""
-        node = "(SELECT node FROM sources WHERE id = source)"
-        return self._rows(
-            f"SELECT at - at % {self._step_s}, {node}, sum(n) {_ROWS} GROUP BY 1, source", SAMPLED
-        )
+        return self._rows(_SAMPLED, dimension=SAMPLED, names=SAMPLED)
 
-    def sums(self, by: str, within: str) -> Iterator[tuple[str, Any, int]]:
-        """Yield one of the largest names or OTHER, a value of `within`, and a sum of sessions."""
+    def sums(self, by: str, query: str) -> Iterator[tuple[str, Any, int]]:
+        """Yield one of the largest names or OTHER, the query's second column, and a sum of sessions."""
         # Every dimension has all wait events, and that of databases has the fewest rows.
-        column, dimension = (
-            ("wait", DIMENSIONS.index("database")) if by == "wait" else ("name", DIMENSIONS.index(by))
-        )
+        dimension = DIMENSIONS.index("database" if by == "wait" else by)
+        names = WAITS if by == "wait" else dimension
+
+        chosen = json.dumps(self._largest(dimension, names))
+        for name, value, n in self._rows(_CHOSEN + query, dimension=dimension, names=names, chosen=chosen):
+            yield OTHER if name is None else name, value, n
+
+    def _largest(self, dimension: int, names: int) -> list[str]:
         sizes: Counter[str] = Counter()
-        largest = f"SELECT {column} AS k, sum(n) AS n {_ROWS} GROUP BY 1 ORDER BY 2 DESC LIMIT {CANDIDATES}"
-        for name, n in self._rows(f"SELECT {_NAME.format('k')}, n FROM ({largest})", dimension):  # noqa: S608
+        for name, n in self._rows(_LARGEST, dimension=dimension, names=names, candidates=CANDIDATES):
             sizes[name] += n
             if len(sizes) > 20 * CANDIDATES:
                 sizes = Counter(dict(sizes.most_common(10 * CANDIDATES)))
-        del sizes[OTHER]
-        names = [name for name, _ in sizes.most_common(LARGEST)]
-        marks = ", ".join(f"?{6 + index}" for index in range(len(names)))
-        chosen = f"SELECT id FROM names WHERE dimension IN (?3, -2) AND name IN ({marks})"  # noqa: S608
-        kept = f"CASE WHEN {column} IN ({chosen}) THEN {column} END"
-        groups = f"SELECT {kept} AS k, {within} AS w, sum(n) AS n {_ROWS}"
-        query = f"SELECT {_NAME.format('k')}, w, n FROM ({groups} GROUP BY 1, 2)"  # noqa: S608
-        for name, value, n in self._rows(query, dimension, *names):
-            yield OTHER if name is None else name, value, n
 
-    def _rows(self, query: str, dimension: int, *more: str) -> Iterator[Any]:
+        del sizes[OTHER]
+        return [name for name, _ in sizes.most_common(LARGEST)]
+
+    def _rows(self, query: str, **values: object) -> Iterator[Any]:
+        """Yield the rows of a query on `part`, for each part of the period."""
+        values |= {"node": self._node, "point_s": self._step_s}
         for hour, step, since, until in self._parts:
-            yield from self._files.read(hour, query, self._node, step, dimension, since, until, *more)
+            part = {"step": step, "since": since, "until": until}
+            yield from self._files.read(hour, _PART + query, values | part)

@@ -101,15 +101,15 @@ def of_primaries(files: HourFiles, since: int, until: int) -> list[Sample]:
     chains = {}
     texts: dict[str, str] = {}
     for hour in files.hours(since, until):
-        for at, node, dimension, name, wait, n in files.read(hour, _PRIMARYS, since, until):
+        for at, node, dimension, name, wait, n in files.read(hour, _PRIMARYS, (since, until)):
             of_sample = counts.setdefault((at, node), {})
             if dimension != SAMPLED:
                 of_sample[dimension, texts.setdefault(name, name), wait] = n
-        for at, node, text in files.read(hour, _PRIMARYS_LOCKS, since, until):
+        for at, node, text in files.read(hour, _PRIMARYS_LOCKS, (since, until)):
             chains[at, node] = json.loads(text)
     return [Sample(node, True, at, found, chains.get((at, node))) for (at, node), found in counts.items()]
 
 
 def coverage(files: HourFiles, step_s: int, since: float, until: float) -> dict[int, int]:
     """Return the number of primaries' samples in each step of the hours that overlap the period."""
-    return {at: n for hour in files.hours(since, until) for at, n in files.read(hour, _COVERAGE, step_s)}
+    return {at: n for hour in files.hours(since, until) for at, n in files.read(hour, _COVERAGE, (step_s,))}
