@@ -43,6 +43,7 @@ class FilterModule:
         return {
             "conf_adopted": adopted_settings.lines,
             "conf_settings": postgres_conf.settings,
+            "conf_differing": postgres_conf.differing,
             "conf_audited": refusing(audit.settings),
             "backup_processes": backup_processes,
             "buffers_problem": sizing.buffers_problem,

@@ -9,9 +9,7 @@
 - name: Find the settings that differ
   vars:
     postgresql__differing: >-
-      {{ (postgresql__written.content | b64decode).splitlines()
-      | symmetric_difference(postgresql__files['postgresql.conf'].splitlines())
-      | select('match', '[\w.]+ =') | map('split') | map('first') | unique | sort }}
+      {{ postgresql__written.content | b64decode | primacy.primacy.conf_differing(postgresql__files['postgresql.conf']) }}
     # They depend on programs, units or data that other playbooks put in place.
     postgresql__beyond: "{{ postgresql__differing | intersect(['archive_mode', 'archive_command', 'restore_command', 'data_directory']) }}"
     postgresql__is_kept: "{{ update_keeps_settings | default(false) | bool }}"

@@ -39,6 +39,12 @@ def settings(text: str) -> dict[str, str]:
     return {assignment.name.lower(): assignment.value for assignment in assignments(text)}
 
 
+def differing(text: str, other: str) -> list[str]:
+    """Return the names of the assignments that only one of two files has."""
+    ours, theirs = ({(one.name, one.value) for one in assignments(file)} for file in (text, other))
+    return sorted({name for name, _ in ours ^ theirs})
+
+
 def line(name: str, value: object) -> str:
     """Return the line that sets `name`, with its newline."""
     return f"{name} = {quoted(str(value))}\n"

@@ -50,3 +50,16 @@ def test_libpq_reads_a_quoted_value_back(text):
 
 def test_an_sql_string_doubles_only_its_quotes():
     assert quoting.literal(r"it's \n") == r"'it''s \n'"
+
+
+@pytest.mark.parametrize(
+    ("other", "names"),
+    [
+        ("work_mem=4MB  # a comment\ninclude 'last.conf'\n", []),
+        ("work_mem = '8MB'\ninclude 'last.conf'\n", ["work_mem"]),
+        ("include 'last.conf'\n", ["work_mem"]),
+        ("work_mem = '4MB'\ninclude 'first.conf'\ninclude 'last.conf'\n", ["include"]),
+    ],
+)
+def test_files_differ_in_their_assignments_and_not_in_their_spelling(other, names):
+    assert postgres_conf.differing("work_mem = '4MB'\ninclude 'last.conf'\n", other) == names

@@ -76,7 +76,11 @@ def test_an_unattended_update_writes_no_setting_that_differs(tmp_path: Path) -> 
     done = subprocess.run(
         [Path(sys.executable).with_name("ansible-playbook"), "play.yml", "-i", "db1,"],
         cwd=tmp_path,
-        env=os.environ | {"ANSIBLE_INVENTORY_ENABLED": "host_list"},
+        env=os.environ
+        | {
+            "ANSIBLE_INVENTORY_ENABLED": "host_list",
+            "ANSIBLE_COLLECTIONS_PATH": str(ROOT / "playbooks/collections"),
+        },
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
