@@ -38,15 +38,27 @@ CREATE EVENT TRIGGER tell ON ddl_command_end EXECUTE FUNCTION tell(); RESET ROLE
 ALTER DATABASE shop SET temp_tablespaces = scratch; ALTER DATABASE shop SET array_nulls = off;
 ALTER DATABASE shop SET role = app; ALTER ROLE ALL SET work_mem = '7MB';
 """
-OBSERVED = """
-SELECT (TABLE direct), (TABLE by_function), (SELECT min(at) FROM daily),
-       (SELECT words::text FROM place),
-       array(SELECT (price::numeric, tags[1] IS NULL)::text FROM sale ORDER BY id),
-       (SELECT extowner::regrole::text FROM pg_extension WHERE extname = 'pg_trgm'),
-       (SELECT evtname FROM pg_event_trigger), has_parameter_privilege('session_replication_role', 'SET'),
-       shobj_description('app'::regrole, 'pg_authid'), current_setting('temp_tablespaces'),
-       current_setting('work_mem'), current_setting('role'),
-       (SELECT m::text FROM maker m), (SELECT s::text FROM supplier s)"""
+OBSERVED = {
+    "view of an unlogged table": "TABLE direct",
+    "view that reads it through a function": "TABLE by_function",
+    "date in the source's time zone": "SELECT min(at) FROM daily",
+    "words without accents": "SELECT words::text FROM place",
+    "prices": "SELECT array_agg(price::numeric::text ORDER BY id) FROM sale",
+    "nulls in arrays": "SELECT array_agg(tags[1] IS NULL ORDER BY id) FROM sale",
+    "extension's owner": "SELECT extowner::regrole::text FROM pg_extension WHERE extname = 'pg_trgm'",
+    "event trigger": "SELECT evtname FROM pg_event_trigger",
+    "grant on a parameter": "SELECT has_parameter_privilege('session_replication_role', 'SET')",
+    "comment on a role": "SELECT shobj_description('app'::regrole, 'pg_authid')",
+    "database's setting": "SHOW temp_tablespaces",
+    "setting of all roles": "SHOW work_mem",
+    "database's role": "SHOW role",
+    "row of an inheriting table": "SELECT m::text FROM maker m",
+    "that row in its parent": "SELECT s::text FROM supplier s",
+}
+
+
+def observed(server):
+    return {what: server.value(query, user="app") for what, query in OBSERVED.items()}
 
 
 def test_settings_grants_owners_templates_and_views_arrive(move_of, root, monkeypatch):
@@ -63,12 +75,17 @@ def test_settings_grants_owners_templates_and_views_arrive(move_of, root, monkey
     move.succeed("switch")
     move.target.sql("INSERT INTO sale VALUES (2, NULL, 1234, ARRAY[NULL])", user="app")
     move.succeed("back")
-    before = move.source.sql(OBSERVED, user="app")
+    before = observed(move.source)
 
     move.succeed("switch", "finish")
 
-    assert move.target.sql(OBSERVED, user="app") == before
-    assert before[0][:5] == (42, 42, "2025-02-28", "'zurich':1", ["(5000,t)", "(1234,t)"])
+    assert observed(move.target) == before
+    assert before["view of an unlogged table"] == before["view that reads it through a function"] == 10 + 32
+    assert before["date in the source's time zone"] == "2025-02-28"
+    assert before["words without accents"] == "'zurich':1"
+    assert before["prices"] == ["5000", "1234"]  # yen have no fraction
+    assert before["nulls in arrays"] == [True, True]
+
     comment = "SELECT id, convert_to(obj_description(tableoid), 'SQL_ASCII') FROM plan"
     assert move.target.sql(comment, database="seed") == [(1, b"f\xfcr")]
     assert move.target.value("SHOW work_mem", database="postgres") == "4MB"

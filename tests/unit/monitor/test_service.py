@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from tests.support import pair_status
-from tests.unit.monitor.test_alerts import HEALTHY, ON_THE_PRIMARY, SYNC, alert, but, losing, member, probed
+from tests.unit.monitor.observations import HEALTHY, ON_THE_PRIMARY, SYNC, alert, but, losing, member, probed
 
 from failover_agent.core.model import Unknown
 from primacy.node.monitor.alerts.conditions import Seen
