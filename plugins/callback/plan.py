@@ -93,8 +93,8 @@ class CallbackModule(CallbackBase):
             label = self._label(one)
             objects += results.names(one) or ([label] if label else [])
             differences += results.differences(module, result.task.args, one, label)
-        register = result.task.register
-        self._record("change", result, objects=objects, differences=differences, register=register)
+        of_task = {"register": result.task.register, "effect": result.task.vars.get("plan__effect")}
+        self._record("change", result, objects=objects, differences=differences, **of_task)
 
     def _label(self, item: Mapping[str, Any]) -> str:
         label = None if "censored" in item else self._get_item_label(item)
@@ -145,7 +145,7 @@ class _Finishing:
         found = record["differences"] or [Difference(path) for path in self._secret_paths(record)]
         differences = [self._as_running(one, record["host"]) if _is_setting(one) else one for one in found]
         objects = record["objects"] or list(dict.fromkeys(one.object for one in differences))
-        return {key: record[key] for key in ("kind", "host", "role", "task")} | {
+        return {key: record[key] for key in ("kind", "host", "role", "task", "effect")} | {
             "causes": objects,
             "objects": [self._censor.text(name) for name in objects],
             "settings": sorted(self._setting_name(one.attribute) for one in differences if _is_setting(one)),

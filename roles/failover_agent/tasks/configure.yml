@@ -10,6 +10,7 @@
     entries: "{{ failover_agent__secrets + failover_agent__source_ca }}"
   no_log: true
   register: failover_agent__delivered
+  vars: {plan__effect: agent}
 
 - name: Write the agent's settings
   file_set:

@@ -6,3 +6,4 @@
   register: failover_agent__due
   changed_when: false
   check_mode: false
+  vars: {plan__effect: agent}

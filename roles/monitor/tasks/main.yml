@@ -31,6 +31,7 @@
   no_log: true
   register: monitor__delivered
   when: not ansible_check_mode or (monitor__certificate ~ '.crt') is file # check mode issues no certificates
+  vars: {plan__effect: monitor}
 
 - name: Write the monitor's settings and unit
   file_set:

@@ -16,6 +16,7 @@
   when: not ansible_check_mode or (pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
   register: pgpool__delivered
   notify: Reload or restart pgpool
+  vars: {plan__effect: pooler}
 
 - name: Enable and start pgpool
   ansible.builtin.systemd_service:

@@ -8,4 +8,5 @@
   environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
   check_mode: false
   vars:
+    plan__effect: pooler
     pool_watch__stays: "{{ primacy_pooler if inventory_hostname in primacy_pool_hosts else 'none' }}"

@@ -31,6 +31,7 @@ def change(role: str, *objects: str, **fields: Any) -> dict[str, Any]:
         "host": "db1",
         "role": role,
         "task": "",
+        "effect": None,
         "causes": objects,
         "objects": objects,
         "settings": [],
@@ -56,6 +57,7 @@ def effects(*records: dict[str, Any], facts: dict[str, Any] = FACTS) -> list[str
         (change("pgbouncer", "/etc/primacy/pgbouncer/pgbouncer.ini"), []),
         (change("pgbouncer", "/etc/systemd/system/primacy-pgbouncer.service"), ["pooler"]),
         (change("cluster_secrets", "poolers/db1.crt"), ["pooler"]),
+        (change("pool_watch", effect="pooler"), ["pooler"]),
         (change("provision", "db4"), ["agent", "monitor", "reload"]),
         (change("provision", "db1: tags"), []),
     ],
@@ -76,14 +78,12 @@ def test_any_setting_may_need_a_restart_if_no_node_says_which_do() -> None:
     assert "restart" in effects(record, facts={"plan_cluster": {}})
 
 
-def test_the_rules_name_tasks_that_exist() -> None:
-    named = [(role, text) for role, text, _ in changes.RULES if text[0].isupper()]
+def test_the_tasks_name_effects_that_exist() -> None:
+    tasks = "".join(file.read_text() for file in ROOT.glob("roles/*/tasks/*.yml"))
 
-    def tasks(role: str) -> str:
-        return "".join(file.read_text() for file in (ROOT / "roles" / role / "tasks").iterdir())
-
-    assert named
-    assert [text for role, text in named if not re.search(f"- name: {text}( #.*)?\n", tasks(role))] == []
+    assert (
+        set(re.findall(r"plan__effect: (\w+)", tasks)) == {"agent", "monitor", "pooler"} <= {*changes.EFFECTS}
+    )
 
 
 @pytest.mark.parametrize(
@@ -149,7 +149,7 @@ def recorded_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_vault: str)
     tasks = [
         {"name": "Write", "primacy.primacy.file_set": {"entries": [{"path": str(conf), "content": text}]}},
         {"name": "Secret", "primacy.primacy.file_set": key, "no_log": True, "register": "role__key"},
-        {"name": "Due", "command": "echo due: yes", **reading},
+        {"name": "Due", "vars": {"plan__effect": "agent"}, "command": "echo due: yes", **reading},
         {"name": "Same", "command": "echo", **reading},
         {"name": "Script", "command": "echo 'unit a: state: failed -> active'", "check_mode": False},
         {
@@ -223,6 +223,7 @@ def test_a_real_run_is_recorded_with_its_values_and_without_secrets(
         "Script": [("unit a", "state", "failed", "active")],
     }
     assert changes.notes(records) == [f"Late. HINT: tell {HIDDEN}."]
+    assert "agent" in effects(*records)
     assert not re.search("sesame|4711", json.dumps(records))
     assert "9MB" not in conf.read_text()
 

@@ -22,8 +22,8 @@ EFFECTS = {
         " sessions, for: {}.",
     ),
 }
-# A role, a pattern for one of its tasks or for what that changes, and the effects. The poolers' handlers have
-# the same paths.
+# A role, a pattern for what it changes, and the effects. The poolers' handlers have the same paths.
+# A task whose every change has an effect names that itself, in its variable `plan__effect`.
 RULES = (
     ("provision", r"(db|read)\d+", "agent monitor reload"),  # a new member
     ("cluster_secrets", r"nodes/.*", "agent"),
@@ -33,14 +33,9 @@ RULES = (
     ("postgresql", r".*/(postgresql|sizing|pg_hba|pg_ident)\.conf|.*/tls/(ca|server)\..*", "reload"),
     ("failover_agent", r".*/current", "agent monitor"),
     ("failover_agent", r".*/(agent\.yml|failover-agent\.service)", "agent"),
-    ("failover_agent", r"Install the agent's passwords, certificate and key", "agent"),
-    ("failover_agent", r"Check whether the agent's files have changed since it started", "agent"),
     ("monitor", r".*/failover-monitor[./].*", "monitor"),
-    ("monitor", r"Install the monitor's certificate and key, and the targets of events", "monitor"),
     ("pgpool", r".*/(pgpool\.conf|pcp\.conf|metadata\.nft|primacy-pgpool\.service|pgpool)", "pooler"),
-    ("pgpool", r"Install the CA certificate, the host certificate and its key", "pooler"),
     ("pgbouncer", r".*/(primacy-pgbouncer\.service|userlist\.txt|metadata\.nft)", "pooler"),
-    ("pool_watch", r"Stop poolers that are no longer configured on this host", "pooler"),
 )
 
 
@@ -82,13 +77,7 @@ def _restart_settings(records: Sequence[Record], facts: Record) -> set[str]:
 
 def effects(records: Sequence[Record], facts: Record) -> list[dict[str, Any]]:
     """Return what would restart or reload."""
-    found = {
-        effect
-        for one in _of_kind(records, "change")
-        for role, pattern, caused in RULES
-        if role == one["role"] and _is_caused(pattern, one)
-        for effect in caused.split()
-    }
+    found = {effect for one in _of_kind(records, "change") for effect in _effects_of(one)}
     if "pgpool" in found and facts["plan_cluster"]["pooler"] == "pgpool":
         found.add("pooler")
     if pending := sorted(_restart_settings(records, facts)):
@@ -100,9 +89,15 @@ def effects(records: Sequence[Record], facts: Record) -> list[dict[str, Any]]:
     ]
 
 
-def _is_caused(pattern: str, change: Record) -> bool:
-    """An object whose name Ansible has masked may be any."""
-    return any(MASK in name or re.fullmatch(pattern, name) for name in (*change["causes"], change["task"]))
+def _effects_of(change: Record) -> Iterator[str]:
+    if change["effect"]:
+        yield change["effect"]
+
+    for role, pattern, caused in RULES:
+        # An object whose name Ansible has masked may be any.
+        is_caused = any(MASK in name or re.fullmatch(pattern, name) for name in change["causes"])
+        if role == change["role"] and is_caused:
+            yield from caused.split()
 
 
 def notes(records: Sequence[Record]) -> list[str]:
