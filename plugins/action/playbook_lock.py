@@ -1,7 +1,8 @@
 """Takes or releases the playbook lock, through the process src/primacy/controller/lock_keeper.py.
 
-`state: held` needs `region`, `table` and `cluster`, and takes `is_optional` and `deletes_lock`. It returns
-the keeper's `state` and the run's `playbook`. `state: released` needs nothing else. Neither is a change.
+`state: held` needs `region`, `table` and `cluster`, and takes `generation`, `is_optional` and `deletes_lock`.
+It returns the keeper's `state` and the run's `playbook`. `state: released` needs nothing else. Neither is a
+change.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ class ActionModule(ActionBase):
 def hold(args: Mapping[str, Any], run_pid: int) -> dict[str, Any]:
     """Take the lock for an ansible-playbook process, once. Returns a task's result."""
     previous = _previous()
-    if processes.is_running(previous["keeper"]) or previous["state"] in ("denied", "unavailable"):
+    if processes.is_running(previous["keeper"]) or previous["state"] == "unavailable":
         return {"changed": False, "state": previous["state"], "playbook": _playbook()}
     found = _take(args, run_pid)
     state, message = found["state"], found["message"]
@@ -80,6 +81,7 @@ def _take(args: Mapping[str, Any], run_pid: int) -> dict[str, str]:
         "playbook": _playbook(),
         "process": processes.name(run_pid),
         "deletes_lock": bool(args.get("deletes_lock")),
+        "generation": int(args.get("generation", 1)),
     }
     keeper = processes.start_keeper("lock_keeper", request)
     lines = list(keeper.stdout or ()) or ["it printed nothing"]

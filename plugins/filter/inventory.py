@@ -31,6 +31,7 @@ from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     matrix,
     outdated_secrets,
     partner,
+    releases,
     replicas,
     ssh_keys,
     unread,
@@ -152,6 +153,9 @@ def node_changes(
     """Return one message per setting that differs from the node's files in `found`."""
     if not found:
         return []
+    if too_old := releases.node_refusal(node, found["release"]):
+        return [str(too_old)]
+
     wanted, unknown = _wanted(hostvars[node], "failover_agent")
     agent = yaml.safe_load(found["agent"])
     knows_addresses = unknown.isdisjoint(("primacy_endpoints", *differences.ADDRESSES))

@@ -16,7 +16,7 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible_collections.primacy.primacy.plugins.action import playbook_lock
 from ansible_collections.primacy.primacy.plugins.filter.inventory import identity_problems
-from ansible_collections.primacy.primacy.src.primacy_base.inventory import defaults
+from ansible_collections.primacy.primacy.src.primacy_base.inventory import defaults, derived
 
 CONTROLLER = "localhost"
 RUNS_NOTHING = ("syntax", "listhosts", "listtasks", "listtags")
@@ -63,15 +63,18 @@ def guarded(
     if problems := identity_problems(hostvars):
         raise AnsibleError("\n".join([*problems, "Nothing was changed."]))
     if lock and options.get("start_at_task"):
-        _take_lock(hostvars[CONTROLLER], lock)
+        _take_lock(hostvars, lock)
     return play_name
 
 
-def _take_lock(controller: Mapping[str, Any], options: Mapping[str, Any]) -> None:
+def _take_lock(hostvars: Mapping[str, Any], options: Mapping[str, Any]) -> None:
+    controller = hostvars[CONTROLLER]
+    nodes = controller["groups"].get("db")
     request = {
         "region": controller["primacy_region"],
         "cluster": controller["primacy_cluster"],
         "table": controller.get("primacy_store_table") or defaults.literals()["primacy_store_table"],
+        "generation": derived.generation_of(hostvars[nodes[0]]) if nodes else 1,
     }
     result = playbook_lock.hold({**request, **options}, os.getpid())
     if result.get("failed"):

@@ -8,6 +8,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
+from primacy_base.inventory import releases
 from rehearsal.cluster import ROOT, ClusterSpec, without_speedups
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
@@ -21,7 +22,7 @@ VERSIONS = {
     "e56486f0": "0.3.0",
     "96dd655c": "0.4.0",
 }
-LAST = "96dd655c"
+LAST = releases.PREVIOUS_COMMIT  # the only one whose clusters are built
 
 
 def unpack(commit: str, place: Path) -> None:

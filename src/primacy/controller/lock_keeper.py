@@ -18,11 +18,13 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from failover_agent.core.lease.turns import partition_key
 from primacy.controller import aws, replicas
 from primacy.controller.aws import code_of
 from primacy.controller.playbook_lock import TTL_S, Lock, Run, Seen
 from primacy_base.common import processes
 from primacy_base.common.errors import Failure
+from primacy_base.inventory import releases
 
 RENEW_S = TTL_S / 4
 RETRY_S = 2
@@ -41,21 +43,20 @@ class Request:
     process: str  # processes.name of ansible-playbook
     deletes_lock: bool = False  # teardown.yml deletes the cluster's items, and perhaps the table
     renew_s: float = RENEW_S
+    generation: int = 1  # of the nodes that the run changes
 
 
-def take(lock: Lock) -> tuple[str, str]:
-    """Return the state (held, taken, no-table, denied or unavailable) and a message for the user."""
+def take(lock: Lock, generation: int = 1) -> tuple[str, str]:
+    """Return the state (held, taken, no-table or unavailable) and a message for the user.
+
+    Raises Failure if the cluster is too old for this release to change it.
+    """
     try:
+        _require_recent_agents(lock, generation)
         other = lock.take()
     except aws.ERRORS as error:
         if code_of(error) in NO_TABLE:
             return "no-table", ""
-        if code_of(error).startswith("AccessDenied"):
-            return "denied", (
-                f"LockDenied: this run continues without the playbook lock of '{lock.cluster}', so another"
-                f" run is not kept out: {error}. HINT: allow dynamodb:GetItem, UpdateItem and DeleteItem on"
-                f" the table {lock.table}."
-            )
         return "unavailable", (
             f"LockUnavailable: cannot take the playbook lock of '{lock.cluster}' in the table {lock.table}:"
             f" {error}."
@@ -67,6 +68,17 @@ def take(lock: Lock) -> tuple[str, str]:
         " HINT: wait for that run or interrupt it, then repeat the command. If its controller is gone,"
         f" the lock expires in {max(other.expires - other.now, 0)} s."
     )
+
+
+def _require_recent_agents(lock: Lock, generation: int) -> None:
+    lease = lock.dynamodb.get_item(
+        TableName=lock.table,
+        Key={"cluster": {"S": partition_key(lock.cluster, generation)}, "item": {"S": "lease"}},
+        ConsistentRead=True,
+    )
+    version = lease.get("Item", {}).get("agent", {}).get("S", "")
+    if refusal := releases.cluster_refusal(lock.cluster, version):
+        raise refusal
 
 
 def keep(lock: Lock, request: Request, is_done: Callable[[], bool] = lambda: False) -> None:
@@ -147,13 +159,13 @@ def lock_for(request: Request) -> Lock:
 
 def main() -> None:
     request = Request(**json.loads(sys.argv[1]))
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     try:
         lock = lock_for(request)
-    except Failure as failure:  # the run's other programs would fail too, so doing without a lock is no use
+        state, message = take(lock, request.generation)
+    except Failure as failure:  # the run could not work without a lock either
         print(json.dumps({"state": "refused", "message": str(failure)}))
         return
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-    state, message = take(lock)
     try:
         print(json.dumps({"state": state, "message": message}), flush=True)
         for stream in (sys.stdout, sys.stderr):

@@ -45,6 +45,7 @@ def read(root: Path | str, encodings: list[str]) -> dict[str, Any] | None:
     return {
         "agent": agent,
         "version": version,
+        "release": _release(root),
         "mount": mount,
         "backup": {key: conf[key] for key in ("repo1-s3-bucket", "repo1-s3-kms-key-id") if key in conf},
         "authorities": _text(root / "etc/primacy/tls/ca.crt"),
@@ -52,6 +53,12 @@ def read(root: Path | str, encodings: list[str]) -> dict[str, Any] | None:
         **(_pair() if re.search(r"(?m)^partner:", agent) else {"pair_state": ""}),
         **_databases(data_dir, encodings),
     }
+
+
+def _release(root: Path) -> str:
+    """Return the installed version of Primacy; empty if there is none."""
+    packages = root.glob("opt/failover-agent/current/venv/lib/python3*/site-packages/primacy-*.dist-info")
+    return next((package.stem.removeprefix("primacy-") for package in packages), "")
 
 
 def _pair() -> dict[str, Any]:

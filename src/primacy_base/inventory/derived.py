@@ -15,12 +15,23 @@ Read = Callable[..., Any]  # Ansible's file lookup
 def generation(nodes: list[str], hostvars: Item, building: Any, secrets_dir: str, *, read: Read) -> int:
     """Return the generation of the nodes; without nodes, the one being built or the recorded cluster's."""
     if nodes:
-        return int((hostvars[nodes[0]].get("ec2_tags") or {}).get("primacy:generation", 1))
+        return generation_of(hostvars[nodes[0]])
     if building is not None:
         return int(building)
     current = f"{secrets_dir}/generations/current"
     is_recorded = Path(current).is_file() and Path(f"{secrets_dir}/system-identifier").is_file()
     return int(read(current)) if is_recorded else 1
+
+
+def generation_of(node: Item) -> int:
+    """Return the generation of the node that has these variables."""
+    return int((node.get("ec2_tags") or {}).get("primacy:generation", 1))
+
+
+def recorded_generation(secrets_dir: Path) -> int:
+    """Return the generation that was applied last."""
+    current = secrets_dir / "generations/current"
+    return int(current.read_text()) if current.is_file() else 1
 
 
 def successor(host: str, generation: int) -> str:

@@ -300,21 +300,21 @@ def test_an_outage_stops_only_a_destructive_run_until_the_user_accepts_it(region
     assert "Ask for confirmation" in said
 
 
-def test_the_policy_of_an_earlier_release_runs_without_the_lock_and_warns(region: Region) -> None:
+def test_a_run_that_may_do_without_the_lock_warns_once_if_it_is_denied(region: Region) -> None:
     iam = region.lab.client("iam")
     reads = {
         "Version": "2012-10-17",
         "Statement": [{"Effect": "Allow", "Action": "dynamodb:GetItem", "Resource": "*"}],
     }
-    role = iam.create_role(RoleName="released", AssumeRolePolicyDocument=json.dumps(reads))["Role"]
-    iam.put_role_policy(RoleName="released", PolicyName="reads", PolicyDocument=json.dumps(reads))
+    role = iam.create_role(RoleName="reader", AssumeRolePolicyDocument=json.dumps(reads))["Role"]
+    iam.put_role_policy(RoleName="reader", PolicyName="reads", PolicyDocument=json.dumps(reads))
     session = region.lab.client("sts").assume_role(RoleArn=role["Arn"], RoleSessionName="person")
     region.access_key = session["Credentials"]["AccessKeyId"]
 
     done, said = ended(start(region, region.place / "nested.yml"))
 
     assert done, said
-    assert said.count("LockDenied: ") == 1
+    assert said.count("LockUnavailable: ") == 1
 
 
 def test_a_first_build_is_locked_before_it_creates_anything_but_the_table(region: Region) -> None:

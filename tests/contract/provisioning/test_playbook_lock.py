@@ -88,7 +88,9 @@ def test_a_command_renews_its_lock_until_it_releases_it(region: Region, monkeypa
     monkeypatch.setattr(lock_keeper, "lock_for", lambda _: lock)
     monkeypatch.setattr(lock_keeper, "Request", functools.partial(lock_keeper.Request, renew_s=0.1))
 
-    with operations.locked(SimpleNamespace(name="shop", region="", store_table=TABLE), "teardown", ""):
+    with operations.locked(
+        SimpleNamespace(name="shop", region="", store_table=TABLE, secrets_dir=region.place), "teardown", ""
+    ):
         (keeper,) = (one for one in threading.enumerate() if one.name == "lock-keeper")
         first = lock.read().expires
         wait_for("a renewal", lambda: lock.read().expires > first, 30)

@@ -107,7 +107,7 @@ def test_a_value_that_only_a_role_can_evaluate_is_not_taken_for_a_change(tmp_pat
         "primacy_endpoints": [{"vip": "172.16.52.1", "port": "{{ primacy_pool_port }}"}],
         "postgresql_version": 18,
         "primacy_backup": False,
-        "found": {**NODE, "agent": json.dumps(agent), "authorities": "", "keys": []},
+        "found": {**NODE, "agent": json.dumps(agent), "authorities": "", "keys": [], "release": ""},
     }
     task = {
         "ansible.builtin.debug": {

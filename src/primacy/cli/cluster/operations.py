@@ -6,11 +6,12 @@ import contextlib
 import os
 import threading
 from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
 from typing import Protocol
 
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure, reported
-from primacy_base.inventory import features, matrix
+from primacy_base.inventory import derived, features, matrix
 
 
 class Lockable(Protocol):
@@ -24,6 +25,9 @@ class Lockable(Protocol):
 
     @property
     def store_table(self) -> str: ...
+
+    @property
+    def secrets_dir(self) -> Path: ...
 
 
 def require(cluster: Cluster, operation: str, more: Mapping[str, str] | None = None) -> None:
@@ -39,7 +43,7 @@ def require(cluster: Cluster, operation: str, more: Mapping[str, str] | None = N
 def locked(cluster: Lockable, command: str, hint: str) -> Iterator[Callable[[], bool]]:
     """Hold and renew the playbook lock. This process is terminated if another takes it.
 
-    Yields a function that tells whether that has happened.
+    Yields a function that tells whether that has happened. Refuses a cluster that is too old.
     """
     from primacy.controller import aws, lock_keeper  # slow to import
     from primacy_base.common import processes
@@ -47,7 +51,8 @@ def locked(cluster: Lockable, command: str, hint: str) -> Iterator[Callable[[], 
     table, process = cluster.store_table, processes.name(os.getpid())
     request = lock_keeper.Request(cluster.region, table, cluster.name, command, process, deletes_lock=True)
     with reported(), aws.failing_as("AwsCallFailed", hint):
-        state, message = lock_keeper.take(lock := lock_keeper.lock_for(request))
+        lock = lock_keeper.lock_for(request)
+        state, message = lock_keeper.take(lock, derived.recorded_generation(cluster.secrets_dir))
         if state != "held":
             why = message.partition(": ")[2].partition(" HINT: ")[0] or f"there is no table {table}"
             raise Failure("ClusterLocked" if state == "taken" else "LockUnavailable", why, hint)

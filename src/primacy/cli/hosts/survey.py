@@ -20,7 +20,7 @@ from primacy.controller.replacement import host_of, zone_of
 from primacy_base.common.cluster_status import ClusterStatus, MemberStatus
 from primacy_base.common.ownership import ROLE, tag_of
 from primacy_base.hosts import healthy
-from primacy_base.inventory import defaults, features, replicas, zones
+from primacy_base.inventory import defaults, derived, features, replicas, zones
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client
@@ -69,6 +69,10 @@ class Settings:
     @property
     def store_table(self) -> str:
         return str(self.get("primacy_store_table"))
+
+    @property
+    def secrets_dir(self) -> Path:
+        return Path(self.get("primacy_secrets_dir") or "").expanduser()
 
     @property
     def avoided_zones(self) -> list[str]:
@@ -149,8 +153,7 @@ class Survey:
             for number in filter(str.isdigit, numbers):
                 return int(number) // 100 * 100 + 1
 
-        recorded = Path(self.settings.get("primacy_secrets_dir") or "", "generations/current").expanduser()
-        generation = int(recorded.read_text()) if recorded.is_file() else 1
+        generation = derived.recorded_generation(self.settings.secrets_dir)
         return 1 if generation == 1 else generation * 100 + 1
 
 
