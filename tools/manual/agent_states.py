@@ -22,7 +22,7 @@ It logs each change: `rule=` names the rule and `because=` gives the reason.
 """
 
 STATUS_HEAD = """
-## In `failoverctl status`
+## In `primacy status`
 
 The status is one node's view. If nodes disagree, the lease decides, not the majority.
 
@@ -36,7 +36,7 @@ should read the name from the member's field `job` in `--json`, which agents up 
 ALARMS_HEAD = """
 ## Alarms
 
-Alarms appear in red in `failoverctl status`, as `event=alarm` in the journal and as `primacy_alarm` in the
+Alarms appear in red in `primacy status`, as `event=alarm` in the journal and as `primacy_alarm` in the
 [metrics](metrics.md). An alarm is raised at half of its limit, before the agent acts.
 `event=alarm-over` clears it.
 

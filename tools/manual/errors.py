@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from manual.entries import entry
 from primacy.node.ctl.topics import all_topics
-from primacy_base.common.typed_commands import for_controller
 
 PAGE = """\
 # Errors
@@ -26,4 +25,4 @@ whose condition cannot hold. It needs no running agent and finishes within 30 s.
 def page() -> str:
     errors = sorted((topic for topic in all_topics() if topic.kind == "error"), key=lambda topic: topic.name)
     entries = (entry(one.name, one.meaning, {"What to do": one.remedy}, level=2) for one in errors)
-    return PAGE + for_controller("\n".join(entries))
+    return PAGE + "\n".join(entries)

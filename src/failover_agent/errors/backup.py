@@ -35,13 +35,13 @@ class BackupRuns(BackupFailed):
 class SnapshotRefused(AgentError):
     """The named backup already exists or does not exist, or the name is invalid."""
 
-    remedy = "`failoverctl backup list` shows the named backups."
+    remedy = "`primacy backup list` shows the named backups."
 
 
 class RestoreRefused(AgentError):
     """The cluster cannot be restored to this target, or not at present. Nothing was changed."""
 
-    remedy = "`failoverctl backup status` shows the time range that can be restored."
+    remedy = "`primacy backup status` shows the time range that can be restored."
 
 
 class RestoreFailed(AgentError):
@@ -49,11 +49,11 @@ class RestoreFailed(AgentError):
 
     remedy = (
         "The message says what recovery reached. After an in-place restore, a standby that has the old data"
-        " takes over automatically. Without one, run `failoverctl restore` again on the same node: with"
+        " takes over automatically. Without one, run `primacy restore --in-place` again: with"
         " another target, or with the one that the failed command printed, which restores the old data. If"
         " the backup is damaged, choose an earlier one with --base-backup. If the current roles cannot be"
         " applied, no client is admitted until you remove the cause, or accept the old ones with"
-        " `failoverctl restore --restore-roles`."
+        " `primacy restore --in-place --restore-roles`."
     )
 
 
@@ -62,8 +62,8 @@ class RestoreUnderWay(AgentError):
 
     remedy = (
         "Wait: recovery continues automatically, even after a restart. While files or WAL are being"
-        " restored, `failoverctl resume` cancels it, and another node takes over with all data. A new"
-        " `failoverctl restore` replaces it."
+        " restored, `primacy resume` cancels it, and another node takes over with all data. A new"
+        " `primacy restore --in-place` replaces it."
     )
 
 
@@ -79,4 +79,4 @@ class LedgerFailed(AgentError):
 class ProofRefused(AgentError):
     """A restore test cannot run for this target time, because there is nothing to compare it with."""
 
-    remedy = "Wait until the first backup is a few minutes old: see `failoverctl backup status`."
+    remedy = "Wait until the first backup is a few minutes old: see `primacy backup status`."

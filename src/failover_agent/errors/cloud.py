@@ -85,7 +85,7 @@ class NetworkUnreachable(StoreUnreachable):
     remedy = (
         "If the other nodes are down, start them. Otherwise check this host's interface and security group,"
         " and its subnet's network ACL and route table. An ACL tagged `primacy:acl = fence` means that the"
-        " node was fenced: see `failoverctl explain NodeFenced`. The node rejoins automatically as a"
+        " node was fenced: see `primacy explain NodeFenced`. The node rejoins automatically as a"
         " standby."
     )
 
@@ -108,8 +108,7 @@ class StoreTableMissing(AgentError):
     """The DynamoDB table does not exist. The primary stops when its lease expires, and no node takes over."""
 
     remedy = (
-        "Run `primacy apply` on the controller to create the table. Then see"
-        " `failoverctl explain LeaseMissing`."
+        "Run `primacy apply` on the controller to create the table. Then see `primacy explain LeaseMissing`."
     )
 
 
@@ -125,15 +124,15 @@ class StoreSchemaWrong(AgentError):
 class LeaseMoved(AgentError):
     """The lease moved during a playbook, or the DynamoDB item with its name is not this cluster's lease."""
 
-    remedy = "If a playbook stopped, run it again. Otherwise see `failoverctl explain LeaseMissing`."
+    remedy = "If a playbook stopped, run it again. Otherwise see `primacy explain LeaseMissing`."
 
 
 class LeaseMissing(LeaseMoved):
     """This cluster has data, but DynamoDB has no lease for it. The primary stops when its lease expires."""
 
     remedy = (
-        "Start every node, and run `failoverctl recreate-lease` on a `db` node. When a node serves,"
-        " run `failoverctl resume`. Never delete the table, which has the leases of other clusters too."
+        "Start every node, and run `primacy recreate-lease --node NODE` on a `db` node. When a node serves,"
+        " run `primacy resume`. Never delete the table, which has the leases of other clusters too."
         " Never put a bootstrap token on a node: an empty node would create a second cluster."
         " With primacy_move_in, this is expected until `primacy migrate start --physical`."
     )
@@ -150,7 +149,7 @@ class LeaseUnreadable(LeaseMoved):
 
     remedy = (
         "It was edited by hand. Delete that one item, whose sort key is `lease`, with `aws dynamodb"
-        " delete-item`. Then see `failoverctl explain LeaseMissing`."
+        " delete-item`. Then see `primacy explain LeaseMissing`."
     )
 
 
@@ -186,15 +185,15 @@ class SourceDestCheckOn(AgentError):
 class RouteDidNotMove(AgentError):
     """AWS rejected a route change, or accepted it but the route still points elsewhere."""
 
-    remedy = "See `failoverctl explain Ec2Unreachable`."
+    remedy = "See `primacy explain Ec2Unreachable`."
 
 
 class WriterUnreachable(AgentError):
     """The new primary serves, but other nodes do not reach it at the writer's address."""
 
     remedy = (
-        "Do not repeat the command. `failoverctl status` shows the routes, and `failoverctl doctor` on the"
-        " primary checks its access to EC2 and its source/destination check. Meanwhile clients can connect to"
+        "Do not repeat the command. `primacy status` shows the routes, and `primacy doctor` checks the"
+        " primary's access to EC2 and its source/destination check. Meanwhile clients can connect to"
         " the primary's own address."
     )
     answer: Mapping[str, Any] = {}  # the command's result
@@ -261,13 +260,11 @@ class FencePending(AgentError):
     remedy = (
         "Fix the cause in the message (an IAM permission, stop protection); the agent retries within 10 s."
         " If EC2 is unreachable and you are certain that the old primary is off or isolated, run"
-        " `failoverctl confirm-fenced NODE` here. The agent does not verify this."
+        " `primacy confirm-fenced NODE` here. The agent does not verify this."
     )
 
 
 class NodeFenced(AgentError):
     """A node was fenced and has not been unfenced yet."""
 
-    remedy = (
-        "Find out why it failed, then run `failoverctl unfence NODE` on any node. It rejoins as a standby."
-    )
+    remedy = "Find out why it failed, then run `primacy unfence NODE`. It rejoins as a standby."

@@ -19,7 +19,7 @@ class PeerSilent(AgentError):
 class PeerRefused(AgentError):
     """An agent refused a request, or responded under another node's name."""
 
-    remedy = "The message gives the reason. Check `failoverctl status` before you retry."
+    remedy = "The message gives the reason. Check `primacy status` before you retry."
 
 
 class NoPrimary(AgentError):
@@ -30,7 +30,7 @@ class NoPrimary(AgentError):
 
     remedy = (
         "Start every database node that is down; the cluster then elects a primary. If the missing nodes are"
-        " lost permanently, `failoverctl failover --to NODE` shows what a failover would lose."
+        " lost permanently, `primacy failover --to NODE` shows what a failover would lose."
     )
 
 
@@ -43,7 +43,7 @@ class StillWaiting(AgentError):
     Only a `failoverctl` of an earlier release shows this as an error. The current one keeps waiting.
     """
 
-    remedy = "Check `failoverctl status`. If the old primary still serves, run the command again."
+    remedy = "Check `primacy status`. If the old primary still serves, run the command again."
     progress: Mapping[str, object] = {}  # the step and its figures, for the client
 
     @classmethod
@@ -89,9 +89,7 @@ class ScheduleRefused(AgentError):
     The time is invalid or in the past, another switchover is scheduled, or it has already started.
     """
 
-    remedy = (
-        "`failoverctl status` shows a scheduled switchover; `failoverctl switchover --cancel` cancels it."
-    )
+    remedy = "`primacy status` shows a scheduled switchover; `primacy switchover --cancel` cancels it."
 
 
 class ReplicasRefused(AgentError):
@@ -119,27 +117,25 @@ class ReinitRefused(AgentError):
 
 
 class ReinitFailed(AgentError):
-    """The rebuild of a standby failed, or had not finished when `failoverctl reinit` stopped waiting."""
+    """The rebuild of a standby failed, or had not finished when `primacy reinit` stopped waiting."""
 
-    remedy = (
-        "`failoverctl status` shows whether it is still cloning. If the copy failed, it has its old data."
-    )
+    remedy = "`primacy status` shows whether it is still cloning. If the copy failed, it has its old data."
 
 
 class DataDiffers(AgentError):
     """A node has a corrupt page, or its data differs. It is the last choice for a primary."""
 
     remedy = (
-        "Rebuild it with `failoverctl reinit NODE`, and --accept-single-copy if no other standby is"
+        "Rebuild it with `primacy reinit NODE`, and --accept-single-copy if no other standby is"
         " streaming. If it is the primary, switch over first. After another repair, run"
-        " `failoverctl verify --clear NODE`."
+        " `primacy verify --clear NODE`."
     )
 
 
 class VerifyRefused(AgentError):
-    """`failoverctl verify` cannot begin: there is no primary, or an option does not suit this node."""
+    """`primacy verify` cannot begin: there is no primary, or an option does not suit this node."""
 
-    remedy = "`failoverctl status` shows the primary and the standbys. Run `--indexes` on the primary."
+    remedy = "`primacy status` shows the primary and the standbys. Run `--indexes` on the primary."
 
 
 class PacemakerSilent(AgentError):
@@ -157,7 +153,7 @@ class PacemakerUnable(AgentError):
 class FailoverPaused(AgentError):
     """An operator paused failover. If the primary fails, no standby takes over automatically."""
 
-    remedy = "Find out who is working on the cluster. When the work is done, run `failoverctl resume`."
+    remedy = "Find out who is working on the cluster. When the work is done, run `primacy resume`."
 
 
 class NotConfirmed(AgentError):
@@ -169,7 +165,7 @@ class NotConfirmed(AgentError):
 class NameNotKnown(AgentError):
     """`explain` has no entry with this name."""
 
-    remedy = "Run `failoverctl explain` without a name to explain this node's current state."
+    remedy = "Run `primacy explain --node THIS_NODE` to explain the node's current state."
 
 
 class LossNotAccepted(NotConfirmed):
@@ -218,8 +214,8 @@ class CommitsWait(AgentError):
 
     remedy = (
         "Bring one of the standbys back. In `quorum` mode, the primary stops waiting for an unreachable"
-        " standby within `leave_after_s`. In `strict` mode, run `failoverctl config --mode quorum`. The"
-        " last resort is `--mode async`, in which a failover can lose commits."
+        " standby within `leave_after_s`. In `strict` mode, run `primacy config replication --mode quorum`."
+        " The last resort is `--mode async`, in which a failover can lose commits."
     )
 
 
@@ -243,7 +239,7 @@ class CommitsUnprotected(AgentError):
 class ClusterNotWhole(AgentError):
     """The cluster is not healthy: there is no primary, a node is not streaming, or a route is wrong."""
 
-    remedy = "Run `failoverctl status`, then `failoverctl explain`."
+    remedy = "Run `primacy status`, then `primacy explain --node THIS_NODE`."
 
 
 class DrillRefused(AgentError):
@@ -255,7 +251,7 @@ class DrillRefused(AgentError):
 class DrillFailed(AgentError):
     """A drill could not continue, or the cluster did not recover from it in time."""
 
-    remedy = "Run `failoverctl status`. Each node logs its part: `journalctl -u 'failover-drill-*'`."
+    remedy = "Run `primacy status`. Each node logs its part: `journalctl -u 'failover-drill-*'`."
 
 
 class UnloggedRowsLost(AgentError):
@@ -266,6 +262,6 @@ class UnloggedRowsLost(AgentError):
 
     remedy = (
         "`ALTER TABLE … SET LOGGED` keeps a table. To accept the loss once, add --lose-unlogged-rows; if the"
-        " command has no such option, first run `failoverctl switchover` or `failoverctl region switchover`"
+        " command has no such option, first run `primacy switchover` or `primacy region switchover`"
         " with it. To accept it always, set `primacy_lose_unlogged_rows: true`, and run `primacy apply`."
     )

@@ -80,19 +80,19 @@ class RewindNotBegun(PostgresFailed):
 class RewindPostponed(RewindNotBegun):
     """A rewind waits for its source or its host. The data is intact, and this never leads to a clone."""
 
-    remedy = "The agent retries. If this persists, `failoverctl doctor` checks the logins on the source."
+    remedy = "The agent retries. If this persists, `primacy doctor --node NODE` checks the source's logins."
 
 
 class SourceUnavailable(PostgresFailed):
     """The source of a rewind or a clone refuses a connection, or has lost it. The agent waits for it."""
 
-    remedy = "The agent retries. If this persists, `failoverctl doctor` checks the logins on the source."
+    remedy = "The agent retries. If this persists, `primacy doctor --node NODE` checks the source's logins."
 
 
 class ArchiveUnavailable(PostgresFailed):
     """A rewind or a clone needs the backup repository, which fails. The agent waits, then does without."""
 
-    remedy = "The agent retries. If this persists, `failoverctl backup status` shows if S3 is reachable."
+    remedy = "The agent retries. If this persists, `primacy backup status` shows if S3 is reachable."
     patience_s = 600.0  # how long it is worth waiting for the repository
 
 
@@ -141,8 +141,8 @@ class LogicalSlotsLost(AgentError):
     """A switchover was refused, because it would lose logical replication slots without consent."""
 
     remedy = (
-        "From PostgreSQL 17 on, see `failoverctl explain LogicalSlotsAtRisk`. To accept that their consumers"
-        " must resynchronize, run `failoverctl switchover` yourself. `update`, `restart` and `maintain`"
+        "From PostgreSQL 17 on, see `primacy explain LogicalSlotsAtRisk`. To accept that their consumers"
+        " must resynchronize, run `primacy switchover` yourself. `update`, `restart` and `maintain`"
         " accept it with `-e update_lose_logical_slots=true`."
     )
 
@@ -229,7 +229,7 @@ class DataDirectoryDamaged(DataDirectoryRefused):
     """PostgreSQL's control file cannot be read, or its checksum is wrong."""
 
     remedy = (
-        "If another node is the primary, run `failoverctl reinit NODE`, with --accept-single-copy if no other"
+        "If another node is the primary, run `primacy reinit NODE`, with --accept-single-copy if no other"
         " standby is streaming. It keeps the damaged directory."
     )
 
@@ -265,7 +265,7 @@ class CertificateUnfit(AgentError):
 class NodeAlarm(AgentError):
     """This node raised an alarm: PostgreSQL is not making progress, or a volume is hung or full."""
 
-    remedy = "Run `failoverctl explain NAME` with the alarm's name, for example `disk-full`."
+    remedy = "Run `primacy explain NAME` with the alarm's name, for example `disk-full`."
 
 
 class DiskNearlyFull(AgentError):
@@ -292,7 +292,7 @@ class CheckTookTooLong(AgentError):
 class ServiceDegraded(AgentError):
     """An alert says that new connections fail, a network or a volume is slow, or commits have no standby."""
 
-    remedy = "`failoverctl explain NAME` with the alert's name gives its remedy."
+    remedy = "`primacy explain NAME` with the alert's name gives its remedy."
 
 
 class StoreSlow(AgentError):
@@ -304,7 +304,7 @@ class StoreSlow(AgentError):
 class SnapshotUnreadable(AgentError):
     """The file given to `failoverctl explain --snapshot` cannot be read, or is not a saved decision."""
 
-    remedy = "`failoverctl history` names each snapshot and its node. Only root can read the files."
+    remedy = "`primacy history` names each snapshot and its node. Only root can read the files."
 
 
 class NoMonitor(AgentError):

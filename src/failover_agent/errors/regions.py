@@ -13,7 +13,7 @@ class PartnerUnreachable(AgentError):
 
     remedy = (
         "Check the partner's nodes, the peering's routes, and port 8009 between the regions. If the writer's"
-        " region is lost, run `failoverctl region takeover` in the standby cluster."
+        " region is lost, run `primacy -i STANDBY_INVENTORY region takeover`."
     )
 
 
@@ -26,8 +26,8 @@ class WitnessUnreachable(AgentError):
     remedy = (
         "Check this node's NAT route, and DynamoDB in the witness's region. If the table or its item was"
         " deleted, run `primacy apply` on the controller. If the writer's region is lost too, make sure that"
-        " its instances stay stopped, and run `failoverctl region detach --partner-is-gone` in the standby"
-        " cluster."
+        " its instances stay stopped, and run"
+        " `primacy -i STANDBY_INVENTORY region detach --partner-is-gone`."
     )
 
 
@@ -38,10 +38,10 @@ class NoWritePermission(AgentError):
     """
 
     remedy = (
-        "Restore this region's egress or the peering, or run `failoverctl region takeover` in the partner."
-        " In a pair without a witness, that command also makes this cluster write again. If both other"
-        " regions are lost, make sure that the partner's instances stay stopped, and run `failoverctl region"
-        " detach --partner-is-gone` here."
+        "Restore this region's egress or the peering, or run `primacy -i PARTNER_INVENTORY region takeover`."
+        " In a pair without a witness, `primacy region takeover` makes this cluster write again. If both"
+        " other regions are lost, make sure that the partner's instances stay stopped, and run"
+        " `primacy region detach --partner-is-gone`."
     )
 
 
@@ -51,17 +51,17 @@ class PartnerDetached(AgentError):
     remedy = (
         "Remove it with `primacy teardown -e teardown_final_snapshot=false` on the controller. Or, if it has"
         " a running standby, keep the partner's clients from it and run"
-        " `failoverctl region detach --independent-copy`: it then accepts writes beside the partner."
+        " `primacy region detach --independent-copy`: it then accepts writes beside the partner."
     )
 
 
 class DetachIncomplete(AgentError):
-    """`failoverctl region detach --partner-is-gone` has begun in this cluster, and has not promoted it.
+    """`primacy region detach --partner-is-gone` has begun in this cluster, and has not promoted it.
 
     The partner stops writing when it learns of that, so neither cluster writes until the command completes.
     """
 
-    remedy = "Unless the command is still running, run `failoverctl region detach --partner-is-gone` again."
+    remedy = "Unless the command is still running, run `primacy region detach --partner-is-gone` again."
 
 
 class SlotGivenUp(AgentError):
@@ -90,6 +90,6 @@ class SourcePromoted(AgentError):
 
 
 class RegionRefused(AgentError):
-    """A `failoverctl region` command was refused, or did not complete."""
+    """A `primacy region` command was refused, or did not complete."""
 
-    remedy = "The message gives the reason. Check `failoverctl status` in both clusters before you retry."
+    remedy = "The message gives the reason. Check `primacy -i EACH_INVENTORY status` before you retry."

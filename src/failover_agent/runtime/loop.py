@@ -284,7 +284,7 @@ class Loop:
                 f"switchover by {self._context.me}",
                 value=f"this node does not hold the lease (current rule: {rule})",
                 expected="the lease holder",
-                hint="Run the command again when `failoverctl status` shows a node `running`.",
+                hint="Run the command again when `primacy status` shows a node `running`.",
             )
             self._context.pending.answer_switchover(request.number, error=error)
 

@@ -42,7 +42,7 @@ class Item:
         return written
 
     def _unconfirmed(self, why: str) -> AgentError:
-        hint = "Check `failoverctl status` before you run the command again."
+        hint = "Check `primacy status` before you run the command again."
         return self._error(f"the write was not confirmed, but may have succeeded ({why})", hint)
 
     def _error(self, why: str, hint: str) -> AgentError:

@@ -32,7 +32,7 @@ SHOWN_S = 86400  # `status` shows a switchover that failed or was missed this lo
 def write(store: LeaseStore, item: Attributes, before: Attributes | None) -> None:
     """Replace the item unless it has changed since it was read. Raises ScheduleRefused, StoreUnreachable."""
     if not ITEM.replace(store, item, before):
-        hint = "Check `failoverctl status` before you run the command again."
+        hint = "Check `primacy status` before you run the command again."
         raise ScheduleRefused.about(
             ITEM.name, value="it has just changed", expected="one change at a time", hint=hint
         )
@@ -47,7 +47,7 @@ def as_of(item: Attributes, now: float) -> dict[str, Any]:
         return found | {"state": "missed", "outcome": f"given up after {GRACE_S // 60} minutes: {why}"}
     alive_at = max(found["at"] + GRACE_S, int(found.pop("advanced_at", 0)))
     if item["state"] == "started" and now > alive_at + RESULT_S:
-        return found | {"state": "failed", "outcome": "no result was recorded; see `failoverctl history`"}
+        return found | {"state": "failed", "outcome": "no result was recorded; see `primacy history`"}
     return found
 
 

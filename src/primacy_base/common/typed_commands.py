@@ -1,13 +1,14 @@
-"""Rewrites the commands that a node's message names, for an operator who types `primacy`.
+"""Completes the commands that a message names, so that they can be pasted.
 
-A message marks a command for the other cluster of a pair in one of these ways:
+A message has each command in backticks, as the operator types it. The command alone says what it addresses:
 
-    `primacy -i PARTNER_INVENTORY status`, or `primacy stop --partner PARTNER_INVENTORY`
-    `failoverctl status` in the partner
-    In the partner shop-dr, run `failoverctl resume`.     (all commands up to the end of that sentence)
+    `primacy status`                                this cluster
+    `primacy doctor --node THIS_NODE`               the node that shows the message; prefer its name
+    `primacy -i PARTNER_INVENTORY status`           the other cluster of the pair
+    `primacy stop --partner PARTNER_INVENTORY`      both at once
+    `primacy -i EACH_INVENTORY apply`               one after the other
 
-Such a command gets the partner's inventory if that is known, and otherwise keeps the placeholder. One that is
-followed by "in the standby cluster" may be for either, so it always gets a placeholder.
+Any other placeholder, such as STANDBY_INVENTORY, is left to the reader. So is one whose value is unknown.
 """
 
 from __future__ import annotations
@@ -15,47 +16,60 @@ from __future__ import annotations
 import os
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import Any
 
 # Set on a node by `primacy`: how the operator calls it, such as `primacy -i shop`, and the node's name.
 PROGRAM_VARIABLE = "PRIMACY_PROGRAM"
 NODE_VARIABLE = "PRIMACY_NODE"
 PARTNER_VARIABLE = "PRIMACY_PARTNER_INVENTORY"  # its paths, quoted as for a shell; empty if they are unknown
+CTL_VARIABLE = "PRIMACY_CTL"  # set if the operator typed `primacy ctl`, which adds nothing to the command
 ANY_NODE = "NODE"
 PARTNER = "PARTNER_INVENTORY"
-STANDBY = "STANDBY_INVENTORY"
 
-_RENAMED = {"config": "config replication", "stack": "config stack", "restore": "restore --in-place"}
-_OF_ONE_NODE = ("doctor", "drain", "undrain", "follow")
-_CHOOSE_NO_NODE = ("history", "restore", "verify", "wait")
-_WITHOUT_VERB = ("adopt", "check-config", "gate-table", "upgrade", "explain --snapshot")
-_COMMAND = re.compile(
-    r"`failoverctl (?P<words>(?P<verb>[a-z][a-z-]*)[^`]*)`"
-    r"(?P<place> on (?:any node|this node|(?P<name>(?:db|read)\d+))\b)?(?=(?P<is_elsewhere> on | there\b)?)"
+# The JSON fields whose text may name a command. Others can hold users' text, such as a statement.
+MESSAGE_FIELDS = frozenset(
+    ("action", "detail", "hint", "meaning", "message", "outcome", "remarks", "remedy", "warnings", "why")
 )
-_FOR_PARTNER = re.compile(r"`[^`]+` in the partner\b(?!')|\bIn the partner\b(?:`[^`]*`|[^`.]|\.(?=\S))*")
-_FOR_STANDBY = re.compile(r"`[^`]+` in the (?:former )?standby cluster\b(?!')")
 _WITHOUT_INVENTORY = re.compile(
-    r"`primacy(?P<generation> --(?:next|old)-generation)? (?=[a-z])(?!init\b|list\b|completion\b|explain\b)"
+    r"`primacy(?: -i INVENTORY)?(?P<generation> --(?:next|old)-generation)?"
+    r" (?=[a-z])(?!(?:init|list|completion)\b)(?=(?P<of_source>clone\b|restore\b(?! --in-place))?)"
 )
 _GENERATION = re.compile(r" --(?:next|old)-generation$")
 _FOR_EACH = re.compile(r"`primacy -i EACH_INVENTORY ([^`]+)`")
 
 
-def for_controller(text: str, program: str = "primacy", node: str = ANY_NODE) -> str:
-    """Return `text` with the verbs of `program` in place of failoverctl's. `node` has written the text."""
-    text = _FOR_PARTNER.sub(lambda found: _with_program(found[0], f"primacy -i {PARTNER}", ANY_NODE), text)
-    text = _FOR_STANDBY.sub(lambda found: _with_program(found[0], f"primacy -i {STANDBY}", ANY_NODE), text)
-    return _with_program(text, program, node)
+def completed(
+    text: str, program: str, partner: Sequence[str] = (), node: str = ANY_NODE, *, source: str = ""
+) -> str:
+    """Return `text` with its placeholders filled, and `program` for the `primacy` of this cluster.
+
+    While a new cluster is built from backups, `source` is the program of the cluster that they belong to.
+    """
+
+    def with_program(found: re.Match[str]) -> str:
+        chosen = source if source and found["of_source"] else program
+        if chosen == "primacy":
+            return found[0]
+        named = found["generation"]
+        return f"`{_GENERATION.sub('', chosen)}{named} " if named else f"`{chosen} "
+
+    text = _WITHOUT_INVENTORY.sub(with_program, text)
+    if partner:
+        theirs = options(partner)
+        text = _FOR_EACH.sub(lambda found: f"`{program} {found[1]}` and `primacy {theirs} {found[1]}`", text)
+        text = text.replace(f"-i {PARTNER}", theirs)
+        text = text.replace(f"--partner {PARTNER}", options(partner, "--partner"))
+    return text.replace("--node THIS_NODE", f"--node {node}")
 
 
-def with_partner(text: str, partner: Sequence[str], program: str = "primacy") -> str:
-    """Return `text` with the partner's inventory in place of its placeholder. `program` is this cluster's."""
-    if not partner:
-        return text
-    named = options(partner)
-    text = _FOR_EACH.sub(lambda found: f"`{program} {found[1]}` and `primacy {named} {found[1]}`", text)
-    return text.replace(f"-i {PARTNER}", named).replace(f"--partner {PARTNER}", options(partner, "--partner"))
+def in_messages(document: Any, complete: Callable[[str], str], field: str = "") -> Any:
+    """Return a JSON document with `complete` applied to each of its messages."""
+    if isinstance(document, dict):
+        return {key: in_messages(value, complete, key) for key, value in document.items()}
+    if isinstance(document, list | tuple):
+        return [in_messages(value, complete, field) for value in document]
+    return complete(document) if isinstance(document, str) and field in MESSAGE_FIELDS else document
 
 
 def options(sources: Sequence[str], name: str = "-i") -> str:
@@ -63,45 +77,20 @@ def options(sources: Sequence[str], name: str = "-i") -> str:
     return " ".join(f"{name} {shlex.quote(source)}" for source in sources)
 
 
-def _with_program(text: str, program: str, node: str) -> str:
-    def rewritten(found: re.Match[str]) -> str:
-        verb = found["verb"]
-        words = found["words"]
-        if words.startswith(_WITHOUT_VERB):
-            return found[0]
-
-        command = f"{program} {_RENAMED.get(verb, verb)}{words.removeprefix(verb)}"
-        if verb in _CHOOSE_NO_NODE or words.startswith("explain "):
-            return f"`{command}`{found['place'] or ''}"
-        runs_on = _node_of(found, node)
-        return f"`{command} --node {runs_on}`" if runs_on else f"`{command}`"
-
-    def completed(found: re.Match[str]) -> str:
-        named = found["generation"]
-        return f"`{_GENERATION.sub('', program)}{named} " if named else f"`{program} "
-
-    return _COMMAND.sub(rewritten, _WITHOUT_INVENTORY.sub(completed, text))
-
-
-def _node_of(found: re.Match[str], author: str) -> str:
-    """Return the node on which the command must run, or an empty string if any will do."""
-    if found["name"]:
-        return found["name"]
-    if found["is_elsewhere"]:
-        return ANY_NODE
-    is_of_author = found["verb"] in _OF_ONE_NODE or found["words"] == "explain"
-    return author if is_of_author or found["place"] == " on this node" else ""
-
-
 def operators_program() -> str:
     """Return the program that started this process from a controller, or an empty string."""
     return os.environ.get(PROGRAM_VARIABLE, "")
 
 
+def is_of_verb() -> bool:
+    """True if a command of `primacy` other than `ctl` has started this process."""
+    return bool(operators_program()) and CTL_VARIABLE not in os.environ
+
+
 def for_operator(text: str, program: str = "") -> str:
-    """Return a message of this process, with the commands as its operator types them."""
+    """Return a message of this process, completed for the operator who has started it from a controller."""
     program = program or operators_program()
     if not program:
         return text
-    text = for_controller(text, program, os.environ.get(NODE_VARIABLE, ANY_NODE))
-    return with_partner(text, shlex.split(os.environ.get(PARTNER_VARIABLE, "")), program)
+    partner = shlex.split(os.environ.get(PARTNER_VARIABLE, ""))
+    return completed(text, program, partner, os.environ.get(NODE_VARIABLE, ANY_NODE))

@@ -67,7 +67,7 @@ OPERATIONS = {
 _SITE = "run `primacy apply`"
 _DETACH = (
     "stop the standby cluster's clients, because it will accept writes of its own",
-    "run `primacy region detach` in the standby cluster",
+    "run `primacy -i STANDBY_INVENTORY region detach`",
     "remove `primacy_partner` from both inventories, and `primacy_writer_dns` from the standby cluster's",
     "run `primacy -i EACH_INVENTORY apply`: for the standby cluster, then for the writer",
 )

@@ -56,7 +56,7 @@ def test_a_damaged_standby_is_marked_until_it_is_rebuilt(world: World) -> None:
     status, report = verify(world, "db1")
 
     assert (status, report["result"], report["standbys"][0]["differences"][0]["block"]) == (3, "differs", 1)
-    assert "failoverctl reinit db2" in ctl(world, "db2", "verify", "--quick").stdout
+    assert "primacy reinit db2" in ctl(world, "db2", "verify", "--quick").stdout
     until(lambda: marked(world) == ["db2"] and "DataDiffers" in ctl(world, "db1", "status").stdout)
 
     assert verify(world, "db1", "--clear", "db2")[1]["cleared"]

@@ -84,7 +84,7 @@ def test_a_standby_with_a_damaged_control_file_is_rebuilt_even_by_a_restarted_ag
     shell(cluster, standby, f"cd {DATA} && {damage} && systemctl restart failover-agent")
     until = time.monotonic() + 2 * PROFILES["balanced"].ttl_s  # an unknown state is fenced after one ttl
     wait_for("a ttl without a readable state", lambda: time.monotonic() > until, PATIENCE_S)
-    assert f"failoverctl reinit {standby}" in shell(cluster, standby, "failoverctl explain || true")
+    assert f"primacy reinit {standby}" in shell(cluster, standby, "failoverctl explain || true")
     wait_for("a check", lambda: reinit(cluster, primary, standby)["error"] == "NotConfirmed", PATIENCE_S)
 
     assert reinit(cluster, primary, standby, "--yes")["done"]

@@ -131,7 +131,7 @@ def test_the_standby_cluster_follows_a_restore_in_place_without_a_new_copy(copy)
     restore, since = ("failoverctl", "restore", "--to-name", "good", "--yes"), time.time()
     copied = copied_at(standby)
 
-    with pytest.raises(BuildFailed, match="in the partner"):
+    with pytest.raises(BuildFailed, match="-i PARTNER_INVENTORY restore --in-place"):
         standby.lab.execute(holder(standby), *restore)
     writing.lab.execute(writing.primary(), *restore, timeout_s=BACKUP_S)
 

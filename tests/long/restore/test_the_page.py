@@ -111,7 +111,7 @@ def test_go_back_by_a_late_standby_and_forward_again(reader: Reader) -> None:
 
     assert cluster.primary() == "db3"
     assert_everywhere(cluster, KEPT)
-    reader.on_the_primary(re.findall(r"failoverctl restore .*", said)[-1])
+    reader.on_the_primary(re.findall(r"`(primacy restore [^`]*)`", said)[-1])
     assert_everywhere(cluster, BOTH)
     cluster.successor()
     reader.on_the_primary("failoverctl switchover")

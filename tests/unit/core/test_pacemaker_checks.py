@@ -19,14 +19,14 @@ def test_one_that_can_do_its_work_is_fine_and_one_that_is_silent_is_not() -> Non
     assert pacemaker_is_able(FINE, DECIDES) == ()
     (silent,) = pacemaker_is_able(Unknown("no such program"), DECIDES)
     assert isinstance(silent, PacemakerSilent)
-    assert "failoverctl stack agents" in silent.hint
+    assert "primacy config stack agents" in silent.hint
 
 
 @pytest.mark.parametrize(
     ("change", "named"),
     [
         ({"has_quorum": False, "away": ("db2", "db3")}, "db2, db3"),
-        ({"hands_off": True}, "failoverctl resume"),
+        ({"hands_off": True}, "primacy resume"),
         ({"fences": False}, "`primacy apply`"),
         ({"fence_devices": 0}, "`primacy apply`"),
         ({"left_by_moves": ("cli-prefer-postgresql-clone",)}, "--clear"),

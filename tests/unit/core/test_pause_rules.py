@@ -66,8 +66,8 @@ def test_a_lease_that_ended_is_claimed_by_no_other_node_and_the_reason_names_the
     kept = decide(missing)
     assert (kept.rule, kept.actions) == ("paused", ())
     assert SINCE in kept.because
-    assert "failoverctl resume" in kept.because
-    assert "failoverctl failover" in kept.because
+    assert "primacy resume" in kept.because
+    assert "primacy failover" in kept.because
 
 
 def test_neither_do_seals_help_nor_are_they_gathered() -> None:
@@ -182,7 +182,7 @@ def test_a_data_directory_that_is_gone_is_waited_for() -> None:
     assert rule(resumed(empty)) == "lost-data"
     awaited = decide(empty)
     assert (awaited.rule, awaited.actions) == ("data-awaited", ())
-    assert "failoverctl resume" in awaited.because
+    assert "primacy resume" in awaited.because
 
 
 def test_a_requested_switchover_is_executed() -> None:
@@ -213,7 +213,7 @@ def test_every_node_tells_since_when_it_is_paused() -> None:
     for seen in (missing, holding):
         [problem] = [p for p in problems(seen, "c") if isinstance(p, FailoverPaused)]
         assert SINCE in problem.value
-        assert "failoverctl resume" in problem.hint
+        assert "primacy resume" in problem.hint
         assert not [p for p in problems(resumed(seen), "c") if isinstance(p, FailoverPaused)]
 
 

@@ -38,14 +38,12 @@ def refusal(agent: OneAgent, *args: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("args", [("create", "before-upgrade"), ("delete", "before-upgrade", "--yes")])
-def test_a_standby_names_the_primary_and_the_line_to_type_there(
-    backed_up: OneAgent, args: tuple[str, ...]
-) -> None:
+def test_a_standby_names_the_primary_and_the_line_to_type(backed_up: OneAgent, args: tuple[str, ...]) -> None:
     found = refusal(backed_up, *args)
 
     assert found["error"] == "BackupElsewhere"
-    assert "On db2" in found["remedy"]
-    assert f"failoverctl backup {args[0]} before-upgrade" in found["remedy"]
+    assert "db2" in found["remedy"]
+    assert f"`primacy backup {args[0]} before-upgrade`" in found["remedy"]
 
 
 @pytest.mark.parametrize("args", [("status",), ("list",), ("create", "x"), ("delete", "x", "--yes")])

@@ -147,4 +147,4 @@ def test_with_the_agent_down_it_says_so_and_what_to_type(agent: OneAgent) -> Non
     told = json.loads(done.stdout)
 
     assert (done.exit_code, told["error"]) == (1, "NoAgent")
-    assert "failoverctl doctor" in told["remedy"]
+    assert "primacy doctor" in told["remedy"]

@@ -19,6 +19,7 @@ from primacy.node.backup.restore import in_place
 from primacy.node.backup.settings import Settings
 from primacy.node.ctl import restore
 
+UNDO = "`primacy restore --in-place --to 2026-12-24T12:09:59.123Z --timeline 1`"
 TO = ("restore", "--to", "2026-12-24T12:00:06.654321Z")
 ORDER = {"until": TO[2], "why": "", "left": "2026-12-24T12:09:59.123Z", "left_timeline": 1}
 MODEL = Model()
@@ -106,7 +107,7 @@ def test_restore_waits_until_clients_are_admitted_and_prints_the_undo_command(ag
     assert ended.exit_code == 0, ended.stderr
     assert "restore 40 %" in ended.stderr
     assert "WARNING: billing keeps its password" in ended.stderr
-    assert ended.stdout.endswith("failoverctl restore --to 2026-12-24T12:09:59.123Z --timeline 1\n")
+    assert ended.stdout.endswith(f"{UNDO}\n")
     request = next(body for path, body in agent.requests if path == "/restore")
     assert (request["backup"], request["until"], request["timeline"]) == (BACKUP.label, TO[2], 1)
     assert (request["last_lsn"], request["end_lsn"]) == (COMMITS[2].lsn, COMMITS[2].end_lsn)
@@ -192,7 +193,7 @@ def test_the_undo_command_names_the_new_primary(late: OneAgent) -> None:
     ended = late.run(*TO, "--yes")
 
     assert ended.exit_code == 0, ended.stderr
-    assert "on db3, failoverctl restore --to 2026-12-24T12:09:59.123Z --timeline 1" in ended.stdout
+    assert UNDO in ended.stdout
     request = next(body for path, body in late.requests if path == "/restore")
     assert (request["by"], request["timeline"]) == ("db3", 1)
     assert "backup" not in request
@@ -204,7 +205,7 @@ def test_on_a_standby_it_says_what_to_type_on_the_primary(agent: OneAgent) -> No
     result = json.loads(agent.run(*TO, "--yes", "--json").stdout)
 
     assert result["error"] == "BackupElsewhere"
-    assert f"On db2, as root, type: failoverctl restore --to {TO[2]}" in result["remedy"]
+    assert f"`primacy restore --in-place --to {TO[2]}`, which uses db2" in result["remedy"]
 
 
 def test_a_target_that_cannot_be_restored_orders_nothing(agent):

@@ -37,43 +37,47 @@ def _pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write("all/namesake", "dr", "us-east-1")
 
 
-@pytest.mark.parametrize(
-    ("message", "expected"),
-    [
-        (FOR_PARTNER, "`primacy -i 'all/my dr' status`"),
-        ("`primacy stop --partner PARTNER_INVENTORY`", "`primacy -i all/shop stop --partner 'all/my dr'`"),
-        (
-            "`failoverctl doctor` in the partner.",
-            "`primacy -i 'all/my dr' doctor --node NODE` in the partner.",
-        ),
-        (
-            "In the partner dr, see `failoverctl explain a.b`: `primacy resume`. Or `primacy pause`.",
-            "In the partner dr, see `primacy -i 'all/my dr' explain a.b`: `primacy -i 'all/my dr' resume`."
-            " Or `primacy -i all/shop pause`.",
-        ),
-        (
-            "`primacy apply` in the standby cluster",
-            "`primacy -i STANDBY_INVENTORY apply` in the standby cluster",
-        ),
-        (
-            "`primacy -i EACH_INVENTORY apply`",
-            "`primacy -i all/shop apply` and `primacy -i 'all/my dr' apply`",
-        ),
-        (
-            "`primacy status` in the partner's absence",
-            "`primacy -i all/shop status` in the partner's absence",
-        ),
-    ],
-)
-def test_the_controller_and_a_node_address_the_same_cluster(
-    message: str, expected: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def shown(message: str, monkeypatch: pytest.MonkeyPatch) -> tuple[str, str]:
+    """Return a message as the controller prints it, and as db1 does for that controller."""
     with hints.given(["all/shop"]):
         on_controller = printable(printable(message))
         for assignment in failoverctl.environment(host_of("db1", {}), is_verb=True)[2:]:
             monkeypatch.setenv(*assignment.split("=", 1))
+    return on_controller, for_operator(message)
 
-    assert (on_controller, for_operator(message)) == (expected, expected)
+
+@pytest.mark.parametrize(
+    "prose",
+    [
+        "{}",
+        "Run {} in the partner.",
+        "In the partner dr, run {}. Then try again.",
+        "Run {} in the standby cluster.",
+        "Run {} on this node.",
+        "Run {} on db2.",
+        "Run {} there.",
+        "To see it: {}",
+    ],
+)
+@pytest.mark.parametrize(
+    ("command", "expected"),
+    [
+        ("`primacy doctor`", "`primacy -i all/shop doctor`"),
+        ("`primacy doctor --node db3`", "`primacy -i all/shop doctor --node db3`"),
+        (FOR_PARTNER, "`primacy -i 'all/my dr' status`"),
+        ("`primacy stop --partner PARTNER_INVENTORY`", "`primacy -i all/shop stop --partner 'all/my dr'`"),
+        ("`primacy -i STANDBY_INVENTORY apply`", "`primacy -i STANDBY_INVENTORY apply`"),
+        (
+            "`primacy -i EACH_INVENTORY apply`",
+            "`primacy -i all/shop apply` and `primacy -i 'all/my dr' apply`",
+        ),
+        ("`failoverctl region takeover`", "`failoverctl region takeover`"),  # as an earlier release wrote it
+    ],
+)
+def test_a_command_addresses_the_same_cluster_and_node_in_any_prose(
+    command: str, expected: str, prose: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert shown(prose.format(command), monkeypatch) == (prose.format(expected),) * 2
 
 
 @pytest.mark.parametrize("remedy", [NoWritePermission.remedy, WitnessUnreachable.remedy])

@@ -1,79 +1,98 @@
-"""A message names commands as its reader types them: failoverctl on a node, and verbs on the controller."""
+"""A message names the commands of `primacy`, and gets the inventory and the node wherever it is shown."""
 
 from __future__ import annotations
 
 import json
 import re
+import sys
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-from tests.unit.test_hints import ROOT, complaint, named
+from tests.unit.test_hints import ROOT, named
 
 from failover_agent import paths
-from primacy.cli.commands.page.feed import _with_verbs
+from primacy.cli.cluster.inventory import host_of
 from primacy.cli.console import hints
 from primacy.cli.main import main as primacy
+from primacy.cli.shared.failoverctl import environment
 from primacy.node.ctl.main import main as failoverctl
+from primacy.node.ctl.output import ON_A_NODE
 from primacy.node.ctl.topics import all_topics
 from primacy.node.monitor.alerts.table import ALERTS
-from primacy_base.common.typed_commands import NODE_VARIABLE, PROGRAM_VARIABLE, for_controller
 
 GUIDES = [ROOT / "README.md", *ROOT.glob("docs/how-to/*.md"), *ROOT.glob("docs/getting-started/*.md")]
 
 
+def as_started_by(monkeypatch: pytest.MonkeyPatch, sources: list[str], *, is_verb: bool = True) -> None:
+    """Give this process the environment that `primacy` gives failoverctl on db2."""
+    with hints.given(sources):
+        for assignment in environment(host_of("db2", {}), is_verb=is_verb)[2:]:
+            monkeypatch.setenv(*assignment.split("=", 1))
+
+
+def test_a_document_has_its_messages_completed_and_its_users_text_left() -> None:
+    doctor, statement = "`primacy doctor --node THIS_NODE`", "SELECT '`primacy status`'"
+    status = {"epoch": 1, "problems": [{"remedy": doctor}], "warnings": [doctor], "statement": statement}
+
+    with hints.given(["shop"]):
+        found = hints.in_document(status, "db2")
+
+    completed = "`primacy -i shop doctor --node db2`"
+    assert found == status | {"problems": [{"remedy": completed}], "warnings": [completed]}
+
+
+@pytest.mark.parametrize("is_verb", [True, False], ids=["verb", "ctl"])
+@pytest.mark.parametrize("options", ["", "--json"])
+def test_a_node_completes_its_hints_for_the_controller(
+    options: str, is_verb: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    as_started_by(monkeypatch, ["[red]"], is_verb=is_verb)
+
+    explained = CliRunner().invoke(failoverctl, f"explain NameNotKnown {options}").stdout
+    refused = CliRunner().invoke(failoverctl, f"explain zzzzzz {options}").output
+
+    assert "`primacy -i '[red]' explain --node db2`" in explained
+    assert "`primacy -i '[red]' explain --node db2`" in refused
+    assert "`primacy explain" not in explained + refused
+
+
+@pytest.mark.parametrize("typed", ["NodeFenced", "NodeFenced --json"])
+def test_an_explanation_on_the_controller_has_the_inventory(typed: str, tmp_path: Path) -> None:
+    shown = CliRunner().invoke(primacy, f"-i {tmp_path} explain {typed}").stdout
+
+    assert f"`primacy -i {tmp_path} unfence NODE`" in shown
+
+
 @pytest.mark.parametrize(
-    ("message", "expected"),
+    ("typed", "sources", "is_terminal", "is_told"),
     [
-        ("See `failoverctl backup list`.", "See `primacy -i a backup list`."),
-        ("`failoverctl restore --to-lsn 0/1`", "`primacy -i a restore --in-place --to-lsn 0/1`"),
-        ("`failoverctl config --mode quorum`", "`primacy -i a config replication --mode quorum`"),
-        ("`failoverctl explain disk-full`", "`primacy -i a explain disk-full`"),
-        ("`failoverctl explain` on db2.", "`primacy -i a explain --node db2`."),
-        ("Run `failoverctl doctor`.", "Run `primacy -i a doctor --node db3`."),
-        ("`failoverctl status` on this node has", "`primacy -i a status --node db3` has"),
-        ("`failoverctl doctor` on the source", "`primacy -i a doctor --node NODE` on the source"),
-        ("`failoverctl unfence db1` on any node.", "`primacy -i a unfence db1`."),
-        ("On db1, as root, type: failoverctl backup create", None),
-        ("`failoverctl gate-table`", None),
+        ("explain NodeFenced", [], True, True),
+        ("explain zzzzzz", [], True, True),
+        ("explain NodeFenced", [], False, False),
+        ("explain NodeFenced", ["shop"], True, False),
+        ("explain NodeFenced --json", [], True, False),
+        ("explain primacy_node_count --help", [], True, False),
     ],
 )
-def test_a_nodes_message_gets_the_verb_and_the_node_that_matters(message: str, expected: str | None) -> None:
-    assert for_controller(message, "primacy -i a", "db3") == (expected or message)
+def test_someone_on_a_node_is_told_where_to_type_a_hint(
+    typed: str,
+    sources: list[str],
+    is_terminal: bool,
+    is_told: bool,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.setattr(paths, "CONFIG_FILE", tmp_path / "agent.yml")
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
+    if sources:
+        as_started_by(monkeypatch, sources)
 
+    with pytest.raises(SystemExit):
+        failoverctl.main(typed.split())
 
-def test_every_command_that_a_message_names_exists_on_the_controller() -> None:
-    messages = {message for _, message in named(r"`failoverctl [a-z][^`]*`(?: on \w+ \w+)?")}
-    typed = {for_controller(message).split("`")[1] for message in messages}
-
-    assert len(typed) > 50
-    assert [one for one in typed if complaint(one)] == []
-
-
-def test_a_playbooks_message_gets_verbs_with_the_inventory() -> None:
-    found = hints.addressed("see `failoverctl status`, or `failoverctl explain` on db2", ["shop"])
-
-    assert found == "see `primacy -i shop status`, or `primacy -i shop explain --node db2`"
-
-
-def test_the_page_shows_verbs() -> None:
-    status = {"epoch": 1, "problems": [{"remedy": "Run `failoverctl doctor`."}]}
-
-    assert _with_verbs(status, "db2") == {
-        "epoch": 1,
-        "problems": [{"remedy": "Run `primacy doctor --node db2`."}],
-    }
-
-
-def test_an_explanation_names_the_commands_of_its_reader(monkeypatch: pytest.MonkeyPatch) -> None:
-    on_node = CliRunner().invoke(failoverctl, "explain NodeFenced").stdout
-    on_controller = CliRunner().invoke(primacy, "explain NodeFenced").stdout
-    monkeypatch.setenv(PROGRAM_VARIABLE, "primacy -i '[red]'")
-    monkeypatch.setenv(NODE_VARIABLE, "db2")
-    through_ssh = CliRunner().invoke(failoverctl, "explain NodeFenced").stdout
-
-    assert "`failoverctl unfence NODE`" in on_node
-    assert "`primacy unfence NODE`" in on_controller
-    assert "`primacy -i '[red]' unfence NODE`" in through_ssh
+    assert capsys.readouterr().err.count(ON_A_NODE) == is_told
 
 
 def test_a_node_reports_a_wrong_argument_as_json_too() -> None:

@@ -71,14 +71,9 @@ def test_a_command_receives(typed: str, expected: dict[str, Any], monkeypatch: p
     ("message", "expected"),
     [
         ("Run `primacy start`.", "Run `primacy -i 'my qa' start`."),
-        ("Name a host: primacy ssh db1", "Name a host: primacy -i 'my qa' ssh db1"),
+        ("`primacy explain disk-full`", "`primacy -i 'my qa' explain disk-full`"),
+        ("`primacy --old-generation status`", "`primacy -i 'my qa' --old-generation status`"),
         ("`primacy -i INVENTORY teardown --partner X`", "`primacy -i 'my qa' teardown --partner X`"),
-        (
-            "ansible-playbook playbooks/a.yml -i inventory/NAME does",
-            "ansible-playbook playbooks/a.yml -i 'my qa' does",
-        ),
-        ("ansible-playbook primacy.primacy.site.", "ansible-playbook primacy.primacy.site -i 'my qa'."),
-        ("ansible-playbook playbooks/restore.yml -i inventory/NEW", None),
         ("`primacy -i other status`", None),
         ("`primacy init` and `primacy list`", None),
         ("HINT: primacy is stopped", None),
@@ -92,13 +87,9 @@ def test_a_named_command_gets_the_inventory_once(message: str, expected: str | N
 
 def test_a_copys_playbook_names_the_copy_except_for_cloning() -> None:
     with hints.given(["shop"]):
-        found = hints.addressed("`primacy ctl resume` or `primacy clone qa`", ["qa"])
+        found = hints.addressed("`primacy restore --in-place` or `primacy clone qa`", ["qa"])
 
-    assert found == "`primacy -i qa ctl resume` or `primacy -i shop clone qa`"
-
-
-def test_every_command_that_reads_an_inventory_is_known() -> None:
-    assert COMMANDS.keys() - set(hints.COMMANDS.split("|")) == {"completion", "explain", "init", "list"}
+    assert found == "`primacy -i qa restore --in-place` or `primacy -i shop clone qa`"
 
 
 @pytest.mark.parametrize(("options", "named"), [("-i qa", "primacy -i qa"), ("", "primacy")])

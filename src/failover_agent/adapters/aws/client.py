@@ -172,7 +172,7 @@ def why(error: Exception, *, about: str) -> str:
         if code in _NO_RIGHT:
             return f"{about}: not allowed ({code}); grant the permission to the instance role: {text}"
         if code == _NO_TABLE:
-            return f"{about}: there is no such table; see `failoverctl explain StoreTableMissing`"
+            return f"{about}: there is no such table; see `primacy explain StoreTableMissing`"
         if code in _THROTTLED:
             return f"{about}: throttled ({code})"
         return f"{about}: {code}: {text}"
@@ -241,7 +241,7 @@ def _refused(error: ClientError, about: str, action: str) -> AgentError:
             value="there is no such table",
             expected="the table named under `store` in agent.yml",
             hint="Run `primacy apply` on the controller to create it. Then see"
-            " `failoverctl explain LeaseMissing`.",
+            " `primacy explain LeaseMissing`.",
         )
     if code == "ValidationException" and "key" in text.lower():
         return StoreSchemaWrong.about(

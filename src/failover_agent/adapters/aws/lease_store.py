@@ -226,7 +226,7 @@ _UPGRADE = (
     "Upgrade this node's agent: on the controller, run `primacy apply` with the version that the other nodes"
     " run."
 )
-_REPAIR = "The item was edited manually. `failoverctl explain LeaseUnreadable` says how to repair it."
+_REPAIR = "The item was edited manually. `primacy explain LeaseUnreadable` says how to repair it."
 
 
 def _texts(value: Mapping[str, str]) -> AttributeValueTypeDef:

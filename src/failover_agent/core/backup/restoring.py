@@ -88,9 +88,9 @@ class Restoring:
         return asdict(self)
 
 
-def forward_command(left: str, left_timeline: int) -> str:
-    """Return the command that restores the data from before a restore."""
-    return f"failoverctl restore --to {left} --timeline {left_timeline}"
+def undo_options(left: str, left_timeline: int) -> str:
+    """Return the options of `restore` that bring back the data from before a restore."""
+    return f"--to {left} --timeline {left_timeline}"
 
 
 def from_plain(plain: Mapping[str, Any]) -> Restoring:

@@ -97,7 +97,7 @@ def at_risk(target: str, slots: tuple[str, ...]) -> LogicalSlotsAtRisk:
         value=f"not ready on {target}, and lost if it is promoted",
         expected="failover slots that are synchronized there",
         hint="From PostgreSQL 17 on, that takes a few seconds. If it persists, see"
-        " `failoverctl explain LogicalSlotsAtRisk`.",
+        " `primacy explain LogicalSlotsAtRisk`.",
     )
 
 

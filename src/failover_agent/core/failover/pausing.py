@@ -61,8 +61,7 @@ def problem(s: Snapshot) -> tuple[FailoverPaused, ...]:
             "failover of this cluster",
             value=f"paused since {item.paused}",
             expected="enabled, except during maintenance",
-            hint="Run `failoverctl resume` when the work is done. Until then a failed primary is not"
-            " replaced.",
+            hint="Run `primacy resume` when the work is done. Until then a failed primary is not replaced.",
         ),
     )
 

@@ -32,7 +32,7 @@ ALARMS = {
     "no-new-sessions": Alarm(
         "Open sessions commit, but new connections fail: the postmaster is suspended or cannot fork.",
         "Nothing.",
-        "Run `failoverctl failover --force`. A switchover needs a new session itself.",
+        "Run `primacy failover --force`. A switchover needs a new session itself.",
     ),
     "storage-hung": Alarm(
         "A small write to the data or WAL volume does not complete.",

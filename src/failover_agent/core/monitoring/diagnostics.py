@@ -118,7 +118,7 @@ def route(
             f"route {destination} of endpoint {name} in {table.id}",
             value=value,
             expected=expected,
-            hint="The primary repairs it within seconds. If the error persists, run `failoverctl doctor` and"
+            hint="The primary repairs it within seconds. If the error persists, run `primacy doctor`, and"
             " `journalctl -u failover-agent | grep routing` on the primary.",
         ),
     )
@@ -156,7 +156,7 @@ def lease_present(cluster: str, item: LeaseItem | None, fresh: bool) -> Errors:
             f"lease item of cluster {cluster}",
             value="not in the table",
             expected="one item with the sort key 'lease'",
-            hint="The agents wait for an operator. Follow the steps in `failoverctl explain LeaseMissing`.",
+            hint="The agents wait for an operator. Follow the steps in `primacy explain LeaseMissing`.",
         ),
     )
 
@@ -177,7 +177,7 @@ def holder_is_ours(item: LeaseItem, members: Iterable[Member]) -> Errors:
             expected="one of " + ", ".join(f"{name} ({machine})" for name, machine in sorted(ours.items())),
             hint="If a node's instance was replaced, run `primacy apply` on the controller so that every"
             " node learns its ID. Otherwise two clusters share this name and table:"
-            " `failoverctl explain ClusterNameTaken`.",
+            " `primacy explain ClusterNameTaken`.",
         ),
     )
 
@@ -248,7 +248,7 @@ def unprotected_commits(mode: str, settings: Sequence[str]) -> Errors:
         value="; ".join(settings),
         expected=f"on or remote_apply in mode {mode}",
         hint="Unless a failover may lose these commits, run ALTER ROLE (or DATABASE) … RESET"
-        " synchronous_commit; it applies to new sessions. If a file sets it, see `failoverctl explain"
+        " synchronous_commit; it applies to new sessions. If a file sets it, see `primacy explain"
         " CommitsUnprotected`.",
     )
     return (error,)
@@ -315,7 +315,7 @@ def pacemaker_is_able(seen: PacemakerSeen | Unknown, item: LeaseItem) -> Errors:
                 "Pacemaker on this node",
                 value=seen.why,
                 expected="a response, because Pacemaker controls failover",
-                hint="Run `systemctl start corosync pacemaker`. To do without it: `failoverctl stack"
+                hint="Run `systemctl start corosync pacemaker`. To do without it: `primacy config stack"
                 " agents`.",
             ),
         )
@@ -323,7 +323,7 @@ def pacemaker_is_able(seen: PacemakerSeen | Unknown, item: LeaseItem) -> Errors:
     if not seen.has_quorum:
         found.append(("has no quorum", "a majority", f"Start {', '.join(seen.away) or 'the other nodes'}."))
     if seen.hands_off and not item.paused:
-        hint = "Unless maintenance is in progress, run `failoverctl resume`."
+        hint = "Unless maintenance is in progress, run `primacy resume`."
         found.append(("is in maintenance mode and will not fail over", "normal operation", hint))
     if not seen.fences or not seen.fence_devices:
         value = "has no running fence device" if seen.fences else "may not fence (stonith-enabled is false)"

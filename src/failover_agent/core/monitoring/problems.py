@@ -6,7 +6,7 @@ They mirror the rules that block (`foreign-data`, `lease-missing`, `store-silent
 from __future__ import annotations
 
 from failover_agent.core.backup.archiving import Archiving
-from failover_agent.core.backup.restoring import Restoring, forward_command
+from failover_agent.core.backup.restoring import Restoring, undo_options
 from failover_agent.core.facts import indexes, upgrading
 from failover_agent.core.facts import node as facts
 from failover_agent.core.facts import peers as other_facts
@@ -113,7 +113,7 @@ def _alarms(s: Snapshot) -> tuple[AgentError, ...]:
             f"alarm {name}",
             value=sentence,
             expected="none",
-            hint=f"`failoverctl explain {name}` describes the agent's reaction and what you can do.",
+            hint=f"`primacy explain {name}` describes the agent's reaction and what you can do.",
         )
         for name, sentence in sorted(liveness.alarms(s.health, s.limits).items())
     )
@@ -153,20 +153,20 @@ def _of_the_data(s: Snapshot) -> tuple[AgentError, ...]:
         if failure := indexes.failure_of(s.server.index_mark):
             found.append(IndexesUnchecked(failure, hint=IndexesUnchecked.remedy))
     if s.restoring is not None and not s.restoring.is_over:
-        found.append(_restores(s.restoring))
+        found.append(_restores(s.restoring, s.me.name))
     elif s.half_rewound and not s.job.startswith("rewind"):
         found.append(half_rewound(HERE))
     return tuple(found)
 
 
-def _restores(restoring: Restoring) -> AgentError:
+def _restores(restoring: Restoring, me: str) -> AgentError:
     if restoring.step == "failed":
         return RestoreFailed.about(
             f"restore to {restoring.until}",
             value=restoring.why,
             expected="a running primary",
-            hint="Unless a standby takes over, restore the old data on this node: "
-            + forward_command(restoring.left, restoring.left_timeline),
+            hint="Unless a standby takes over, restore the old data:"
+            f" `primacy ctl --node {me} restore {undo_options(restoring.left, restoring.left_timeline)}`",
         )
     return RestoreUnderWay.about(
         "the cluster's data",
@@ -183,7 +183,7 @@ def _start_stalled(server: Server, me: str) -> PostgresFailed:
         value=f"no progress{where} for {server.stalled_s:.0f} s",
         expected="a start that advances",
         hint="`journalctl -u primacy-postgresql` has the reason. The agent clones this node if the WAL is"
-        f" gone, and otherwise restarts it. If that repeats, run `failoverctl reinit {me}`. {SINGLE_COPY}",
+        f" gone, and otherwise restarts it. If that repeats, run `primacy reinit {me}`. {SINGLE_COPY}",
     )
 
 
@@ -210,7 +210,8 @@ def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
         f"sync set of epoch {item.epoch}, mode {item.mode}",
         value=f"waiting for {waiting_for}",
         expected="enough standbys to acknowledge commits before clients are admitted",
-        hint="Start the listed standbys. Mode quorum needs fewer: `failoverctl config --mode quorum`.",
+        hint="Start the listed standbys. Mode quorum needs fewer:"
+        " `primacy config replication --mode quorum`.",
     )
 
 
@@ -224,7 +225,8 @@ def _commits_hang(item: LeaseItem, sync: SyncProgress) -> CommitsWait:
         f"commits, which wait for any {item.sync.k} of {', '.join(item.sync.members)}",
         value=f"blocked: {', '.join(sync.away)} not streaming{waiting}",
         expected=f"{item.sync.k} streaming",
-        hint=f"Bring one back{leaves}. To commit without a standby, run `failoverctl config --mode {less}`.",
+        hint=f"Bring one back{leaves}. To commit without a standby, run"
+        f" `primacy config replication --mode {less}`.",
     )
 
 
@@ -251,7 +253,7 @@ def _store_silent(answer: Unknown) -> StoreUnreachable:
         "the lease table in DynamoDB",
         value=answer.why,
         expected="a response",
-        hint="Keep all nodes up; never start PostgreSQL by hand. See `failoverctl explain StoreUnreachable`.",
+        hint="Keep all nodes up; never start PostgreSQL by hand. See `primacy explain StoreUnreachable`.",
     )
 
 

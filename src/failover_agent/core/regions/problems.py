@@ -22,7 +22,7 @@ from failover_agent.errors import (
 SILENT_S = 15.0  # three reads of a node that does not hold the lease
 _MAY_TAKE_OVER = (
     "Check the partner's nodes, the peering's routes, and port 8009 between the regions. If its region is"
-    " lost, `failoverctl region takeover` shows what a takeover would lose."
+    " lost, `primacy region takeover` shows what a takeover would lose."
 )
 
 

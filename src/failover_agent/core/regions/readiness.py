@@ -8,8 +8,7 @@ from failover_agent.core.replication.sync_choice import least_acknowledgements
 from failover_agent.core.snapshot import Snapshot
 
 BEHIND_BYTES = 256 << 20  # a standby that lacks more would keep the gate closed for long
-OTHER_LEADER = "make another node the standby leader with `failoverctl switchover`"
-UNWRITABLE = "see `failoverctl explain volume-unwritable`"
+OTHER_LEADER = "make another node the standby leader with `primacy -i PARTNER_INVENTORY switchover`"
 
 
 def obstacle(answer: PartnerAnswer) -> Obstacle | None:
@@ -19,15 +18,17 @@ def obstacle(answer: PartnerAnswer) -> Obstacle | None:
 
 def _of_node(r: NodeReport) -> Obstacle | None:
     held = r.server.held if isinstance(r.server, Server) else ""
+    explain = "primacy -i PARTNER_INVENTORY explain"
+    undrain = f"primacy -i PARTNER_INVENTORY undrain --node {r.name}"
     found = (
-        (r.paused, "has paused failover", "run `failoverctl resume`"),
+        (r.paused, "has paused failover", "run `primacy -i PARTNER_INVENTORY resume`"),
         (r.nofailover and not r.in_cooldown, "is marked nofailover", OTHER_LEADER),
-        (r.health.full, "has a full data volume", "free space: `failoverctl explain disk-full`"),
-        (r.health.hung, "has hung storage", "see `failoverctl explain storage-hung`"),
-        (r.health.write_fault, f"cannot write: {r.health.write_fault}", UNWRITABLE),
-        (r.drained, "is drained, and about to stop", "run `failoverctl undrain` on that node"),
+        (r.health.full, "has a full data volume", f"free space: `{explain} disk-full`"),
+        (r.health.hung, "has hung storage", f"see `{explain} storage-hung`"),
+        (r.health.write_fault, f"cannot write: {r.health.write_fault}", f"see `{explain} volume-unwritable`"),
+        (r.drained, "is drained, and about to stop", f"run `{undrain}`"),
         (r.doing not in ("", "start"), f"is busy: {r.doing}", "wait until that has ended"),
-        (held, f"has paused replay: {held}", "see `failoverctl explain ReplayHeld`"),
+        (held, f"has paused replay: {held}", f"see `{explain} ReplayHeld`"),
     )
     for applies, why, remedy in found:
         if applies:
@@ -35,7 +36,7 @@ def _of_node(r: NodeReport) -> Obstacle | None:
     return None
 
 
-def of_standbys(s: Snapshot, most_members: int) -> Obstacle | None:
+def of_standbys(s: Snapshot, most_members: int, *, for_partner: bool = False) -> Obstacle | None:
     """Return what this holder's cluster lacks for strict mode, whose gate waits for the sync set (S2)."""
     item = s.held_lease.item if s.held_lease else None
     if item is None or item.pairing is None:
@@ -47,10 +48,11 @@ def of_standbys(s: Snapshot, most_members: int) -> Obstacle | None:
     least = least_acknowledgements(len(s.others), most_members)
     if len(s.others) - len(missing) >= least:
         return None
+    program = "primacy -i PARTNER_INVENTORY" if for_partner else "primacy"
     return Obstacle(
         f"mode strict needs {least} streaming standby(s) without nofailover, and {', '.join(missing)} cannot"
         " acknowledge commits",
-        "start them, or run `failoverctl config --mode quorum`",
+        f"start them, or run `{program} config replication --mode quorum`",
     )
 
 

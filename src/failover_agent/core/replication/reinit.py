@@ -36,12 +36,12 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
         # A standby leader copies the partner's primary.
         return Obstacle(
             f"{me} is the primary, or the last node that held the lease",
-            f"Make another node the primary (`failoverctl switchover`), {_AGAIN}",
+            f"Make another node the primary (`primacy switchover`), {_AGAIN}",
         )
     if item is None or holder is None or not (holder.serving or holder.leads):
         return Obstacle(
             f"{me} sees no serving primary to copy from",
-            f"Wait until `failoverctl status` on {me} shows a node `running`, {_AGAIN}",
+            f"Wait until `primacy status --node {me}` shows a node `running`, {_AGAIN}",
         )
 
     if here := _on_this_node(s):
@@ -54,16 +54,16 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
 def _on_this_node(s: Snapshot) -> Obstacle | None:
     me = s.me.name
     if node_facts.my_storage_hangs(s):
-        return Obstacle(f"the storage of {me} is hung", "See `failoverctl explain storage-hung`.")
+        return Obstacle(f"the storage of {me} is hung", "See `primacy explain storage-hung`.")
     if node_facts.my_data_is_foreign(s):
         return Obstacle(
             f"the data directory of {me} belongs to another cluster",
-            "See `failoverctl explain ForeignDataDirectory`.",
+            "See `primacy explain ForeignDataDirectory`.",
         )
     if node_facts.i_might_be_writing(s):  # the rule `fence` comes first, for as long as this lasts
         return Obstacle(
             f"the agent of {me} cannot tell PostgreSQL's state, so it cannot rule out a primary there",
-            f"Run `failoverctl doctor` on {me}, and check that the data volume is mounted, {_AGAIN}",
+            f"Run `primacy doctor --node {me}`, and check that the data volume is mounted, {_AGAIN}",
         )
     if pacemaker_stops_me(s):
         return Obstacle(
@@ -88,7 +88,7 @@ def _on_the_others(s: Snapshot, item: LeaseItem, accepts_single_copy: bool) -> O
     if item.mode == "strict":
         return Obstacle(
             f"{alone}, so in strict mode every commit would wait for the rebuild",
-            f"Repair another standby first, or run `failoverctl config --mode quorum`, {_AGAIN}",
+            f"Repair another standby first, or run `primacy config replication --mode quorum`, {_AGAIN}",
         )
     if accepts_single_copy:
         return None
@@ -144,13 +144,13 @@ def may_begin(s: Snapshot) -> bool:
 
 def remedy_for_damage(name: str, *, is_primary: bool, is_alone: bool) -> str:
     """Return what to do about a marked node (S12). `is_alone`: no other node can become the primary."""
-    rebuild = f"`failoverctl reinit {name}`. {SINGLE_COPY}"
+    rebuild = f"`primacy reinit {name}`. {SINGLE_COPY}"
     if not is_primary:
         return f"Run {rebuild}"
     if is_alone:
         return (
             "No standby can take over. Run REINDEX for an index, or replace a table with `primacy extract`"
-            f" (docs/how-to/corruption.md#replace-a-table). Then run `failoverctl verify --clear {name}`."
+            f" (docs/how-to/corruption.md#replace-a-table). Then run `primacy verify --clear {name}`."
         )
     return (
         "It is the primary, so this is urgent: a write can copy the damage to the standbys. Rebuild none from"

@@ -57,8 +57,8 @@ LEASE_HOLDER = (
         "data-awaited",
         when=(node_facts.i_hold_the_lease, node_facts.i_have_no_data, pausing.failover_is_paused),
         because="the data directory is missing and failover is paused, so this node keeps the lease: put the"
-        " directory back, or run `failoverctl resume` to let a node with data take over",
-        do="Put the directory back, or run `failoverctl resume`.",
+        " directory back, or run `primacy resume` to let a node with data take over",
+        do="Put the directory back, or run `primacy resume`.",
     ),
     Rule(
         "lost-data",
@@ -111,7 +111,7 @@ LEASE_HOLDER = (
         then=do(RecoverPrimary()),
         because="PostgreSQL completes no commits and accepts no sessions, while a standby is idle: killing"
         " PostgreSQL and handing over",
-        do="See `failoverctl explain no-progress`.",
+        do="See `primacy explain no-progress`.",
     ),
     Rule(
         "recover-in-place",
@@ -123,7 +123,7 @@ LEASE_HOLDER = (
         ),
         then=do(RecoverPrimary(in_place_because="failover is paused")),
         because="PostgreSQL is down and failover is paused: restarting it here until it stays up",
-        do="Run `failoverctl resume` when the work on the cluster is done.",
+        do="Run `primacy resume` when the work on the cluster is done.",
     ),
     Rule(
         "crash-loop",
@@ -157,7 +157,7 @@ LEASE_HOLDER = (
         when=(node_facts.i_hold_the_lease, node_facts.i_am_a_standby, node_facts.my_promotion_is_under_way),
         then=do(AwaitPromotion()),
         because="PostgreSQL is being promoted: waiting for as long as that advances",
-        do="Wait, and do not restart PostgreSQL: it would start over. `failoverctl status` shows the elapsed"
+        do="Wait, and do not restart PostgreSQL: it would start over. `primacy status` shows the elapsed"
         " time. A promotion that makes no progress for 30 s is ended.",
     ),
     Rule(
@@ -172,7 +172,7 @@ LEASE_HOLDER = (
         then=lambda s: (FenceFirst(details.epoch(s)),),
         because="the previous holder did not release the lease: fencing it before promotion",
         detail=details.who_is_not_fenced,
-        do="If this persists: `failoverctl explain FencePending`.",
+        do="If this persists: `primacy explain FencePending`.",
     ),
     # Promotion would replay all WAL too. But it cannot be taken back, so a lost lease would cost a restart.
     Rule(
@@ -186,7 +186,7 @@ LEASE_HOLDER = (
         then=lambda s: (*details.take_nothing_more(s), RouteHere(details.epoch(s))),
         because="this node holds the lease and is replaying the WAL that it received before promotion",
         detail=details.what_is_not_replayed,
-        do="Wait: promotion needs all of it, and a restart would replay it again. `failoverctl status` shows"
+        do="Wait: promotion needs all of it, and a restart would replay it again. `primacy status` shows"
         " how much is left. If replay stands still for 30 s, the promotion begins.",
     ),
     Rule(
@@ -200,7 +200,7 @@ LEASE_HOLDER = (
         when=(node_facts.i_hold_the_lease, node_facts.i_am_primary, node_facts.the_lease_lacks_my_timeline),
         then=do(PublishIdentity()),
         because="recording the system identifier and timeline in the lease before accepting writes",
-        do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
+        do="If this persists, the DynamoDB write is failing: `primacy explain StoreUnreachable`.",
     ),
     Rule(
         "disk-full",
@@ -214,7 +214,7 @@ LEASE_HOLDER = (
         ),
         then=do(LeaveFullDisk()),
         because="the data volume is full and a standby has free space: switching over",
-        do="Free up space: `failoverctl explain disk-full`.",
+        do="Free up space: `primacy explain disk-full`.",
     ),
     Rule(
         "leave-unwritable",
@@ -229,7 +229,7 @@ LEASE_HOLDER = (
         ),
         then=do(LeaveFullDisk()),
         because="a volume refuses writes and a standby can write: switching over",
-        do="See `failoverctl explain volume-unwritable`.",
+        do="See `primacy explain volume-unwritable`.",
     ),
     Rule(
         "switchover",
@@ -243,7 +243,7 @@ LEASE_HOLDER = (
         then=lambda s: (AwaitIndexes(details.epoch(s)),),
         because="this node is primary; the gate stays closed until the indexes that other libraries have"
         " written are verified or rebuilt",
-        do="If this persists: `failoverctl explain IndexesUnchecked`.",
+        do="If this persists: `primacy explain IndexesUnchecked`.",
     ),
     Rule(
         "await-sync-set",
@@ -251,7 +251,7 @@ LEASE_HOLDER = (
         then=lambda s: (AwaitSyncSet(details.epoch(s)),),
         because="this node is primary; the gate stays closed until enough standbys acknowledge commits",
         detail=details.choose_sync_standbys,
-        do="If this persists, start the listed standbys: `failoverctl explain SyncSetAwaited`.",
+        do="If this persists, start the listed standbys: `primacy explain SyncSetAwaited`.",
     ),
     # Giving up early gains nothing: other nodes cannot act before expiry, and the outage may be brief.
     Rule(
@@ -264,7 +264,7 @@ LEASE_HOLDER = (
         ),
         then=lambda s: (Serve(details.epoch(s)),),
         because="this node reaches neither DynamoDB nor any other node; serving until the lease expires",
-        do="See `failoverctl explain NetworkUnreachable`.",
+        do="See `primacy explain NetworkUnreachable`.",
     ),
     Rule(
         "serve",

@@ -40,7 +40,7 @@ HOLDING = (
         when=(region_facts.i_hold_the_writers_lease, region_facts.a_later_term_has_begun),
         then=_leave_term,
         because="a takeover has begun a later term: closing the gate, stopping PostgreSQL and following",
-        do="Nothing. Commits that only this cluster had are kept: `failoverctl explain rewind`.",
+        do="Nothing. Commits that only this cluster had are kept: `primacy explain rewind`.",
     ),
     Rule(
         "pair-ended",
@@ -54,7 +54,7 @@ HOLDING = (
         then=_shut_out,
         because="neither the partner nor the witness confirms that this cluster is still the writer, so the"
         " gate stays closed",
-        do="See `failoverctl explain NoWritePermission`.",
+        do="See `primacy explain NoWritePermission`.",
     ),
     Rule(
         "region-switchover",
@@ -78,7 +78,7 @@ HOLDING = (
         when=(node_facts.i_am_the_standby_leader, region_facts.a_later_term_has_begun),
         then=lambda s: (ChangePair("follow", region_facts.later_term(s)),),
         because="recording a later term in the lease",
-        do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
+        do="If this persists, the DynamoDB write is failing: `primacy explain StoreUnreachable`.",
     ),
     Rule(
         "leader-gives-way",
@@ -148,7 +148,7 @@ HOLDING = (
             lambda s: not peer_facts.another_node_serves(s),
         ),
         because="this node is the standby leader, and sees no primary in the partner",
-        do="If the partner's region is lost, `failoverctl region takeover` shows what a takeover would lose.",
+        do="If the partner's region is lost, `primacy region takeover` shows what a takeover would lose.",
     ),
 )
 

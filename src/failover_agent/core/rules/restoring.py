@@ -41,7 +41,7 @@ RESTORING = (
         "restore-failed",
         when=(node_facts.i_hold_the_lease, restore_facts.the_restore_failed),
         because="the restore failed, and no standby that could take over is known to have all the old data",
-        do="Start a standby, or run `failoverctl restore` again here: `failoverctl status` shows the"
+        do="Start a standby, or run `primacy restore --in-place` again: `primacy status` shows the"
         " target that restores the old data.",
     ),
     Rule(
@@ -52,7 +52,7 @@ RESTORING = (
             node_facts.i_back_off_after_a_failure,
         ),
         because="a step of the restore failed; retrying shortly",
-        do="Read the preceding `event=trouble` in `journalctl -u failover-agent`. `failoverctl resume`"
+        do="Read the preceding `event=trouble` in `journalctl -u failover-agent`. `primacy resume`"
         " cancels the restore, and another node takes over with all data.",
     ),
     Rule(
@@ -60,7 +60,7 @@ RESTORING = (
         when=(node_facts.i_hold_the_lease, restore_facts.i_have_to_restore),
         then=do(Restore()),
         because="running the in-place point-in-time recovery that an operator requested",
-        do="Wait. `failoverctl status` shows its progress.",
+        do="Wait. `primacy status` shows its progress.",
     ),
     Rule(
         "restore-claims",
@@ -91,7 +91,7 @@ RESTORING = (
         ),
         then=do(Restore()),
         because="the primary asked this delayed standby to restore the cluster: replaying up to the target",
-        do="Wait. `failoverctl status` shows its progress.",
+        do="Wait. `primacy status` shows its progress.",
     ),
     Rule(
         "late-ready",
@@ -106,6 +106,6 @@ RESTORING = (
             restore_facts.no_other_node_serves,
         ),
         because="the data is half restored; waiting to reclaim the lease, or for a primary to clone from",
-        do="If this persists: `failoverctl explain not-me`.",
+        do="If this persists: `primacy explain not-me`.",
     ),
 )

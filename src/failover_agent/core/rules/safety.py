@@ -36,7 +36,7 @@ SAFETY = (
         then=do(*details.SHUT_OUT, StopPostgres()),
         because="PostgreSQL may be accepting writes without a valid lease: closing the gate, removing the"
         " virtual IP and stopping PostgreSQL",
-        do="Nothing if another node takes over. If none does: `failoverctl explain StoreUnreachable`.",
+        do="Nothing if another node takes over. If none does: `primacy explain StoreUnreachable`.",
     ),
     Rule(
         "tidy",
@@ -65,7 +65,7 @@ SAFETY = (
         because="closing the gate, killing PostgreSQL as far as the kernel allows, and handing the lease to"
         " a standby, because storage is hung",
         detail=details.which_volume,
-        do="See `failoverctl explain storage-hung`.",
+        do="See `primacy explain storage-hung`.",
     ),
     # Above `busy`: a new term must not wait for a clone.
     *HOLDING,
@@ -88,7 +88,7 @@ SAFETY = (
         because="PostgreSQL's start makes no progress: stopping it, to clone it if the required WAL is gone,"
         " or else to start it again",
         do="If it repeats, `journalctl -u primacy-postgresql` has the reason. If the data or its WAL is"
-        f" damaged, run `failoverctl reinit NODE`. {SINGLE_COPY}",
+        f" damaged, run `primacy reinit NODE`. {SINGLE_COPY}",
     ),
     # Above `busy`: a damaged standby may never finish starting.
     Rule(
@@ -109,7 +109,7 @@ SAFETY = (
         when=(node_facts.a_job_runs,),
         because="a long-running job is in progress",
         detail=lambda s: s.job,
-        do="Wait. `failoverctl status` shows its progress.",
+        do="Wait. `primacy status` shows its progress.",
     ),
     *UPGRADING,
     # Above `damaged` and `blind`: an unreadable control file is a reason to rebuild.
@@ -124,8 +124,8 @@ SAFETY = (
         "damaged",
         when=(node_facts.i_do_not_hold_the_lease, node_facts.my_control_file_is_damaged),
         because="PostgreSQL cannot start, because its control file is damaged or missing",
-        detail=lambda s: f"if another node is the primary, run `failoverctl reinit {s.me.name}`",
-        do=f"If another node is the primary, run `failoverctl reinit NODE`. {SINGLE_COPY}",
+        detail=lambda s: f"if another node is the primary, run `primacy reinit {s.me.name}`",
+        do=f"If another node is the primary, run `primacy reinit NODE`. {SINGLE_COPY}",
     ),
     Rule(
         "blind",
@@ -138,13 +138,13 @@ SAFETY = (
         when=(node_facts.i_do_not_hold_the_lease, node_facts.my_data_is_foreign),
         then=details.stop_a_standby,
         because="the data directory belongs to another cluster: keeping PostgreSQL stopped",
-        do="See `failoverctl explain ForeignDataDirectory`.",
+        do="See `primacy explain ForeignDataDirectory`.",
     ),
     Rule(
         "storage-hung",
         when=(node_facts.i_do_not_hold_the_lease, node_facts.my_storage_hangs),
         because="taking no action, because storage is hung",
         detail=details.which_volume,
-        do="Check the volume's status in EC2. See `failoverctl explain storage-hung`.",
+        do="Check the volume's status in EC2. See `primacy explain storage-hung`.",
     ),
 )

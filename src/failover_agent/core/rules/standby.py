@@ -25,7 +25,7 @@ STANDBY = (
         "rest",
         when=(node_facts.i_back_off_after_a_failure,),
         because="a job has just failed; retrying shortly",
-        do="`failoverctl status` on this node has the cause and its remedy, as has the preceding"
+        do="`primacy status --node THIS_NODE` has the cause and its remedy, as has the preceding"
         " `event=trouble` in `journalctl -u failover-agent`.",
     ),
     Rule(
@@ -34,13 +34,13 @@ STANDBY = (
         then=lambda s: (Clone(details.holder(s), over_existing=True),),
         because="a rewind was interrupted or is impossible: moving the data directory aside and cloning the"
         " primary",
-        do="Nothing, unless the disk lacks space for both copies: `failoverctl explain DiskNearlyFull`.",
+        do="Nothing, unless the disk lacks space for both copies: `primacy explain DiskNearlyFull`.",
     ),
     Rule(
         "half-rewound",
         when=(node_facts.a_rewind_was_interrupted,),
         because="a rewind was interrupted; waiting for a primary to clone from",
-        do="If no primary appears: `failoverctl explain not-me`.",
+        do="If no primary appears: `primacy explain not-me`.",
     ),
     Rule(
         "clone-abandoned",
@@ -54,7 +54,7 @@ STANDBY = (
         when=(node_facts.my_promotion_was_abandoned,),
         because="the cluster abandoned an earlier promotion of this node; waiting for a primary to clone"
         " from",
-        do="If no primary appears: `failoverctl explain not-me`.",
+        do="If no primary appears: `primacy explain not-me`.",
     ),
     Rule(
         "unjudged",
@@ -71,7 +71,7 @@ STANDBY = (
         "no-data",
         when=(node_facts.i_have_no_data,),
         because="this node has no data; waiting for a primary to clone from",
-        do="If no primary appears: `failoverctl explain lost-data`.",
+        do="If no primary appears: `primacy explain lost-data`.",
     ),
     Rule(
         "clone-incomplete",
@@ -84,7 +84,7 @@ STANDBY = (
         because="this copy lacks WAL that only its failed source had: moving the data directory aside and"
         " cloning the current primary",
         detail=details.what_it_lacks,
-        do="Nothing, unless the disk lacks space for both copies: `failoverctl explain DiskNearlyFull`.",
+        do="Nothing, unless the disk lacks space for both copies: `primacy explain DiskNearlyFull`.",
     ),
     Rule(
         "clone-wal-gap",
@@ -93,15 +93,15 @@ STANDBY = (
         because="the WAL that PostgreSQL needs to start is not on the primary: unless an archive can still"
         " deliver it, moving the data directory aside and cloning the primary",
         detail=details.which_wal,
-        do="Check `failoverctl backup status`: a failing archive is awaited, and one with a gap needs a new"
-        " backup. If the disk lacks space for both copies: `failoverctl explain DiskNearlyFull`.",
+        do="Check `primacy backup status`: a failing archive is awaited, and one with a gap needs a new"
+        " backup. If the disk lacks space for both copies: `primacy explain DiskNearlyFull`.",
     ),
     Rule(
         "rewind",
         when=(peer_facts.another_node_serves, peer_facts.my_wal_has_diverged),
         then=lambda s: (Rewind(details.holder(s)),),
         because="this node's WAL has diverged from the primary's timeline: saving it and running pg_rewind",
-        do="Afterwards `failoverctl history` counts the commits that only this node had, and names the"
+        do="Afterwards `primacy history` counts the commits that only this node had, and names the"
         " command that gets them back from `diverged/TIME` next to the data directory.",
     ),
     Rule(
@@ -116,17 +116,17 @@ STANDBY = (
         " and cloning the primary",
         detail=details.what_is_damaged,
         do="Look for the cause in `journalctl -k`. If the disk lacks space for both copies:"
-        " `failoverctl explain DiskNearlyFull`.",
+        " `primacy explain DiskNearlyFull`.",
     ),
     Rule(
         "return",
         when=(node_facts.i_am_stopped, peer_facts.another_node_serves),
         then=lambda s: (StartStandby(details.holder(s)),),
         because="this node's WAL has not diverged from the primary's: starting as its standby",
-        do="If it repeats, PostgreSQL fails at or after each start. `failoverctl status` on this node has"
+        do="If it repeats, PostgreSQL fails at or after each start. `primacy status --node THIS_NODE` has"
         " the cause and its remedy, or else `journalctl -u primacy-postgresql`. Correct a setting, install a"
         " library, or free memory or disk space: the agent retries. It clones the node only for damage that"
-        f" it recognizes. For other damage, run `failoverctl reinit NODE`. {SINGLE_COPY}",
+        f" it recognizes. For other damage, run `primacy reinit NODE`. {SINGLE_COPY}",
     ),
     Rule(
         "stand-ready",
@@ -200,8 +200,8 @@ STANDBY = (
         because="the required WAL is not on the primary: unless an archive can still deliver it, moving the"
         " data directory aside and cloning the primary",
         detail=details.which_wal,
-        do="A failing archive is awaited: check `failoverctl backup status`. If the disk lacks space for both"
-        " copies: `failoverctl explain DiskNearlyFull`. A"
+        do="A failing archive is awaited: check `primacy backup status`. If the disk lacks space for both"
+        " copies: `primacy explain DiskNearlyFull`. A"
         " node with frequent long outages needs a higher `postgresql_max_slot_wal_keep_size`.",
     ),
     Rule(
@@ -226,6 +226,6 @@ STANDBY = (
         when=(),
         because="nothing to change",
         do="It lasts for moments, while a primary takes over or PostgreSQL starts. If it persists, read the"
-        " problems in `failoverctl status` on this node, and `journalctl -u primacy-postgresql`.",
+        " problems in `primacy status --node THIS_NODE`, and `journalctl -u primacy-postgresql`.",
     ),
 )

@@ -75,7 +75,7 @@ TAKEOVER = (
         "lease-missing",
         when=(node_facts.there_is_no_lease_item,),
         because="ALARM: DynamoDB has no lease for this cluster; taking no action",
-        do="See `failoverctl explain LeaseMissing`.",
+        do="See `primacy explain LeaseMissing`.",
     ),
     Rule(
         "outdated",
@@ -89,14 +89,14 @@ TAKEOVER = (
         when=(node_facts.my_read_has_no_answer, peer_facts.no_peer_answers),
         because="this node reaches neither DynamoDB nor any other node, so its network has probably failed",
         detail=lambda s: getattr(s.lease, "why", ""),
-        do="See `failoverctl explain NetworkUnreachable`.",
+        do="See `primacy explain NetworkUnreachable`.",
     ),
     Rule(
         "store-silent",
         when=(node_facts.i_wait_for_the_store,),
         because="DynamoDB is unreachable; the lease may still be held",
         detail=lambda s: getattr(node_facts.store_silence(s), "why", ""),
-        do="See `failoverctl explain StoreUnreachable`.",
+        do="See `primacy explain StoreUnreachable`.",
     ),
     Rule(
         "promised",
@@ -153,9 +153,9 @@ TAKEOVER = (
             pausing.a_pause_keeps_me_from_claiming,
         ),
         because="the lease is available, but failover is paused, so only its last holder claims it; run"
-        " `failoverctl resume` or `failoverctl failover` to let another node take over",
+        " `primacy resume` or `primacy failover` to let another node take over",
         detail=pausing.since,
-        do="`failoverctl resume` lets any node take over; `failoverctl failover --to NODE --accept-loss`"
+        do="`primacy resume` lets any node take over; `primacy failover --to NODE --accept-loss`"
         " promotes a specific node.",
     ),
     # Also above `campaign`: a seal would cost the old primary, which may be alive, a standby.
@@ -169,7 +169,7 @@ TAKEOVER = (
         because="the lease is available, but Pacemaker has not promoted this node",
         detail=details.why_not_promoted,
         do="`crm_mon -1A` shows what Pacemaker is waiting for: quorum, fencing, or a promotable node. If you"
-        " are certain that the node to be fenced is off, run `failoverctl confirm-fenced NODE`.",
+        " are certain that the node to be fenced is off, run `primacy confirm-fenced NODE`.",
     ),
     # Above every rule that follows a primary: there is none to follow while it is suspected.
     Rule(
@@ -180,7 +180,7 @@ TAKEOVER = (
         " replicating from it",
         detail=details.who_is_not_sealed,
         do="If this persists, start any of the listed nodes, or the old primary, which has every commit. If"
-        " all are lost permanently, `failoverctl failover --to NODE --accept-loss` shows what would be lost"
+        " all are lost permanently, `primacy failover --to NODE --accept-loss` shows what would be lost"
         " and asks for confirmation.",
     ),
     Rule(
@@ -190,7 +190,7 @@ TAKEOVER = (
         detail=details.why_not_me,
         do="The message gives the reason for each node. If none takes over, start every node that is down:"
         " the old primary reclaims its lease, and nothing is lost. If the missing nodes are lost"
-        " permanently, `failoverctl failover --to NODE --accept-loss` shows what would be lost and asks for"
+        " permanently, `primacy failover --to NODE --accept-loss` shows what would be lost and asks for"
         " confirmation.",
     ),
     Rule(

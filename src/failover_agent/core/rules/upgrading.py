@@ -139,7 +139,7 @@ _BEFORE_THE_COMMIT = (
         ),
         then=do(Upgrade("commit")),
         because="the new data directories are built: naming the new system identifier in the lease",
-        do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
+        do="If this persists, the DynamoDB write is failing: `primacy explain StoreUnreachable`.",
     ),
     Rule(
         "upgrade-stop",

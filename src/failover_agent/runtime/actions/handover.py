@@ -95,7 +95,7 @@ def _hand_over_leading(context: AgentContext, target: str, epoch: int) -> Handed
     if not has_all or not context.keeper.release(target):
         raise PeerRefused(
             f"{target} has not caught up within {CATCH_UP_S:g} s, or DynamoDB did not confirm the release",
-            hint="Check `failoverctl status`, and run the command again.",
+            hint="Check `primacy status`, and run the command again.",
         )
 
     context.ports.peers.wake(target)
@@ -131,7 +131,7 @@ def hand_over(
     if context.keeper.extended_by():
         raise PeerRefused(
             "cannot switch over: DynamoDB is unavailable, so no node could claim the lease",
-            hint="Nothing was changed. Run the command again once `failoverctl status` no longer says so.",
+            hint="Nothing was changed. Run the command again once `primacy status` no longer says so.",
         )
 
     since = context.ports.clock.now()
@@ -152,14 +152,14 @@ def hand_over(
         raise PostgresFailed(  # the next round finds a stopped primary and starts it in place
             f"{target} has not received all WAL up to "
             f"{end.why if isinstance(end, Unknown) else show(end)} within {CATCH_UP_S:g} s",
-            hint="This node resumes, or a standby with every commit takes over. Check `failoverctl status`,"
+            hint="This node resumes, or a standby with every commit takes over. Check `primacy status`,"
             " and retry when it shows little lag.",
         )
 
     if why := why_cannot_write(complete[0].health):
         raise PeerRefused(
             f"cannot hand over to {target}: {why}",
-            hint=f"This node resumes, or another standby takes over. Run `failoverctl explain` on {target}.",
+            hint=f"This node resumes, or another standby takes over. Run `primacy explain --node {target}`.",
         )
     if context.keeper.resolve_write_and_check_barred(target):
         raise PeerRefused(
@@ -193,7 +193,7 @@ def require_replayed(assessment: Assessment) -> str:
     if assessment.backlog.replay_s > LONG_REPLAY_S:
         raise PeerRefused(
             f"cannot hand over to {target}: it has {assessment.backlog.describe()}",
-            hint="Nothing was changed. `failoverctl switchover` waits until it has replayed that.",
+            hint="Nothing was changed. `primacy switchover` waits until it has replayed that.",
         )
     return target
 

@@ -38,7 +38,7 @@ def require_consent(
     if isinstance(ours, Unknown):
         raise PostgresFailed(
             f"cannot tell which logical slots a switchover would lose: {ours.why}",
-            hint="Nothing was changed. `failoverctl switchover` continues without knowing.",
+            hint="Nothing was changed. `primacy switchover` continues without knowing.",
         )
     if lost := [name for name in lost_by_promotion(ours, theirs) if name not in may_lose]:
         raise without_consent(target, lost)

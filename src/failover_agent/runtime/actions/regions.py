@@ -147,7 +147,7 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
         raise PostgresFailed(  # the next round recovers the primary
             f"{view.cluster} has not received all WAL up to "
             f"{end.why if isinstance(end, Unknown) else show(end.lsn)} within {CATCH_UP_S:g} s",
-            hint="This cluster remains the writer. Retry when `failoverctl status` shows little lag.",
+            hint="This cluster remains the writer. Retry when `primacy status` shows little lag.",
         )
 
     if found := readiness.obstacle(answer):
@@ -159,7 +159,7 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
     if not _release(context, seen, action, lambda item: terms.handed_over(item, view.parity, end)):
         raise PeerRefused(
             f"DynamoDB did not confirm that the next term was given to {view.cluster}",
-            hint="One of the two clusters will be the writer, with every commit. Check `failoverctl status`.",
+            hint="One of the two clusters will be the writer, with every commit. Check `primacy status`.",
         )
     return HandedOver(view.cluster, seen.held_lease.epoch, since)
 

@@ -48,7 +48,7 @@ class Assessment:
         if len(self.reasons) == 1:  # it may have been named, and then no other was considered
             ((name, reason),) = self.reasons.items()
             message = f"{name} cannot take over: {reason}"
-        raise PeerRefused(message, hint="`failoverctl switchover --dry-run` shows which standbys could.")
+        raise PeerRefused(message, hint="`primacy switchover --dry-run` shows which standbys could.")
 
 
 def considered(context: AgentContext, to: str) -> list[str]:

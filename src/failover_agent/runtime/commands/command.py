@@ -16,8 +16,8 @@ from failover_agent.errors import AgentError, PeerRefused, PeerSilent
 from failover_agent.runtime.commands.pending import Ticket
 from failover_agent.runtime.context import AgentContext
 
-CHECK_STATUS_FIRST = "The command may still take effect. Check `failoverctl status` before you run it again."
-WITHOUT_THE_PRIMARY = "If the primary is sick, `failoverctl failover --force` replaces it without its help."
+CHECK_STATUS_FIRST = "The command may still take effect. Check `primacy status` before you run it again."
+WITHOUT_THE_PRIMARY = "If the primary is sick, `primacy failover --force` replaces it without its help."
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class Command(ABC):
     again = False  # True: idempotent, so it can be resent
     no_node_error: type[AgentError] = PeerRefused  # raised if no node can execute it at present
     silent: type[AgentError] = PeerSilent  # raised if the executing node does not respond
-    in_a_pair = "See `failoverctl explain NotInAPair`."  # the hint, unless `works_in_a_pair`
+    in_a_pair = "See `primacy explain NotInAPair`."  # the hint, unless `works_in_a_pair`
 
     @abstractmethod
     def does(self, request: OperatorRequest) -> str:
@@ -143,7 +143,7 @@ class Command(ABC):
                 call.request,
                 self.why_no_node(call),
                 expected="a node that can execute the command",
-                hint="Wait until `failoverctl status` shows a primary, then run the command again.",
+                hint="Wait until `primacy status` shows a primary, then run the command again.",
                 error=self.no_node_error,
             )
 
@@ -181,7 +181,7 @@ class Command(ABC):
                 request,
                 "another command of this kind is in progress",
                 expected="one at a time",
-                hint="Wait until `failoverctl status` shows that it has finished.",
+                hint="Wait until `primacy status` shows that it has finished.",
             )
 
         context.wake()

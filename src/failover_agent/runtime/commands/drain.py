@@ -64,7 +64,7 @@ class Drain(Command):
 
         force = request.words.get("force") is True
         if context.keeper.held_lease() is not None:
-            raise self._no(request, "it is the primary", "Run `failoverctl switchover` first.")
+            raise self._no(request, "it is the primary", "Run `primacy switchover` first.")
         if not force:
             self._refuse_if_needed(request, _ask_holder(context))
 
@@ -84,14 +84,14 @@ class Drain(Command):
 
     def _refuse_if_needed(self, request: OperatorRequest, found: Reliance | Unknown) -> None:
         if isinstance(found, Unknown):
-            hint = "Nothing was changed. Run it again when `failoverctl status` shows a node `running`."
+            hint = "Nothing was changed. Run it again when `primacy status` shows a node `running`."
             raise self._no(request, found.why, hint)
         if found.needed:
             raise self._no(
                 request,
                 "the mode is strict and no other standby can acknowledge commits",
-                "Start or undrain another standby, or run `failoverctl config --mode quorum`. With --force"
-                " only the readers move, and commits block while this node is down.",
+                "Start or undrain another standby, or run `primacy config replication --mode quorum`."
+                " With --force only the readers move, and commits block while this node is down.",
             )
 
     def _wait(self, context: AgentContext, request: OperatorRequest, force: bool) -> Reliance:
@@ -105,13 +105,14 @@ class Drain(Command):
             if isinstance(found, Reliance) and not awaited and waited_s >= min(HEALTH_CHECKS_S, timeout_s):
                 return found
             if not context.drain.is_on:
-                raise self._no(request, "the drain was ended meanwhile", "Check `failoverctl status`.")
+                raise self._no(request, "the drain was ended meanwhile", "Check `primacy status`.")
             if waited_s >= timeout_s:
                 raise self._no(
                     request,
                     f"after {timeout_s:g} s, {awaited}",
-                    "The drain continues. Check `failoverctl status`, then run `failoverctl drain` again to"
-                    " wait for it, or `failoverctl undrain`.",
+                    "The drain continues. Check `primacy status`, then run"
+                    f" `primacy drain --node {context.me}` again to wait for it, or"
+                    f" `primacy undrain --node {context.me}`.",
                 )
             clock.wait(threading.Event(), ASK_S)
 

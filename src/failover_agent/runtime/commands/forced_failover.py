@@ -21,7 +21,7 @@ from failover_agent.runtime.context import AgentContext
 RECORD_PREFIX = "loss#"  # key prefix in the lease store, followed by the abandoned epoch
 SERVES_S = 60.0  # for the claim and all else but replay and promotion
 POLL_S = 0.05
-_HINT = f"Nothing was changed. `failoverctl status` shows which node is the primary. {WITHOUT_THE_PRIMARY}"
+_HINT = f"Nothing was changed. `primacy status` shows which node is the primary. {WITHOUT_THE_PRIMARY}"
 
 
 class Failover(Command):
@@ -109,7 +109,7 @@ def _wait_until_serving(call: CommandContext, after: int, result: dict[str, obje
         f"failover to {context.me}",
         value=f"the node has neither served nor worked for {SERVES_S:g} s",
         expected="a promotion with the accepted loss",
-        hint=f"See `failoverctl status` and the agent's journal on {context.me}.",
+        hint=f"See `primacy status` and the agent's journal on {context.me}.",
     )
 
 

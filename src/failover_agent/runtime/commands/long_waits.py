@@ -63,7 +63,7 @@ class LongWaits:
         if _epoch_held(self._context) != (self._since_epoch or self._epoch):
             raise PeerRefused(
                 "the primary has changed while the switchover was waiting",
-                hint="The command has changed nothing. Check `failoverctl status`.",
+                hint="The command has changed nothing. Check `primacy status`.",
             )
 
     def for_replay(self, measure: Callable[[], tuple[str, Backlog]], better: Callable[[], str]) -> None:
@@ -77,10 +77,10 @@ class LongWaits:
                 break
 
         why = f"{target} has {backlog.describe()}"
-        hint = "Nothing was changed. Run the command again when `failoverctl status` shows little replay lag."
+        hint = "Nothing was changed. Run the command again when `primacy status` shows little replay lag."
         if other := better():
             why += f"; {other} could take over at once"
-            hint = f"Nothing was changed. Run `failoverctl switchover --to {other}`."
+            hint = f"Nothing was changed. Run `primacy switchover --to {other}`."
         raise StillWaiting.of(
             why, hint, {"step": "replay", "epoch": self._epoch, "left_bytes": backlog.bytes}
         )
@@ -215,7 +215,7 @@ def _still_promoting(name: str, work: Work, result: Mapping[str, object]) -> Sti
     left = f", {size(work.left_bytes)} of WAL left" if work.left_bytes else ""
     return StillWaiting.of(
         f"{name} is taking over: {work.name}{left}",
-        "It continues without this command. Follow it with `failoverctl status --watch`.",
+        "It continues without this command. Follow it with `primacy status --watch`.",
         {"step": "promotion", "work": asdict(work), "result": dict(result)},
     )
 

@@ -94,7 +94,7 @@ class SwitchMode(Command):
             request,
             f"{me} {why}",
             expected="a primary that holds the lease",
-            hint="Wait until `failoverctl status` shows a node `running`, then run the command again.",
+            hint="Wait until `primacy status` shows a node `running`, then run the command again.",
             error=ModeRefused,
         )
 

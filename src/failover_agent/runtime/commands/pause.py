@@ -20,7 +20,7 @@ from failover_agent.runtime.commands.lease_change import TIMEOUT_S, LeaseChange
 from failover_agent.runtime.commands.pending import Ticket
 from failover_agent.runtime.context import AgentContext
 
-_AGAIN = "Check `failoverctl status`, then run the command again; it is safe to repeat."
+_AGAIN = "Check `primacy status`, then run the command again; it is safe to repeat."
 
 
 class Pause(LeaseChange):
@@ -43,7 +43,8 @@ class Pause(LeaseChange):
         if _pauses(call.request):
             return _AGAIN
         ttl_s = max(call.context.settings.timings.ttl_s, RESTART_TTL_S)  # its agent may be restarting (L8)
-        return f"Once its lease has expired (at most {ttl_s:g} s), run `failoverctl resume` again here."
+        again = f"run `primacy resume --node {call.context.me}` again"
+        return f"Once its lease has expired (at most {ttl_s:g} s), {again}."
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         """Pause or resume, and set Pacemaker's maintenance mode to match if Pacemaker is in charge.

@@ -74,7 +74,7 @@ class ReinitCommand(Command):
             raise self._no(call, found)
         job = context.jobs.doing()
         if job not in ("", "start"):
-            raise self._no(call, Obstacle(f"it is busy: {job}", "`failoverctl status` shows the progress."))
+            raise self._no(call, Obstacle(f"it is busy: {job}", "`primacy status` shows the progress."))
         if against := context.sealer.against():
             why = f"it has stopped replicating from {against} for a failover"
             raise self._no(call, Obstacle(why, "Wait for the failover to end, then run the command again."))

@@ -36,7 +36,7 @@ class Restore(Command):
             required = [*WORDS, "backup"]
         for word in required:
             if not request.text(word):
-                raise impossible(word, "missing", "the value that `failoverctl restore` sends")
+                raise impossible(word, "missing", "the value that `primacy restore --in-place` sends")
 
         for word, kind in PLAN.items():
             if word not in request.words and word != "timeline":
@@ -74,7 +74,7 @@ class Restore(Command):
                 call.request,
                 why,
                 expected="a running primary",
-                hint="Nothing was changed. `failoverctl status` shows the cluster's state.",
+                hint="Nothing was changed. `primacy status` shows the cluster's state.",
                 error=RestoreRefused,
             )
 

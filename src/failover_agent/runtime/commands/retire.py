@@ -63,7 +63,7 @@ class Retire(LeaseChange):
                 context.wake()
 
     def late(self, request: OperatorRequest, why: str) -> AgentError:
-        hint = "It may still take effect. Run the command again when `failoverctl status` shows a primary."
+        hint = "It may still take effect. Run the command again when `primacy status` shows a primary."
         return self.refused(request, why, expected="an updated lease", hint=hint)
 
     def _refuse_the_wrong_instance(self, call: CommandContext, old: Retired) -> None:
@@ -81,7 +81,7 @@ class Retire(LeaseChange):
                 call.request,
                 "it holds the lease",
                 expected="a standby, or a failed node",
-                hint="Nothing was changed. Run `failoverctl switchover` first.",
+                hint="Nothing was changed. Run `primacy switchover` first.",
             )
 
     def _refuse_older_agents(self, call: CommandContext, old: Retired) -> None:

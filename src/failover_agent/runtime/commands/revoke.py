@@ -11,7 +11,7 @@ from failover_agent.errors import LossNotAccepted, StoreUnreachable
 from failover_agent.runtime.commands.command import Command, CommandContext, log_request, member
 from failover_agent.runtime.lease.changes import LEASE_CHANGED
 
-_NOTHING_CHANGED = "Nothing was changed. `failoverctl status` shows the state of each node."
+_NOTHING_CHANGED = "Nothing was changed. `primacy status` shows the state of each node."
 
 
 class Revoke(Command):
@@ -46,7 +46,7 @@ class Revoke(Command):
         return "no standby answers this node; run the command on a standby"
 
     def when_silent(self, call: CommandContext) -> str:  # noqa: ARG002  # likewise
-        return "Check `failoverctl status` on a standby, and run the command there."
+        return "Check `primacy status --node NODE` on a standby, and run the command there."
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         seen = call.seen
@@ -63,7 +63,7 @@ class Revoke(Command):
                 request,
                 f"commits may be lost: {risk}",
                 expected="no data loss, or --accept-loss",
-                hint="Nothing was changed. Try `failoverctl switchover`, or add --to NODE --accept-loss.",
+                hint="Nothing was changed. Try `primacy switchover`, or add --to NODE --accept-loss.",
                 error=LossNotAccepted,
             )
 
@@ -72,10 +72,10 @@ class Revoke(Command):
         log_request(call.context, request, item.epoch)
         why = call.context.keeper.revoke(item)
         if why == LEASE_CHANGED:
-            hint = f"Nothing was changed. If `failoverctl status` still has {item.last_holder} as the primary"
+            hint = f"Nothing was changed. If `primacy status` still has {item.last_holder} as the primary"
             raise self.refused(request, why, expected="the same lease", hint=f"{hint}, repeat the command.")
         if why:
-            hint = "The lease may be revoked all the same. Check `failoverctl status` before you try again."
+            hint = "The lease may be revoked all the same. Check `primacy status` before you try again."
             raise self.refused(request, why, expected="a confirmed write", hint=hint, error=StoreUnreachable)
 
         if item.paused:

@@ -86,7 +86,7 @@ class TakeClients(Command):
         return held_lease
 
     def _unsure(self, call: CommandContext, why: str) -> AgentError:
-        hint = "Check `failoverctl status`, then run the command again; it is safe to repeat."
+        hint = "Check `primacy status`, then run the command again; it is safe to repeat."
         return self.refused(call.request, why, expected="an updated lease", hint=hint)
 
 

@@ -36,7 +36,7 @@ STEPS = {
     "look": "report to the other generation",
 }
 Result = dict[str, object] | None  # of a step; None: not known yet
-_AGAIN = "Check `failoverctl status` in both generations, then run the command again."
+_AGAIN = "Check `primacy status` in both generations, then run the command again."
 
 
 class Turn(Command):

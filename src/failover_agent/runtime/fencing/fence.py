@@ -235,7 +235,7 @@ class Fencer:
                 f"fence of {name}",
                 value=f"{self._me} is waiting to fence {', '.join(h.name for h in waits) or 'no node'}",
                 expected="the lease holder, and a node that it is waiting to fence",
-                hint="`failoverctl status` names both. Run the command on the node that holds the lease.",
+                hint="`primacy status` names both. Run the command on the node that holds the lease.",
             )
 
         self._record_state(held_lease.epoch)
@@ -256,5 +256,5 @@ class Fencer:
             value=f"waiting for the fence of {details}",
             expected="EC2 to confirm the fence",
             hint="If you are certain that the instance is down, run"
-            f" `failoverctl confirm-fenced {' or '.join(h.name for h in waits)}` on this node.",
+            f" `primacy confirm-fenced {' or '.join(h.name for h in waits)} --node {self._me}`.",
         )

@@ -155,7 +155,7 @@ class Unfencer:
                 self._fenced_object(record),
                 value=f"fenced ({record.method}) by {record.by} in epoch {record.epoch}",
                 expected="an active cluster member",
-                hint=f"Find out why it failed, then run `failoverctl unfence {record.name}`.",
+                hint=f"Find out why it failed, then run `primacy unfence {record.name}`.",
             )
             for record in tuple(self.fenced.values())
         )

@@ -279,7 +279,7 @@ class PacemakerRequests:
             return _shown(role)
         if verb == "start" or _WANTED[verb] == role:
             return DONE
-        return Answer(FAILED, "the agents control failover; `failoverctl stack pacemaker` changes that")
+        return Answer(FAILED, "the agents control failover; `primacy config stack pacemaker` changes that")
 
     def _monitor(self, seen: Snapshot) -> Answer:
         now = self._clock.now()

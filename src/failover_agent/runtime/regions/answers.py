@@ -41,7 +41,7 @@ def answer_partner(
     item = context.ports.store.read()
     if isinstance(item, Unknown):
         return {"ok": False, "why": f"it cannot read its lease: {item.why}"}
-    obstacle = regions.obstacle(context.settings.most_members)
+    obstacle = regions.obstacle(context.settings.most_members, for_partner=True)
     answer = PartnerAnswer(_partner_lease(item) if item else None, report(), obstacle)
     return {"ok": True, "answer": encode(answer)}
 

@@ -161,9 +161,11 @@ class Regions:
             step = request.text("step")
         return seen.but(partner=replace(self.view(), waited_s=waited_s, requested_step=step))
 
-    def obstacle(self, most_members: int) -> Obstacle | None:
+    def obstacle(self, most_members: int, *, for_partner: bool = False) -> Obstacle | None:
         """Return why this holder would lack the standbys to serve (X7)."""
-        return readiness.of_standbys(self._seen, most_members) if self._seen else None
+        return (
+            readiness.of_standbys(self._seen, most_members, for_partner=for_partner) if self._seen else None
+        )
 
     @property
     def source(self) -> NodeReport | None:

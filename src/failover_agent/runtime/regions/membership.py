@@ -172,7 +172,7 @@ def _refuse_unseen_writer(step: Step, own: Pairing) -> None:
         hint = PartnerDetached.remedy
     else:
         hint = (
-            "To replace the writer, run `failoverctl region takeover`, or `detach --partner-is-gone` if the"
+            "To replace the writer, run `primacy region takeover`, or `detach --partner-is-gone` if the"
             f" witness is lost too. To accept writes beside {step.partner}, even after it returns, run"
             " `detach --independent-copy`."
         )
@@ -241,7 +241,7 @@ def _end_as_writer(step: Step, own: Pairing) -> None:
 
 def _refuse_overtaken(step: Step, own: Pairing) -> None:
     if step.regions.view().highest_term > own.term:
-        hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
+        hint = f"{AGAIN} when `primacy status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "this cluster to be the writer", hint)
 
 
@@ -260,7 +260,7 @@ def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, obje
     answers = isinstance(regions.poll(), PartnerAnswer)
     is_repeated = terms.is_detaching_alone(own, regions.view())  # then the partner can only follow
     if answers and not is_repeated:
-        hint = "Nothing was changed. Use `failoverctl region switchover`, `takeover`, or `detach` without it."
+        hint = "Nothing was changed. Use `primacy region switchover`, `takeover`, or `detach` without it."
         raise step.refused(f"{step.partner} still answers", "a partner that is gone, for this flag", hint)
 
     found = regions.read_witness() if regions.partner.witness else None

@@ -67,7 +67,7 @@ class Step:
         server = self.context.ports.postgres.observe()
         if not isinstance(server, Server) or server.state is not ServerState.STANDBY or context.jobs.doing():
             why = f"the standby leader {context.me} is not a running standby"
-            hint = f"{AGAIN} when `failoverctl status` shows it as one."
+            hint = f"{AGAIN} when `primacy status` shows it as one."
             view = self.regions.view()
             if view.pairing is not None and not view.pairing.is_attached:
                 hint += (
@@ -80,7 +80,7 @@ class Step:
     def read_witness(self) -> Witness | None:
         found = self.regions.read_witness()
         if isinstance(found, Unknown):
-            hint = f"{AGAIN} when the witness answers: `failoverctl explain WitnessUnreachable`."
+            hint = f"{AGAIN} when the witness answers: `primacy explain WitnessUnreachable`."
             raise self.refused(f"the witness cannot be read ({found.why})", "an answer", hint)
         return found
 

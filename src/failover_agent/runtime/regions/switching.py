@@ -51,7 +51,7 @@ def _ask_writer(step: Step) -> dict[str, object]:
     answer = step.regions.poll()
     if isinstance(answer, Unknown) or request.text("from"):
         why = answer.why if isinstance(answer, Unknown) else "neither cluster is the writer"
-        hint = "Nothing was changed. If the writer's region is lost, run `failoverctl region takeover`."
+        hint = "Nothing was changed. If the writer's region is lost, run `primacy region takeover`."
         raise step.refused(f"no writer answers ({why})", "a writer", hint)
 
     words = {**request.words, "to": step.regions.cluster}
@@ -121,10 +121,11 @@ def _await_primary(step: Step, waits: LongWaits, result: Callable[[], dict[str, 
 
     def hint() -> str:
         found = readiness.obstacle(answers[0]) if answers else None
-        first = f"{found.why}: {found.remedy}" if found else "`failoverctl status` shows why"
+        status = "`primacy -i PARTNER_INVENTORY status` shows why"
+        first = f"{found.why}: {found.remedy}" if found else status
         return (
             f"Neither cluster accepts writes. In the partner {step.partner}, {first}. To write here again"
-            f" instead, run `failoverctl region takeover --accept-loss` in {step.regions.cluster}: it loses"
+            f" instead, run `primacy region takeover --accept-loss` in {step.regions.cluster}: it loses"
             f" only what {step.partner} has committed meanwhile."
         )
 
@@ -137,7 +138,7 @@ def _await_primary(step: Step, waits: LongWaits, result: Callable[[], dict[str, 
 def _require_ready(step: Step, own: Pairing) -> tuple[NodeReport, int]:
     """Return the standby leader's report, and where the WAL here ended just before. Raises RegionRefused."""
     context = step.context
-    hint = f"{AGAIN} when `failoverctl status` shows {step.partner} streaming."
+    hint = f"{AGAIN} when `primacy status` shows {step.partner} streaming."
     server = context.ports.postgres.observe()
     answer = step.regions.poll()
     if not context.keeper.serving_epoch() or not isinstance(server, Server):
@@ -182,7 +183,7 @@ def take_over(step: Step) -> dict[str, object]:
     before = step.read_witness() if regions.partner.witness else None
     step.refuse_ended(own)
     if own.state == "writer" and regions.view().highest_term > own.term:  # its loss cannot be shown yet
-        hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
+        hint = f"{AGAIN} when `primacy status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
 
     loss = preview(step, own) if own.state != "writer" else {}

@@ -37,7 +37,7 @@ class LastingRun:
             found = call_with_retry(is_there, _is_unreachable, RECONNECT_S, AGAIN_S)
         except Unreachable:
             name = self._host.name
-            lost.hint = f"It may still be running. Follow it with: primacy follow --node {name}"
+            lost.hint = f"It may still be running. Follow it with `primacy follow --node {name}`."
             raise lost from None
         if not found:
             raise lost

@@ -18,7 +18,7 @@ from primacy.cli.shared.completion import failoverctl_args, failoverctl_command,
 from primacy.cli.shared.failoverctl import AS_POSTGRES, run, without_clients
 from primacy_base.common import session_options
 
-NO_PRIMARY = "See `primacy status`, or name a node: primacy psql --node {node}"
+NO_PRIMARY = "See `primacy status`, or name a node: `primacy psql --node {node}`"
 READ_ONLY = {"default_transaction_read_only": "on"}
 
 

@@ -70,7 +70,11 @@ def history(
         _add_partners_counts(cluster, changes, table)
 
     if as_json:
-        click.echo(json.dumps({"read_at": time.time(), "error": None, "changes": changes}, indent=2))
+        click.echo(
+            json.dumps(
+                {"read_at": time.time(), "error": None, "changes": hints.in_document(changes)}, indent=2
+            )
+        )
     else:
         click.echo(hints.addressed(as_text(changes)))
 

@@ -28,7 +28,7 @@ def ssh(cluster: Cluster, name: str, words: Sequence[str]) -> None:
     """
     words = words[1:] if list(words[:1]) == ["--"] else words
     if name == PRIMARY:
-        host = require_primary(cluster, "Name a host: primacy ssh {node}", STATUS_TIMEOUT_S)
+        host = require_primary(cluster, "Name a host: `primacy ssh {node}`", STATUS_TIMEOUT_S)
     else:
         host = cluster.host(name)
     command = words if len(words) > 1 else ["bash", "-c", *words] if words else ["bash", "--login"]

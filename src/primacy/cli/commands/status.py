@@ -51,7 +51,9 @@ def status(
         note(f"{choice.why_not_primary}; using {choice.node.name}")
     more = _beyond_the_agent(cluster, choice.node)
     if as_json:
-        click.echo(json.dumps(status_on(cluster, choice.node) | more, indent=2))
+        click.echo(
+            json.dumps(hints.in_document(status_on(cluster, choice.node) | more, choice.node.name), indent=2)
+        )
         return
     argv = [*failoverctl.environment(choice.node, is_verb=True), "failoverctl", "status"]
     exit_status = failoverctl.unless_missing(choice.node, attach(cluster.link(choice.node), argv))

@@ -123,12 +123,12 @@ class MainGroup(SectionedGroup):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         if args[0] not in self.commands and not ctx.resilient_parsing:
             if args[0] in MEANT:
-                ctx.fail(f"No such command {args[0]!r}. You may mean: primacy {MEANT[args[0]]}")
+                ctx.fail(f"No such command {args[0]!r}. You may mean `primacy {MEANT[args[0]]}`.")
 
             from primacy.node.ctl.main import main as failoverctl  # slow to import
 
             if args[0] in failoverctl.commands:
-                ctx.fail(f"{args[0]!r} is a command of failoverctl. Run: primacy ctl {shlex.join(args)}")
+                ctx.fail(f"{args[0]!r} is a command of failoverctl. Run `primacy ctl {shlex.join(args)}`.")
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:

@@ -1,39 +1,31 @@
-"""Makes the commands that a message names fit to be copied: primacy's verbs, with this run's -i.
+"""Gives the commands that a message names this run's -i, so that they can be pasted.
 
-Without -i, a command that is copied from a message would address Ansible's default: perhaps production. A
-command that is marked for the partner (`primacy_base.common.typed_commands`) gets the partner's -i instead.
+Without -i, such a command would address Ansible's default: perhaps production. See
+`primacy_base.common.typed_commands` for how a message writes them.
 """
 
 from __future__ import annotations
 
 import contextlib
-import re
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 from primacy_base.common.errors import Failure
-from primacy_base.common.typed_commands import PARTNER, for_controller, options, with_partner
+from primacy_base.common.typed_commands import ANY_NODE, PARTNER, completed, in_messages, options
 
-__all__ = ["about", "addressed", "given", "if_lost", "name_partner", "options", "partner", "program"]
+__all__ = [
+    "about",
+    "addressed",
+    "given",
+    "if_lost",
+    "in_document",
+    "name_partner",
+    "options",
+    "partner",
+    "program",
+]
 
-# Those that read an inventory. Other words may follow `primacy`, which is also a cluster's usual name.
-COMMANDS = (
-    "access|apply|backup|bundle|change-stack|clone|config|configure|confirm-fenced|ctl|doctor|drain"
-    "|drill|dsn|extract|failover|follow|history|iam-policy|logs|maintain|migrate|move-secrets"
-    "|page|pause|plan|pooler|prometheus|provision|psql|recreate-lease|region|reinit|remove"
-    "|replace|replicas|resize"
-    "|restart|restore|resume|retire|rotate|shrink|ssh|start|status|stop|switchover"
-    "|take-clients|teardown|token|top|undrain|unfence|update|upgrade|upgrade-agent|verify"
-    "|verify-account|wait"
-)
 LOST_REGION = "docs/how-to/runbook.md#a-region-is-lost"
-_PLACEHOLDER = r"-i (?:INVENTORY|inventory/NAME)\b"
-_PRIMACY = re.compile(
-    rf"(?:(?<=`)|(?<=: ))primacy(?: {_PLACEHOLDER})?( --(?:next|old)-generation)?"
-    rf" ({COMMANDS}|explain(?= --node))(?![\w-])"
-)
-_PLAYBOOK = re.compile(
-    rf"(\bansible-playbook (?:[\w./-]+\.yml|primacy\.[\w.]*\w))( {_PLACEHOLDER})?( -i | --inv)?"
-)
 _given: list[str] = []
 _generation: list[str] = []
 _named_partner: list[str] = []
@@ -96,26 +88,16 @@ def program(generation: str = "") -> str:
     return " ".join(filter(None, ["primacy", options(_given), generation or "".join(_generation)]))
 
 
-def addressed(text: str, sources: Sequence[str] = ()) -> str:
-    """Return `text` with verbs of `primacy`, each with an inventory. By default that is the one given."""
-    text = for_controller(text)
-    own = options(sources or _given)
-    if "_INVENTORY" in text:
-        text = with_partner(text, partner(sources), f"primacy {own}".strip())
-    if list(sources) not in ([], _given):  # or the next call would fill in the given cluster's partner
-        text = text.replace(f" {PARTNER}", " OTHER_INVENTORY")
-    typed = _generation if list(sources) in ([], _given) else []
-    if not (own or typed):
-        return text
+def addressed(text: str, sources: Sequence[str] = (), node: str = ANY_NODE) -> str:
+    """Return `text` with an inventory in each command. By default that is the one given."""
+    theirs = partner(sources) if "_INVENTORY" in text else ()
+    if list(sources) in ([], _given):
+        return completed(text, program(), theirs, node)
 
-    def of_primacy(found: re.Match[str]) -> str:
-        means_source = found[2] in ("clone", "restore")  # also in the playbook of the new cluster
-        named = options(_given) if means_source else own
-        generation = [found[1].strip()] if found[1] else typed
-        words = [*filter(None, [named]), *generation]
-        return " ".join(["primacy", *words, found[2]]) if words else found[0]
+    text = completed(text, f"primacy {options(sources)}", theirs, node, source=program())
+    return text.replace(f" {PARTNER}", " OTHER_INVENTORY")  # or a later call would name the given's partner
 
-    def of_playbook(found: re.Match[str]) -> str:
-        return found[0] if found[3] or not own else f"{found[1]} {own}"
 
-    return _PLAYBOOK.sub(of_playbook, _PRIMACY.sub(of_primacy, text))
+def in_document(document: Any, node: str = ANY_NODE) -> Any:
+    """Return a JSON document with its messages addressed. `node` has written it."""
+    return in_messages(document, lambda text: addressed(text, node=node))

@@ -14,7 +14,7 @@ from primacy.cli.cluster.transcript import Transcript
 from primacy.cli.console import hints
 from primacy.cli.console.errors import SessionLost
 from primacy.cli.console.text import note
-from primacy_base.common.typed_commands import NODE_VARIABLE, PARTNER_VARIABLE, PROGRAM_VARIABLE
+from primacy_base.common.typed_commands import CTL_VARIABLE, NODE_VARIABLE, PARTNER_VARIABLE, PROGRAM_VARIABLE
 
 WATCH_OPTIONS = ("--watch", "-w", "--interval")
 LONG_COMMANDS = ("verify", "backup", "restore", "reinit")  # their work outlives a connection
@@ -22,16 +22,17 @@ AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups
 
 
 def run_verb(cluster: Cluster, node: str | None, args: Sequence[str]) -> int:
-    """Like `run`, but the node's messages name the commands of `primacy`."""
+    """Like `run`, for a command of `primacy` other than `ctl`."""
     return run(cluster, node, args, is_verb=True)
 
 
 def environment(host: Host, *, is_verb: bool, generation: str = "") -> list[str]:
     """Return the words that precede failoverctl in a command for `host`. `generation` is for its hints."""
     env = ["env", "LC_ALL=C.UTF-8", f"PRIMACY_OPERATOR={operator()}"]
-    if is_verb:
-        env += [f"{PROGRAM_VARIABLE}={hints.program(generation)}", f"{NODE_VARIABLE}={host.name}"]
-    if is_verb and (partner := hints.partner()):
+    env += [f"{PROGRAM_VARIABLE}={hints.program(generation)}", f"{NODE_VARIABLE}={host.name}"]
+    if not is_verb:
+        env.append(f"{CTL_VARIABLE}=1")
+    if partner := hints.partner():
         env.append(f"{PARTNER_VARIABLE}={shlex.join(partner)}")
     return env
 

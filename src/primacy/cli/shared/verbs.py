@@ -20,7 +20,6 @@ from primacy.cli.console import consent
 from primacy.cli.console.text import say
 from primacy.cli.shared import failoverctl
 from primacy.cli.shared.completion import NODE_PARAMETERS, NodeName, failoverctl_command
-from primacy_base.common.typed_commands import for_controller
 
 WHERE_TO_RUN = re.compile(r"Run (it )?on (the primary|any node)\.\s*")
 
@@ -52,7 +51,7 @@ def verb(way: Sequence[str], traits: Traits, name: str = "") -> click.Command:
             consent.ask(traits.question.format_map(given))
         sys.exit(failoverctl.run_verb(cluster, runs_on, words))
 
-    help_text = for_controller(WHERE_TO_RUN.sub("", inspect.cleandoc(original.help or ""))).strip()
+    help_text = WHERE_TO_RUN.sub("", inspect.cleandoc(original.help or "")).strip()
     command = click.Command(name or way[-1], callback=click.pass_obj(run), help=help_text)
     command.params = parameters_of(way)
     if "--node" not in taken:
@@ -79,8 +78,6 @@ def parameters_of(way: Sequence[str]) -> list[click.Parameter]:
     for parameter in parameters:
         if parameter.name in NODE_PARAMETERS and way[0] != "region":  # its --to names a cluster
             parameter.type = NodeName()
-        if isinstance(parameter, click.Option) and parameter.help:
-            parameter.help = for_controller(parameter.help)
     return parameters
 
 

@@ -77,7 +77,7 @@ def verify(settings: Settings) -> None:
     """Verify all files in the repository. Raises AgentError and NotAllowed."""
     runner = BackupRunner(settings, Permission(settings.agent))
     if wrong := _verify_repository(settings, runner, lambda: None):
-        raise Failure("BackupFailed", f"{wrong}.", "`failoverctl backup status` shows what can be restored.")
+        raise Failure("BackupFailed", f"{wrong}.", "`primacy backup status` shows what can be restored.")
 
 
 def insert_marker(settings: Settings) -> None:

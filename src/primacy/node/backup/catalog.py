@@ -94,7 +94,7 @@ class Catalog:
         """Return a catalog with only this backup, or unchanged for an empty label. Raises RestoreRefused."""
         backups = tuple(backup for backup in self.backups if label in ("", backup.label))
         if label and not backups:
-            hint = "Nothing was changed. `failoverctl backup list` shows the labels."
+            hint = "Nothing was changed. `primacy backup list` shows the labels."
             raise RestoreRefused.about(
                 f"backup {label!r}", value="there is none", expected="a label", hint=hint
             )

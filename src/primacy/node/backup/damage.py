@@ -14,7 +14,7 @@ from primacy.node.backup.wal_gaps import Backup
 
 MOST_FILES = 5
 REMEDY = (
-    "Run `failoverctl verify`, and repair the node that it marks. Then run `failoverctl backup create`."
+    "Run `primacy verify`, and repair the node that it marks. Then run `primacy backup create`."
     " No backup expires until then."
 )
 _ENTRY = re.compile(rb'^(?:pg_data/)?([\w/]+)(?:\.\d+)?=(\{.*"checksum-page":false.*\})$', re.MULTILINE)

@@ -58,7 +58,7 @@ def _back_up(settings: Settings, permission: Permission) -> str:
             f"stanza {settings.stanza}",
             value=f"it has the backups of system {catalog.system_identifier}",
             expected=f"those of this cluster, {own}, or of the one that it was upgraded from",
-            hint="Use another bucket: `failoverctl explain primacy_backup_bucket` has the steps.",
+            hint="Use another bucket: `primacy explain primacy_backup_bucket` has the steps.",
         )
 
     record.record_catalog(catalog, repository.damage(catalog))

@@ -156,7 +156,7 @@ class BackupRunner:
             log("backup-not-examined", because=error.args[0], file=sys.stderr)
             return
         if paths:
-            because = "they end within a page, as after a full volume; `failoverctl verify` checks them"
+            because = "they end within a page, as after a full volume; `primacy verify` checks them"
             log(
                 "files-not-checked",
                 files=",".join(paths[: damage.MOST_FILES]),
@@ -258,7 +258,7 @@ class BackupRunner:
                 f"pgbackrest {name}",
                 value=stalled,
                 expected="work on the data volume, or traffic with the repository",
-                hint="Check the data volume and S3 with `failoverctl doctor`. The timer tries again.",
+                hint="Check the data volume and S3 with `primacy doctor --node NODE`. The timer tries again.",
             )
 
         # Also after an ordinary exit: the lease may have ended since the last round.

@@ -238,7 +238,7 @@ def list_all(_path: Path, as_json: bool) -> None:
 def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     """Take an incremental backup, or with NAME a full one that is kept until deleted. Run on the primary.
 
-    It continues if the connection is lost, and `failoverctl follow` finds it again. Ctrl-C ends it.
+    It continues if the connection is lost, and `primacy follow` finds it again. Ctrl-C ends it.
     """
     from primacy.node.backup.repository import Repository
     from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
@@ -284,7 +284,7 @@ def delete(path: Path, name: str, yes: bool, as_json: bool) -> None:
             f"named backup {name}",
             value="not found",
             expected="an existing named backup",
-            hint="`failoverctl backup list` shows the names. Regular backups expire automatically.",
+            hint="`primacy backup list` shows the names. Regular backups expire automatically.",
         )
     if not yes:
         confirm(f"Delete the named backup {name} ({existing.get('ended', 'incomplete')})?", name)
@@ -319,18 +319,19 @@ def _settings_of_primary(path: Path, arguments: str) -> Settings:
     if why := archive.ask(str(control_socket), "/backup")[0]:
         cluster = ControlClient(control_socket).cluster()
         partner = cluster.get("partner") if pair.is_standby_cluster(cluster) else None
-        writer = f"the primary of {partner['cluster']}" if partner else ""
-        raise _elsewhere(why, writer or str(cluster.get("holder") or ""), arguments)
+        if partner:
+            raise _elsewhere(why, f"the primary of {partner['cluster']}", arguments, is_in_partner=True)
+        raise _elsewhere(why, str(cluster.get("holder") or ""), arguments)
     return replace(backup_settings, agent=str(control_socket))
 
 
-def _elsewhere(why: str, primary: str, arguments: str) -> BackupElsewhere:
-    where = f"On {primary}" if primary else "On the primary"
+def _elsewhere(why: str, primary: str, arguments: str, *, is_in_partner: bool = False) -> BackupElsewhere:
+    program = "primacy -i PARTNER_INVENTORY" if is_in_partner else "primacy"
     return BackupElsewhere.about(
         "the cluster's backups",
         value=why,
         expected="the primary, the only node that writes them",
-        hint=f"{where}, as root, type: failoverctl backup {arguments}",
+        hint=f"Run `{program} backup {arguments}`, which uses {primary or 'the primary'}.",
     )
 
 
@@ -342,7 +343,7 @@ def _refuse_taken(name: str, named: NamedBackups) -> None:
             f"named backup {name}",
             value=f"exists already, taken at {existing['ended']}",
             expected="a new name",
-            hint=f"Choose another name, or run `failoverctl backup delete {name}` first.",
+            hint=f"Choose another name, or run `primacy backup delete {name}` first.",
         )
 
 

@@ -21,8 +21,8 @@ from primacy_base.common.cluster_status import ClusterStatus, Problem
 from primacy_base.common.units import quantity
 
 NO_AGENT_HINT = (
-    "Run `systemctl status failover-agent`, then `failoverctl doctor`, which needs no agent."
-    " `failoverctl explain NAME` also works without it."
+    "Run `systemctl status failover-agent`, then `primacy doctor --node THIS_NODE`, which needs no agent."
+    " `primacy explain NAME` also works without it."
 )
 
 
@@ -30,7 +30,7 @@ def explain_name(name: str, as_json: bool, program: str = "") -> None:
     """Print the entries for `name`, for a user of `program` on the controller. Raises NameNotKnown."""
     found = about(name, program)
     if as_json:
-        print_json({"explained": [asdict(topic) for topic in found]})
+        print_json({"explained": [asdict(topic) for topic in found]}, program)
         return
     console = stdout_console()
     console.program = program

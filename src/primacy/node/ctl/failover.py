@@ -110,7 +110,7 @@ def _force(
     if revocation["was_paused"]:
         control.order("pause", pause=True)
     if primary == source:
-        hint = "`failoverctl status` shows why the standbys cannot take over."
+        hint = "`primacy status` shows why the standbys cannot take over."
         raise PeerRefused(f"no standby took over, so {source} has restarted as the primary", hint=hint)
 
     outcome = {"ok": True, "done": True, "from": source, "target": target or primary}
@@ -146,7 +146,7 @@ def _awaits_the_operator(control: ControlClient, revocation: Mapping[str, Any], 
         return True
     raise PeerRefused(
         f"the lease of {revocation['source']} is revoked, but no node has claimed it",
-        hint="`failoverctl status` shows what the standbys wait for.",
+        hint="`primacy status` shows what the standbys wait for.",
     )
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from primacy.node.ctl.control import lease_store
-from primacy.node.ctl.output import node_command, print_json
+from primacy.node.ctl.output import node_command, print_json, show
 
 TIMEOUT_S = 10.0
 
@@ -38,4 +38,4 @@ def history(path: Path, limit: int, as_json: bool) -> None:
     if as_json:
         print_json({"read_at": time.time(), "error": None, "changes": changes})
     else:
-        click.echo(as_text(changes))
+        show(as_text(changes))

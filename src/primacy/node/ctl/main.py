@@ -221,7 +221,7 @@ def doctor(path: Path, as_json: bool) -> None:
     "--snapshot",
     type=click.Path(path_type=Path, readable=False),
     metavar="FILE",
-    help="Repeat a saved decision with this release's rules. `failoverctl history` names the files.",
+    help="Repeat a saved decision with this release's rules. `primacy history` names the files.",
 )
 @node_command
 def explain(path: Path, name: tuple[str, ...], snapshot: Path | None, as_json: bool) -> None:

@@ -27,11 +27,17 @@ from failover_agent.errors import (
     WriterUnreachable,
 )
 from primacy_base.common.errors import Failure
-from primacy_base.common.typed_commands import for_controller, for_operator, operators_program
+from primacy_base.common.typed_commands import for_operator, in_messages, is_of_verb, operators_program
 
 P = ParamSpec("P")
 R = TypeVar("R")
 _WANTS_JSON = "failoverctl.wants_json"
+_NAMED_PRIMACY = "failoverctl.named_primacy"
+ON_A_NODE = (
+    "Type `primacy` on the controller, with this cluster's -i. Without a controller, use the same command of"
+    " `failoverctl --help`, on a node of the cluster that is meant."
+)
+ONLY_THROUGH_CTL = ("check-config", "config", "gate-table", "restore", "stack", "upgrade")
 
 json_option = click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON document: the result, or the error's fields."
@@ -39,8 +45,19 @@ json_option = click.option(
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
 
+def _completed(text: str, program: str = "") -> str:
+    """Complete the commands in a text for people, and note if there is one."""
+    if "`primacy " in text and (context := click.get_current_context(silent=True)):
+        context.meta[_NAMED_PRIMACY] = True
+    return for_operator(text, program)
+
+
+def _is_typed_on_a_node() -> bool:
+    return not operators_program() and sys.stderr.isatty() and paths.CONFIG_FILE.parent.exists()
+
+
 class OperatorConsole(Console):
-    """A console that names commands as its reader types them: on a node, or on the controller."""
+    """A console that completes the commands in what it prints."""
 
     program = ""  # on the controller; by default the one that has started this process, if any
 
@@ -48,7 +65,7 @@ class OperatorConsole(Console):
         program = self.program or operators_program()
         if options.get("markup") is not False:
             program = escape(program)
-        rewritten = (for_operator(one, program) if isinstance(one, str) else one for one in objects)
+        rewritten = (_completed(one, program) if isinstance(one, str) else one for one in objects)
         super().print(*rewritten, **options)
 
 
@@ -91,9 +108,12 @@ class Commands(click.Group):
             if ctx.meta.get(_WANTS_JSON):
                 remedy = "See the command's --help."
                 print_json({"error": "BadArgument", "message": error.format_message(), "remedy": remedy})
-            if operators_program():
+            if is_of_verb():
                 error.ctx = None  # or Click would print failoverctl's usage
             raise
+        finally:
+            if ctx.meta.pop(_NAMED_PRIMACY, False) and _is_typed_on_a_node():
+                click.echo(ON_A_NODE, err=True)
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         try:
@@ -144,8 +164,7 @@ def _verb_for_controller(error: AgentError) -> str:
         return ""
 
     words = context.command_path.removeprefix(context.find_root().command_path)
-    verb = for_controller(f"`failoverctl{words}`")
-    return verb if verb.startswith("`primacy") else f"`primacy ctl{words}`"
+    return f"`primacy ctl{words}`" if words.strip() in ONLY_THROUGH_CTL else f"`primacy{words}`"
 
 
 def node_command(command: Callable[..., None]) -> Callable[..., None]:
@@ -155,16 +174,24 @@ def node_command(command: Callable[..., None]) -> Callable[..., None]:
 
 def respond(as_json: bool, document: Mapping[str, Any], text: str) -> None:
     """Print a command's result, for programs or for people."""
-    click.echo(json.dumps(document, indent=2) if as_json else for_operator(text))
+    if as_json:
+        print_json(document)
+    else:
+        show(text)
+
+
+def show(text: str) -> None:
+    """Print a message on standard output."""
+    click.echo(_completed(text))
 
 
 def show_progress(line: str) -> None:
     """Print a message on standard error."""
-    click.echo(for_operator(line), err=True)
+    click.echo(_completed(line), err=True)
 
 
-def print_json(document: Mapping[str, Any]) -> None:
-    click.echo(json.dumps(document, indent=2))
+def print_json(document: Mapping[str, Any], program: str = "") -> None:
+    click.echo(json.dumps(in_messages(document, lambda text: for_operator(text, program)), indent=2))
 
 
 def confirm(question: str, about: str) -> None:

@@ -28,16 +28,14 @@ from primacy_base.hosts.healthy import poll_while_advancing
 EPOCH_MARGIN = 1000  # an agent forgets the epoch when it restarts, and a missing node may know a later one
 START_S = 300.0  # without progress
 UNFINISHED = "recreate-lease"  # as the first lease's `agent`
-AGAIN = "Check `failoverctl status`, and run this again."
+AGAIN = "Check `primacy status`, and run this again."
 
 
 @click.command("recreate-lease")
 @click.option(
     "--without", multiple=True, metavar="NODE", help="NODE is off for good, or abandoned; repeatable."
 )
-@click.option(
-    "--term", type=click.IntRange(min=1), help="In a pair: the term in the partner's `failoverctl status`."
-)
+@click.option("--term", type=click.IntRange(min=1), help="In a pair: the term in the partner's status.")
 @yes_option
 @node_command
 def recreate_lease(path: Path, without: tuple[str, ...], term: int | None, yes: bool, as_json: bool) -> None:
@@ -92,7 +90,7 @@ def unclaimable(
             " it with --without.",
         )
     if not (having := _with_data(status, without)):
-        raise _refused("no node has data", "See `failoverctl explain lost-data`.")
+        raise _refused("no node has data", "See `primacy explain lost-data`.")
     systems = {node["name"]: node["data"]["system_identifier"] for node in having}
     if len(set(systems.values())) > 1:
         hint = "Stop each node whose data is not this cluster's, and name it with --without."
@@ -170,7 +168,7 @@ def paired(
     `seen` is `partner` of the status. Until it restarts, the agent remembers the deleted lease's pairing.
     """
     if term is None:
-        hint = f"Add --term with the term from `failoverctl status` in the partner, {partner}."
+        hint = f"Add --term with the term from `primacy -i PARTNER_INVENTORY status`, that of {partner}."
         raise _refused(f"without its term, {cluster} would write whatever {partner} does", hint)
     if seen and seen["term"] > term:
         hint = f"Use --term {seen['term']}: {partner} has yet to learn of it."
@@ -230,7 +228,7 @@ def _unfinished(store: LeaseStore) -> LeaseItem | None:
     if isinstance(found, Unknown):
         raise found.cause or _refused(found.why, AGAIN)
     if found is not None and (found.agent != UNFINISHED or found.last_holder):
-        raise _refused("the cluster has a lease", "See `failoverctl status`.")
+        raise _refused("the cluster has a lease", "See `primacy status`.")
     return found
 
 
@@ -241,13 +239,13 @@ def _write(store: LeaseStore, item: LeaseItem, only_if: Absent | Version) -> Non
 
 
 def _next_step(item: LeaseItem) -> str:
-    step = f"{item.released_by} takes over. Then run `failoverctl resume`."
+    step = f"{item.released_by} takes over. Then run `primacy resume`."
     if not item.released_by:
         step = (
-            "No node is known to have every commit. Compare them with `failoverctl failover --to NODE`,"
-            " promote the best with --accept-loss, and run `failoverctl resume`."
+            "No node is known to have every commit. Compare them with `primacy failover --to NODE`,"
+            " promote the best with --accept-loss, and run `primacy resume`."
         )
-    other = " If the other generation does not serve the clients, see `failoverctl take-clients --help`."
+    other = " If the other generation does not serve the clients, see `primacy take-clients --help`."
     return step if item.clients else step + other
 
 

@@ -30,7 +30,7 @@ AFTER_GONE = {  # by the answer's `witnessed`, which older agents omit
     True: "detached; the witness keeps the partner from writing. Remove the partner with"
     " `primacy -i PARTNER_INVENTORY teardown`, and then primacy_partner from this inventory",
     False: "detached, but no witness says so. Keep the partner's instances stopped, and primacy_partner in"
-    " this inventory, until `failoverctl status` no longer warns: the partner could accept writes too",
+    " this inventory, until `primacy status` no longer warns: the partner could accept writes too",
     None: "detached by an older agent. The partner's instances must never run again: it would accept writes",
 }
 
@@ -231,7 +231,7 @@ def _describe(loss: Mapping[str, Any]) -> str:
             " is unknown"
         )
     if loss["partner_reachable"]:
-        lines.append("the partner still answers: `failoverctl region switchover` would lose no commit")
+        lines.append("the partner still answers: `primacy region switchover` would lose no commit")
     elif not loss["has_witness"]:
         lines.append(
             "there is no witness: if the partner is only cut off, it keeps accepting writes. Stop it first"

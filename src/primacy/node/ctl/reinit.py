@@ -88,7 +88,7 @@ def reinit(
         f"{node} is rebuilt and follows {source}\n"
         "Its old data directory is kept as *.kept-TIME. Delete it when you no longer need it."
         if done
-        else f"{node} is being rebuilt from {source}; `failoverctl status` shows the progress"
+        else f"{node} is being rebuilt from {source}; `primacy status` shows the progress"
     )
     respond(as_json, {"ok": True, "node": node, "source": source, "done": done, "warnings": warnings}, text)
 
@@ -123,5 +123,5 @@ def follow(
         f"rebuild of {node}",
         value=f"not finished when the command stopped waiting ({shown})",
         expected="a streaming standby",
-        hint=f"The rebuild continues. See `failoverctl status`, and `failoverctl explain` on {node}.",
+        hint=f"The rebuild continues. See `primacy status`, and `primacy explain --node {node}`.",
     )

@@ -72,7 +72,7 @@ def _is_taken_up(store: LeaseStore) -> bool:
 
 def lines(found: Mapping[str, Any], now: float) -> Iterator[str]:
     """Describe the result of `item.describe`, with rich's markup."""
-    manual = "" if found["count"] is None else "; `failoverctl replicas --auto` follows the load again"
+    manual = "" if found["count"] is None else "; `primacy replicas --auto` follows the load again"
     wanted = f"{found['wanted']} wanted ({found['min']} to {found['max']}): {escape(found['why'])}{manual}"
     yield f"replicas: {wanted}" + (f"; now {found['load']}" if found["load"] else "")
     if now - (found["decided_at"] or 0) > item.SILENT_S:

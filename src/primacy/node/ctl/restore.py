@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from failover_agent import config as configuration
-from failover_agent.core.backup.restoring import OVER, forward_command
+from failover_agent.core.backup.restoring import OVER, undo_options
 from failover_agent.core.failover.unlogged_loss import without_consent
 from failover_agent.core.replication import lsn
 from failover_agent.errors import (
@@ -28,14 +28,22 @@ from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
 from primacy.node.ctl.orders import lose_unlogged_option
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors, show_progress, yes_option
+from primacy.node.ctl.output import (
+    confirm,
+    json_option,
+    print_json,
+    report_errors,
+    show,
+    show_progress,
+    yes_option,
+)
 from primacy.node.ctl.table import in_bytes
 from primacy.node.indexes.status import refuse_unchecked_indexes
 from primacy.node.writer_check import WriterCheck
 from primacy_base.common import programs
 from primacy_base.common.cluster_status import ClusterStatus
 from primacy_base.common.switchover_loss import SwitchoverLoss
-from primacy_base.common.typed_commands import for_operator, operators_program
+from primacy_base.common.typed_commands import is_of_verb
 from primacy_base.common.units import quantity
 from primacy_base.common.wait import call_with_retry, poll
 
@@ -161,7 +169,8 @@ def _refuse_blocked_roles(control: ControlClient, cluster: ClusterStatus) -> Non
             value=f"it admits no clients ({why})",
             expected="the current roles and passwords",
             hint="Remove the cause, and the agent admits clients. Or let old passwords work again with"
-            " `failoverctl restore --restore-roles`, without a target. Afterwards, run `primacy apply`.",
+            " `primacy restore --in-place --restore-roles`, without a target. Afterwards, run"
+            " `primacy apply`.",
         )
 
 
@@ -171,7 +180,7 @@ def _accept_old_roles(control: ControlClient, *, dry_run: bool, yes: bool, as_js
     why = _blocked_roles(control, cluster)
     if not why:
         raise click.UsageError("Name a target: no restore is blocked by its roles.")
-    click.echo(f"{why}\n  {ROLES_RETURN}", err=True)
+    show_progress(f"{why}\n  {ROLES_RETURN}")
     if dry_run:
         return
     if not yes:
@@ -302,23 +311,18 @@ def _finish(ended: Mapping[str, Any], summary: Mapping[str, Any], as_json: bool)
     by = ended.get("by") or ""
     if not by:
         _back_up_now()
-    forward = _forward(ended)
+    undo = _undo(ended)
     if as_json:
         left = {"left": ended["left"], "left_timeline": ended["left_timeline"]}
-        print_json({**summary, **left, "forward": forward})
+        print_json({**summary, **left, "forward": f"failoverctl restore {undo}"})
         return
     _warn(summary)
     click.echo(f"the cluster is restored to {summary['to']} and serves clients")
-    click.echo(UNDECLARED_PRIVILEGES if operators_program() else PRIVILEGES)
+    show(UNDECLARED_PRIVILEGES if is_of_verb() else PRIVILEGES)
     if by:
-        again = "run `failoverctl switchover` to make it a delayed standby again"
-        click.echo(for_operator(f"{by} is the primary now. Once the other nodes are streaming, {again}"))
-
-    if operators_program():
-        forward = for_operator(f"`{forward}`").strip("`")
-    elif by:
-        forward = f"on {by}, {forward}"
-    click.echo(f"a full backup is starting. To undo this restore: {forward}")
+        again = "run `primacy switchover` to make it a delayed standby again"
+        show(f"{by} is the primary now. Once the other nodes are streaming, {again}")
+    show(f"a full backup is starting. To undo this restore: `primacy restore --in-place {undo}`")
 
 
 def _settings(path: Path, cluster: ClusterStatus, target: targets.Target) -> Settings:
@@ -334,14 +338,14 @@ def _settings(path: Path, cluster: ClusterStatus, target: targets.Target) -> Set
             value="this is a standby cluster",
             expected="the writer, whose restore this cluster follows",
             hint=in_place.hint_in_standby_cluster(settings, target)
-            or f"Run `failoverctl restore {arguments}` in the partner, {partner['cluster']}.",
+            or f"Run `primacy -i PARTNER_INVENTORY restore --in-place {arguments}`.",
         )
     if cluster.get("holder") not in (me, "", None):
         raise BackupElsewhere.about(
             "in-place restore",
             value=f"{me} is not the primary",
             expected="the primary, the only node that can start it",
-            hint=f"On {cluster['holder']}, as root, type: failoverctl restore {arguments}",
+            hint=f"Run `primacy restore --in-place {arguments}`, which uses {cluster['holder']}.",
         )
     return settings
 
@@ -366,7 +370,7 @@ def _show(summary: Mapping[str, Any], as_json: bool) -> None:
         ROLES_RETURN if summary["restores_roles"] else ROLES_STAY,
         "the other nodes then rewind, with WAL from the archive if needed, or are cloned over their old data",
     ):
-        click.echo(f"  {line}", err=True)
+        show_progress(f"  {line}")
     _warn(summary)
 
 
@@ -375,8 +379,8 @@ def _warn(summary: Mapping[str, Any]) -> None:
         show_progress(f"WARNING: {warning}")
 
 
-def _forward(order: Mapping[str, Any]) -> str:
-    return forward_command(order["left"], order["left_timeline"])
+def _undo(order: Mapping[str, Any]) -> str:
+    return undo_options(order["left"], order["left_timeline"])
 
 
 def _minutes(seconds: int) -> str:
@@ -426,7 +430,7 @@ def _failed(order: Mapping[str, Any], running: Sequence[str]) -> RestoreFailed:
         hint=f"No commit is lost: {running[0]} is the primary now, with the old data. This node clones it."
         if running
         else "No node serves clients, because no standby has all the old data. Run the command again with"
-        f" another target, or restore the old data: {_forward(order)}",
+        f" another target, or restore the old data: `primacy ctl --node THIS_NODE restore {_undo(order)}`",
     )
 
 
@@ -435,7 +439,7 @@ def _ended(order: Mapping[str, Any], why: str) -> RestoreRefused:
         f"restore to {order['until']}",
         value=why,
         expected="failover to stay paused until the end, and a reachable archive",
-        hint="`failoverctl status` shows which node is the primary.",
+        hint="`primacy status` shows which node is the primary.",
     )
 
 

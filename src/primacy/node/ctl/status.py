@@ -25,6 +25,7 @@ from primacy.node.ctl.output import OperatorConsole, print_json, report_errors, 
 from primacy.node.monitor import pair
 from primacy.node.monitor.client import SOCKET, MonitorClient
 from primacy_base.common.cluster_status import ClusterStatus
+from primacy_base.common.typed_commands import for_operator, in_messages
 
 MONITOR_S = 1.0  # for all requests to the monitor together
 HOME_AND_CLEAR = "\x1b[H\x1b[J"
@@ -116,7 +117,7 @@ def _json_line(control: ControlClient) -> str:
         found = full_status(control)
     except AgentError as error:
         found = error.fields()
-    return json.dumps({"at": round(time.time(), 3), **found})
+    return json.dumps({"at": round(time.time(), 3), **in_messages(dict(found), for_operator)})
 
 
 def _screen(control: ControlClient) -> str:

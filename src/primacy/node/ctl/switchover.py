@@ -144,7 +144,7 @@ def _now(
     if outcome.get("replaceable") is False:  # an older agent does not say
         show_progress(
             f"no standby has joined the sync set of {outcome.get('target')} yet, so none could replace it;"
-            " `failoverctl status` shows when one has"
+            " `primacy status` shows when one has"
         )
     outage = None if follows else outcome.get("outage_s")
     took = f", {float(outage):.2f} s without a primary" if isinstance(outage, int | float) else ""
@@ -275,7 +275,7 @@ def _schedule(path: Path, target: str, at: int, reason: str, consent: _Consent) 
             "scheduled switchover",
             value=schedule.describe(other),
             expected="one at a time",
-            hint="Run `failoverctl switchover --cancel` first. Nothing was changed.",
+            hint="Run `primacy switchover --cancel` first. Nothing was changed.",
         )
     named = _warn_of_slots(checked["standbys"], target)
     loses_unlogged = consents_to_unlogged(path, consent.loses_unlogged, consent.yes)
@@ -313,7 +313,7 @@ def _cancel(path: Path) -> tuple[dict[str, Any], str]:
             "cancelling the switchover",
             value=schedule.describe(found),
             expected="one that has not started",
-            hint="Follow it with `failoverctl status --watch`.",
+            hint="Follow it with `primacy status --watch`.",
         )
     cancelled = {**item, "state": "cancelled", "outcome": f"cancelled by {operator()}"}
     schedule.write(store, cancelled, item)

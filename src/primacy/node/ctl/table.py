@@ -103,7 +103,7 @@ def _show_warnings(cluster: ClusterStatus, console: Console) -> None:
         if stalled_s := member.get("stalled_s"):
             console.print(
                 f"[red]{member['name']}: its start has made no progress for {stalled_s:.0f} s;"
-                " see `failoverctl explain start-stalled`[/]",
+                " see `primacy explain start-stalled`[/]",
                 soft_wrap=True,
             )
         if alarms := member.get("alarms"):
@@ -181,7 +181,7 @@ def upkeep_line(cluster: ClusterStatus, now: float) -> str:
     elif ended := cluster.get("last_backup_at"):
         parts.append(f"last backup {duration(now - ended)} ago")
     elif cluster.get("backups_enabled"):
-        parts.append("no backup is known yet (see `failoverctl backup status`)")
+        parts.append("no backup is known yet (see `primacy backup status`)")
 
     days = [d for member in cluster["members"] for d in member.get("certificate_days_left", {}).values()]
     if days and min(days) >= CERTIFICATE_WARNING_DAYS:  # otherwise `certificate_lines` warns
@@ -279,7 +279,7 @@ def not_read_yet(mode: str) -> str:
     """Return the replacement for `sync_line` while this node still sees the previous mode."""
     return (
         f"[yellow]this node has not read the change from DynamoDB yet, and still shows mode {mode};[/]"
-        " run `failoverctl config` again to see which standbys commits wait for"
+        " run `primacy config replication` again to see which standbys commits wait for"
     )
 
 

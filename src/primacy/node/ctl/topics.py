@@ -18,7 +18,7 @@ from failover_agent.core.rules import RULES
 from failover_agent.errors import NameNotKnown, every_error
 from primacy.node.ctl.playbook_arguments import ARGUMENTS
 from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
-from primacy_base.common.typed_commands import for_controller
+from primacy_base.common.typed_commands import for_operator
 
 ONE_TYPO = 0.92  # difflib ratio that allows one wrong letter in a long name
 ALIKE = 0.75  # difflib ratio that allows two wrong letters in a short name
@@ -40,7 +40,7 @@ def all_topics() -> Iterator[Topic]:
     for rule in RULES:
         yield Topic(rule.name, "rule of the agent", f"The agent reports: {rule.because}.", rule.do)
     for name, meaning in MEMBER_STATES.items():
-        yield Topic(name, "state in `failoverctl status`", meaning)
+        yield Topic(name, "state in `primacy status`", meaning)
     for name, alarm in ALARMS.items():
         yield Topic(name, "alarm", f"{alarm.meaning}\n\nWhat the agent does: {alarm.agent}", alarm.do)
     for alert in ALERTS.values():
@@ -84,16 +84,16 @@ def about(name: str, program: str = "") -> list[Topic]:
     if len(near) == 1:
         return index[near[0]]
 
-    expected = "a name that `failoverctl status` shows"
-    hint = "`failoverctl explain` without a name explains a node's current state."
+    expected = "a name that `primacy status` shows"
+    hint = "`primacy explain --node THIS_NODE` explains the node's current state."
     if names:
         expected = f"one of {', '.join(names)}"
-        hint = f"Did you mean {' or '.join(f'`failoverctl explain {one}`' for one in names)}?"
+        hint = f"Did you mean {' or '.join(f'`primacy explain {one}`' for one in names)}?"
     raise NameNotKnown.about(
         name,
         value="no error, rule, state, alarm, alert or setting has this name",
-        expected=for_controller(expected, program) if program else expected,
-        hint=for_controller(hint, program) if program else hint,
+        expected=for_operator(expected, program),
+        hint=for_operator(hint, program),
     )
 
 

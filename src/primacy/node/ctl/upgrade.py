@@ -113,7 +113,7 @@ def follow(
         "major upgrade",
         value=f"not finished when the command stopped waiting ({shown})",
         expected="a primary that serves clients",
-        hint="The agents go on. Run `failoverctl explain` on each node to see what it waits for.",
+        hint="The agents go on. Run `primacy explain --node NODE` for each node to see what it waits for.",
     )
 
 

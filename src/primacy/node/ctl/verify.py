@@ -14,9 +14,8 @@ import click
 from failover_agent import config as configuration
 from failover_agent.core.replication.reinit import remedy_for_damage
 from primacy.node.ctl.control import control_client, outlive_connection
-from primacy.node.ctl.output import node_command, print_json, respond
+from primacy.node.ctl.output import node_command, print_json, respond, show
 from primacy.node.ctl.table import in_bytes
-from primacy_base.common.typed_commands import for_operator
 
 if TYPE_CHECKING:
     from primacy.node.verify.report import Node, Report
@@ -82,7 +81,7 @@ def verify(
     if as_json:
         print_json({"result": report.result, **dataclasses.asdict(report)})
     else:
-        click.echo(for_operator("\n".join(lines(report))))
+        show("\n".join(lines(report)))
     sys.exit(EXIT_STATUS[report.result])
 
 
@@ -151,7 +150,7 @@ def _of_node(node: Node, *, is_primary: bool, is_alone: bool) -> Iterator[str]:
         yield f"{node.name}: still marked: {node.earlier_mark}"
         yield (
             "HINT: A write can hide the damage, or copy it from the primary to every node. Check the"
-            f" relation's rows. Then rebuild the node, or run `failoverctl verify --clear {node.name}`."
+            f" relation's rows. Then rebuild the node, or run `primacy verify --clear {node.name}`."
         )
     if node.not_checked:
         yield f"WARNING: the checksums of {node.name} were not checked: {node.not_checked}"

@@ -98,7 +98,7 @@ class Node:
 
     def check_doctor(self, kind: str) -> None:
         if wrong := self.doctor():
-            raise refused(kind, wrong, "every check to pass", f"Run `failoverctl doctor` on {self.name}.")
+            raise refused(kind, wrong, "every check to pass", f"Run `primacy doctor --node {self.name}`.")
 
     def join(self, drill_id: str) -> None:
         """Start this node's part in a unit of its own, which outlives the caller and the agent."""

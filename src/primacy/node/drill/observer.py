@@ -155,7 +155,7 @@ class Observer:
         since = sorted((c for c in changes if c["epoch"] > self._plan.epoch), key=lambda c: c["epoch"])
         report.phases = [phase for change in since for phase in change["phases"]]
         if len(since) > 1:
-            report.remarks.append(f"the primary changed {len(since)} times: see `failoverctl history`")
+            report.remarks.append(f"the primary changed {len(since)} times: see `primacy history`")
         if report.new_primary == report.observer:
             report.remarks.append(
                 "the observer was promoted, so it wrote locally once the routes had changed"

@@ -78,7 +78,7 @@ def announce_fault(node: Node, drill: Drill) -> None:
     if drill.step != "writing" or time.time() > drill.fault_by:
         wrong.append("the time for it has passed")
     if wrong:
-        raise DrillFailed(f"no fault was caused: {'; '.join(wrong)}", hint="See `failoverctl status`.")
+        raise DrillFailed(f"no fault was caused: {'; '.join(wrong)}", hint="See `primacy status`.")
     node.items.save_progress(drill.plan.victim, drill, "fault")
 
 

@@ -56,14 +56,14 @@ def plan(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing, ttl_
         value = f"generation {status['generation']} does not have the clients"
         raise refused(kind, value, "the generation that serves", "Run the drill in the other generation.")
     if wrong := list(unhealthy(status)):
-        hint = "Run `failoverctl resume`." if status["paused"] else "See `failoverctl status`."
+        hint = "Run `primacy resume`." if status["paused"] else "See `primacy status`."
         raise refused(kind, "; ".join(wrong), "a healthy cluster", hint)
     if kind == "region":
         return replace(_of_region(status, dry_run), unlogged_loss=unlogged_loss(kind, dry_run))
     if not dry_run.get("possible"):
         why = [f"{s['name']}: {s['why_not']}" for s in dry_run.get("standbys", ()) if s["why_not"]]
         value = "; ".join(why) or dry_run.get("why_not") or dry_run.get("message") or "no standby"
-        raise refused(kind, value, "a standby that can take over", "See `failoverctl switchover --dry-run`.")
+        raise refused(kind, value, "a standby that can take over", "See `primacy switchover --dry-run`.")
     if kind in FAILURES:
         _check_failure(kind, status, dry_run, fencing)
     primary, successor = status["holder"], dry_run["target"]
@@ -122,7 +122,7 @@ def _of_region(status: ClusterStatus, dry_run: Json) -> Plan:
         raise refused("region", value, "the writer of a pair", "See docs/concepts/regions.md.")
     if not (partner["reachable"] and partner["streaming"] and partner["holder"]):
         value = f"{partner['cluster']} is not streaming"
-        raise refused("region", value, "a standby cluster that can take over", "See `failoverctl status`.")
+        raise refused("region", value, "a standby cluster that can take over", "See `primacy status`.")
     observer = max((member["name"] for member in _counting(status)), key=lambda name: (name != primary, name))
     notices = [
         f"{partner['cluster']} in {partner['region']} becomes the writer, and then hands back.",
@@ -164,7 +164,7 @@ def _nat(status: ClusterStatus) -> str:
     victim = next((zone["leads_to"] for zone in egress["zones"] if status["holder"] in zone["nodes"]), "")
     if not victim or not any(zone["open"] and zone["leads_to"] != victim for zone in egress["zones"]):
         value = f"no node is known to reach EC2 without {victim or 'the NAT instance of the primary'}"
-        raise refused("nat", value, "a second NAT instance in use", "See `failoverctl status`.")
+        raise refused("nat", value, "a second NAT instance in use", "See `primacy status`.")
     return str(victim)
 
 

@@ -47,4 +47,4 @@ def _wait(node: Node, wrong: Callable[[], str], consequence: str) -> None:
     for _ in poll(node.progress_sign(), stalled_s=LEG_S, every_s=AGAIN_S):
         if not (why := wrong()):
             return
-    raise DrillFailed(f"{consequence}: {why}; see `failoverctl status`", hint=DrillFailed.remedy)
+    raise DrillFailed(f"{consequence}: {why}; see `primacy status`", hint=DrillFailed.remedy)

@@ -45,10 +45,10 @@ def check_unpublished(postgres: PostgresPlan, kind: str) -> None:
             names = [name for (name,) in connection.execute(_PUBLICATIONS)]
     except psycopg.Error as error:
         value = f"PostgreSQL does not answer: {' '.join(str(error).split())}"
-        raise refused(kind, value, "a healthy cluster", "See `failoverctl status`.") from error
+        raise refused(kind, value, "a healthy cluster", "See `primacy status`.") from error
     if names:
         value = f"the database postgres has a publication FOR ALL TABLES: {', '.join(sorted(names))}"
-        hint = "Publish a list of tables, or use `failoverctl switchover`, which writes no rows."
+        hint = "Publish a list of tables, or use `primacy switchover`, which writes no rows."
         raise refused(kind, value, f"none, because subscribers would stop at the rows of {TABLE}", hint)
 
 

@@ -55,7 +55,7 @@ def refuse_pair(settings: config.Config) -> None:
         raise MigrationFailed("Busy", "a physical migration is under way", hint)
     if settings.partner:
         message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
-        hint = "Nothing was changed. Read `failoverctl explain NotInAPair` before you run `region detach`."
+        hint = "Nothing was changed. Read `primacy explain NotInAPair` before you run `region detach`."
         raise MigrationFailed("HasPartner", message, hint)
 
 

@@ -93,7 +93,7 @@ def _primary(status: ClusterStatus, plan: PostgresPlan) -> str:
         "primary to compare with",
         value=f"{plan.node} sees none",
         expected="a running primary, or a standby leader that streams from one",
-        hint="Run the command again when `failoverctl status` shows one.",
+        hint="Run the command again when `primacy status` shows one.",
     )
 
 

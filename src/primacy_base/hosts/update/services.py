@@ -41,7 +41,7 @@ SELECT name, name IN ('max_connections', 'max_worker_processes', 'max_wal_sender
            boot_val)::numeric < setting::numeric END AS lower
   FROM pg_settings s WHERE pending_restart AND name !~ '^recovery_target' ORDER BY name"""
 _SETTINGS = {**session_options.NO_TRIGGERS, "synchronous_commit": "local"}
-_HINT = "see `failoverctl status` and `journalctl -u primacy-postgresql` on this node."
+_HINT = "see `primacy status` and `journalctl -u primacy-postgresql` on this node."
 HANDOVER = "primacy_handover"  # the channel on which the pool watches listen
 # The session stays while the watches check who sent it, and the poolers' open transactions end. A stalled
 # logical consumer would block the shutdown checkpoint.
@@ -211,5 +211,5 @@ def wait_for_start(is_done: Callable[[], bool], stalled_s: float) -> bool:
 
 
 def failoverctl(*args: str) -> dict[str, Any]:
-    hint = "see `failoverctl status` on this node, then repeat the command."
+    hint = "see `primacy status --node NODE` for this node, then repeat the command."
     return dict(json.loads(must("AgentRefused", hint, "failoverctl", *args, "--json")))

@@ -204,7 +204,7 @@ def test_a_damaged_control_file_names_the_command_and_is_no_obstacle_to_it(befor
     world = three("quorum")
     seen = seen_by_db3(world).but(server=Damaged("wrong checksum"), server_before=before, blind_s=60.0)
 
-    assert (decide(seen).rule, "failoverctl reinit db3" in decide(seen).because) == ("damaged", True)
+    assert (decide(seen).rule, "primacy reinit db3" in decide(seen).because) == ("damaged", True)
     assert decide(seen.but(reinit_epoch=world.lease().epoch)).rule == "reinit"
     assert decide(seen.but(server=Unknown("it runs and does not answer"))).rule == "fence"
 

@@ -82,7 +82,7 @@ def refused(role: str, upstream: str, secret: Path, error_text: str) -> LoginRef
             f"login of role {role} at {upstream}",
             value=f"no connection: {line}",
             expected="a server that accepts connections on the replication port",
-            hint=f"`failoverctl status` shows whether {upstream} and its PostgreSQL are running. If they are,"
+            hint=f"`primacy status` shows whether {upstream} and its PostgreSQL are running. If they are,"
             " check that the security groups allow that port between the nodes.",
         )
     return LoginRefused.about(

@@ -71,7 +71,7 @@ def connected(plan: PostgresPlan, upstream: str, subject: str) -> Iterator[Watch
             raise unavailable(plan, upstream, REWINDER, what, str(error)) from error
         raise PostgresFailed(
             f"{what}: {str(error).strip()}",
-            hint=f"Run `failoverctl doctor` on {plan.node}: it tests the login of role {REWINDER}.",
+            hint=f"Run `primacy doctor --node {plan.node}`: it tests the login of role {REWINDER}.",
         ) from error
 
 

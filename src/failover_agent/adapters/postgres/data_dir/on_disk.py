@@ -137,7 +137,7 @@ def _by_pg_controldata(plan: PostgresPlan, where: Path) -> ControlFile:
             f"the control file of {where}",
             value=f"damaged: {done.error_line()}",
             expected="a valid checksum",
-            hint=f"If another node is the primary, run `failoverctl reinit {plan.node}`. {SINGLE_COPY}",
+            hint=f"If another node is the primary, run `primacy reinit {plan.node}`. {SINGLE_COPY}",
         )
     return parse_control(done.out)
 

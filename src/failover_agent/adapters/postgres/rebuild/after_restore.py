@@ -141,7 +141,7 @@ def reapply_roles(
             save(of_migration)
             raise PostgresFailed(
                 f"the restored data keeps its old roles: {'; '.join(reasons[:SHOWN])}",
-                hint="Remove the cause, or accept them with `failoverctl restore --restore-roles`.",
+                hint="Remove the cause, or accept them with `primacy restore --in-place --restore-roles`.",
             )
 
         save([*of_migration, *work.findings()])

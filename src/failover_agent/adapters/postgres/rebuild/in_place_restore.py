@@ -67,7 +67,7 @@ class LocalRestore:
             if not wait_until(lambda: ask(_SETTLED.format(last[0])) == (True,), timeout_s, POLL_S):
                 raise PostgresFailed(
                     f"{last[0]} did not reach the archive within {timeout_s:g} s",
-                    hint="Nothing was changed. `failoverctl backup status` shows if S3 is reachable.",
+                    hint="Nothing was changed. `primacy backup status` shows if S3 is reachable.",
                 )
             return str(clock[0]), lsn.parse(end[0])
 

@@ -41,7 +41,7 @@ _DAMAGE = re.compile(
     r'|could not (open|read|stat) (file|directory) "(base|global|pg_[a-z]+)(/[^"]*)?": (No such|read \d+ of)'
 )
 _REMEDIES = (
-    ("No space left|quota exceeded", "Free space: see `failoverctl explain DiskNearlyFull`."),
+    ("No space left|quota exceeded", "Free space: see `primacy explain DiskNearlyFull`."),
     (
         "out of memory|Cannot allocate memory|shared memory|semaphores",
         "Free memory, or lower `shared_buffers` or `max_connections` in the inventory and run"
@@ -146,7 +146,7 @@ class FailedStart:
         if link := self._unmounted():
             return _failed(causes[0], f"Mount the volume to which {link} points. The agent retries.")
 
-        reinit = f"run `failoverctl reinit {self._plan.node}`. {SINGLE_COPY}"
+        reinit = f"run `primacy reinit {self._plan.node}`. {SINGLE_COPY}"
         message = next(filter(_DAMAGE.match, causes), "")
         if not message:
             return _failed(

@@ -86,7 +86,7 @@ class LocalUpgrade:
         if not (self.built() and self._work.bundle.exists()):
             raise UpgradeFailed(
                 f"{self._plan.node} has no bundle: pg_upgrade has not completed there",
-                hint="Check `failoverctl status`.",
+                hint="Check `primacy status`.",
             )
         return self._work.bundle
 

@@ -114,7 +114,7 @@ def initdb_command(plan: PostgresPlan, prepared: Prepared) -> tuple[list[str], s
     except psycopg.Error as error:
         raise UpgradeFailed(
             f"cannot read the locale of PostgreSQL on {plan.node}: {str(error).strip()}",
-            hint="The server must be running: check `failoverctl status`.",
+            hint="The server must be running: check `primacy status`.",
         ) from error
     argv = [
         str(prepared.bin_dir / "initdb"),

@@ -14,7 +14,7 @@ import click
 
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.commands.drill import remote
-from primacy.cli.console import consent
+from primacy.cli.console import consent, hints
 from primacy.cli.console.errors import Failure, not_written
 from primacy.cli.console.text import printable, progress
 
@@ -81,7 +81,7 @@ def drill(
     except Failure as failure:
         if as_json:
             fields = {"error": failure.name, "message": failure.message, "remedy": failure.hint}
-            click.echo(json.dumps(fields, indent=2))
+            click.echo(json.dumps(hints.in_document(fields), indent=2))
             failure.is_answered = True
         raise
     click.echo(_render(report, as_json))
@@ -145,4 +145,8 @@ def _list(listing: Mapping[str, Any], as_json: bool) -> None:
 def _render(report: Mapping[str, Any], as_json: bool) -> str:
     from primacy.node.drill.report import text
 
-    return json.dumps(report, indent=2) if as_json else "\n".join(map(printable, text(report).split("\n")))
+    return (
+        json.dumps(hints.in_document(report), indent=2)
+        if as_json
+        else "\n".join(map(printable, text(report).split("\n")))
+    )

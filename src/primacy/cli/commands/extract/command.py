@@ -31,7 +31,6 @@ from primacy.node.backup.restore import times
 from primacy.node.backup.restore.plan import COPIED_BYTES_PER_S
 from primacy_base.common import units
 from primacy_base.common.cluster_status import pair_state
-from primacy_base.common.typed_commands import for_controller
 
 SINCE = "2h"
 NICENESS = {
@@ -382,7 +381,4 @@ def _ask(cluster: Cluster, node: Host, step: str, request: Json, user: str = "po
 
     if status < 0:
         raise Interrupted(node.name, "the connection was lost", "Repeat the command.")
-    try:
-        return answer_of(Result(node.name, status, output, "\n".join(errors)), "the search of the archive")
-    except Failure as failure:
-        raise failure.with_hint(for_controller(failure.hint, "primacy")) from None
+    return answer_of(Result(node.name, status, output, "\n".join(errors)), "the search of the archive")

@@ -9,6 +9,7 @@ from itertools import groupby
 from pathlib import Path
 
 from primacy.cli.cluster.remote import Json
+from primacy.cli.console import hints
 from primacy.cli.console.text import note, progress, say
 from primacy.node.backup.extract import files, names
 from primacy_base.common import units
@@ -58,7 +59,7 @@ def drops(listing: Json) -> None:
     say(f"Searched {period}. To look further back, use --since.")
     for options in _commands(listing["drops"][-1]):
         what = "the truncated rows" if BESIDE[0] in options else "the last one"
-        say(f"To get {what} back: primacy extract {shlex.join(options)}")
+        say(f"To get {what} back: {hints.program()} extract {shlex.join(options)}")
 
 
 def doubts(warnings: Sequence[str]) -> None:
@@ -100,7 +101,8 @@ def extracted(
         if found.get(field):
             note(f"{text}: {_some(found[field])}")
 
-    on_primary = f"primacy -i {PARTNER} {AS_SUPERUSER}" if in_partner else f"primacy {AS_SUPERUSER}"
+    program = f"primacy -i {PARTNER}" if in_partner else hints.program()
+    on_primary = f"{program} {AS_SUPERUSER}"
     at_port = [] if port == DEFAULT_PORT else ["-p", str(port)]
     if script:
         _rehearsal(undo)

@@ -69,4 +69,4 @@ def _verify(cluster: Cluster) -> None:
             break
     log = cluster.run(node, ["journalctl", "-u", UNIT, "-o", "cat", "-n", "12"]).stdout.strip()
     hint = f"`primacy follow --node {node.name}` shows the whole result."
-    raise Failure("MaintenanceFailed", f"`failoverctl verify` did not pass on {node.name}:\n{log}", hint)
+    raise Failure("MaintenanceFailed", f"`primacy verify` did not pass on {node.name}:\n{log}", hint)

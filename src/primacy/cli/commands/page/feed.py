@@ -17,10 +17,10 @@ from typing import Any
 
 from primacy.cli.cluster.choose import STATUS
 from primacy.cli.cluster.connection import Cluster
+from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, NoMonitor, Unreachable
 from primacy.node.monitor import pair
 from primacy_base.common.cluster_status import ClusterStatus
-from primacy_base.common.typed_commands import for_controller
 
 GROUPINGS = ("wait", "statement", "user", "host", "database", "application")
 RANGES_S = (300, 900, 3600, 21600, 86400, 604800)
@@ -93,15 +93,6 @@ class Answer:
     at: float = 0.0
     error: str = ""  # of the last attempt
     due: float = 0.0
-
-
-def _with_verbs(status: Any, node: str) -> Any:
-    """Return a node's status with the commands of the controller, where the page is read."""
-    if isinstance(status, dict):
-        return {key: _with_verbs(value, node) for key, value in status.items()}
-    if isinstance(status, list):
-        return [_with_verbs(value, node) for value in status]
-    return for_controller(status, node=node) if isinstance(status, str) else status
 
 
 class Feed:
@@ -178,7 +169,7 @@ class Feed:
         overdue = age_s is not None and age_s > answer.every_s + STALE_S
         unsourced = state != "live" if key == "status" else not self._best(lambda c: c.monitor)
         stale = overdue or unsourced or bool(answer.error)
-        value = _with_verbs(answer.value, answer.node) if key == "status" else answer.value
+        value = hints.in_document(answer.value, answer.node)
         part = {"value": value, "node": answer.node, "age_s": age_s}
         return part | {"stale": stale, "error": answer.error}
 

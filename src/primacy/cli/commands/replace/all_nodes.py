@@ -54,7 +54,7 @@ def lines(cluster: Cluster, survey: Survey, request: Request, volume_gib: int) -
     joining = [name for name in nodes if name in survey.instances and _has_begun(survey, name)]
     if joining and len(nodes) > 1 and not _is_under_way(survey):  # it may have the old image or size
         message = f"an earlier replacement of {joining[0]} has not ended"
-        raise Failure(refusals.REFUSED, message, f"Finish it first: primacy replace {joining[0]} --yes")
+        raise Failure(refusals.REFUSED, message, f"Finish it first: `primacy replace {joining[0]} --yes`")
 
     plans = [_plan(survey, request, name) for name in nodes[:1]]
     for name in nodes[1:]:  # the other checks depend on the nodes before it

@@ -96,7 +96,7 @@ def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, 
 
 def _check_options(given: dict[str, Any], *, is_all: bool) -> None:
     if is_all == bool(given["host"]):
-        raise Failure("BadArgument", "expected either a host or --all", "For example: primacy replace db2")
+        raise Failure("BadArgument", "expected either a host or --all", "For example: `primacy replace db2`")
     if is_all and (given["zone"] or given["volume_id"]):
         raise Failure("BadArgument", "--zone and --volume are for one host", "Name it in place of --all.")
     if given["volume_gib"] and not is_all:

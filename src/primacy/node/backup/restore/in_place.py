@@ -79,7 +79,7 @@ def hint_in_standby_cluster(settings: Settings, target: targets.Target) -> str:
     nearest = "" if own.number == target.number else f" The nearest that they can restore is {own.value()}."
     return (
         f"Only this cluster's backups have that time.{nearest} Make it the writer with"
-        f" `failoverctl region switchover`, and run `failoverctl restore {options}`. For some tables, run"
+        f" `primacy region switchover`, and run `primacy restore --in-place {options}`. For some tables, run"
         f" `primacy extract {options} --database NAME`."
     )
 
@@ -112,7 +112,7 @@ def _of_another_system(
         f" (system {source.system_identifier})",
         expected=f"data of the running version and system, {own_system}",
         hint="Nothing was changed. Restore it into a new cluster, whose inventory has postgresql_version:"
-        f" {source.major_version}: primacy restore --from {stanza} --into inventory/NEW {options}",
+        f" {source.major_version}: `primacy restore --from {stanza} --into inventory/NEW {options}`",
     )
 
 
@@ -195,5 +195,5 @@ def archive_until_now(settings: Settings) -> None:
             "in-place restore",
             value=str(why),
             expected="a primary that serves",
-            hint="Nothing was changed. `failoverctl status` shows the state of the cluster.",
+            hint="Nothing was changed. `primacy status` shows the state of the cluster.",
         ) from why

@@ -51,7 +51,7 @@ def _in_partner(period: Period, to: str, spelling: Mapping[str, str]) -> str:
     if spelling is targets.VARIABLES:
         return f"Run `{restore}`."
     return (
-        "To restore it in place, make the partner the writer with `failoverctl region switchover`, and run"
+        "To restore it in place, make the partner the writer with `primacy region switchover`, and run"
         f" `primacy -i PARTNER_INVENTORY restore --in-place {to}`. For some tables, run"
         f" `{extract} --database NAME`. For a new cluster, run `{restore}`."
     )

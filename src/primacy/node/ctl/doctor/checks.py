@@ -64,7 +64,7 @@ def _finding_of(check: Check) -> Finding:
             f"check {check.name}",
             value=f"{type(error).__name__}: {error}",
             expected="the check to complete",
-            hint="Run `failoverctl doctor` as root on a database node. If you did, report this as a bug.",
+            hint="Run `primacy doctor --node THIS_NODE`, which runs as root. If you did, report a bug.",
         )
     return result if isinstance(result, Finding) else Finding("", (result,))
 

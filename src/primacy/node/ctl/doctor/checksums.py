@@ -31,7 +31,7 @@ def check_checksums(
     errors = []
     if databases:
         message = f"{plan.node} has had a {Suspicion(tuple(sorted(databases)))}."
-        errors.append(Failure("ChecksumFailure", message, "Run `failoverctl verify`, which names the pages."))
+        errors.append(Failure("ChecksumFailure", message, "Run `primacy verify`, which names the pages."))
     if damaged := Record(backup_dir).read().damage:
         errors.append(Failure("BackupDamaged", f"{damaged}.", damage.REMEDY))
     found = "PostgreSQL does not answer" if failures is None else f"databases with failures: {len(failures)}"

@@ -9,7 +9,6 @@ from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen
 from primacy.node.verify.findings import CHECKSUM_FAILURE
 from primacy_base.common import records
 from primacy_base.common.cluster_status import ClusterStatus
-from primacy_base.common.typed_commands import for_controller
 
 MARKING_S = 30.0  # the alert waits this long for the mark, so that its notification can name the relation
 
@@ -26,7 +25,7 @@ def _of_mark(seen: Seen, status: ClusterStatus, *, of_checksums: bool) -> Findin
     remedy = remedy_for_damage(
         seen.me, is_primary=states.get(seen.me) == "running", is_alone=len(states) == 1
     )
-    return [Finding(seen.me, f"{why}. {for_controller(remedy)}")]
+    return [Finding(seen.me, f"{why}. {remedy}")]
 
 
 @needs("status")
@@ -64,7 +63,7 @@ ALERTS = (
         "backup-damaged",
         "critical",
         "The last backup contains corrupt pages",
-        for_controller(damage.REMEDY),
+        damage.REMEDY,
         "a-page-or-a-backup-is-corrupt",
         backup_damaged,
     ),

@@ -107,7 +107,7 @@ def _notes(store: Notes, prefix: str) -> Mapping[str, Note]:
             "the history in DynamoDB",
             value=found.why,
             expected="a response",
-            hint="Run `failoverctl doctor`.",
+            hint="Run `primacy doctor --node THIS_NODE`.",
         )
     return found
 
