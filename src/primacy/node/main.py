@@ -20,16 +20,16 @@ from primacy_base.common.errors import AgentError, Failure
 # These print one JSON object: what they return, or the fields of their error.
 ANSWERING = {
     "carry-over": "primacy.node.upgrade.carry_over",
-    "check-indexes": "primacy.node.indexes.__main__",
+    "check-indexes": "primacy.node.indexes.main",
     "clone-source": "primacy.node.backup.restore.clone_source",
     "count-diverged": "primacy.node.backup.extract.diverged.count",
-    "drill": "primacy.node.drill.__main__",
+    "drill": "primacy.node.drill.main",
     "extract": "primacy.node.backup.extract.__main__",
     "go-back": "primacy.node.upgrade.go_back",
-    "migrate": "primacy.node.migrate.__main__",
-    "migrate-physical": "primacy.node.migrate.physical.__main__",
+    "migrate": "primacy.node.migrate.main",
+    "migrate-physical": "primacy.node.migrate.physical.main",
     "restore": "primacy.node.backup.restore.__main__",
-    "rotate": "primacy.node.rotation.__main__",
+    "rotate": "primacy.node.rotation.main",
     "upgrade": "primacy.node.upgrade.__main__",
 }
 # These write to a log that people read, so their error is text. They return nothing.
@@ -37,13 +37,13 @@ LOGGING = {
     "drill-timer": "primacy.node.drill.timer",
     "examine-pages": "primacy.node.verify.follow_up",
     "grow-at-boot": "primacy_base.hosts.filesystem",
-    "housekeeping": "primacy.node.housekeeping.__main__",
-    "iam-login": "primacy.node.iam_login.__main__",
-    "prewarm": "primacy.node.prewarm.__main__",
-    "storage": "primacy.node.storage.__main__",
+    "housekeeping": "primacy.node.housekeeping.main",
+    "iam-login": "primacy.node.iam_login.main",
+    "prewarm": "primacy.node.prewarm.main",
+    "storage": "primacy.node.storage.main",
     "switchover-timer": "primacy.node.ctl.timer",
     "upgrade-stanza": "primacy.node.backup.stanza",
-    "verify-rewind": "primacy.node.verify.__main__",
+    "verify-rewind": "primacy.node.verify.main",
 }
 PROGRAMS = ANSWERING | LOGGING
 

@@ -22,7 +22,7 @@ from failover_agent.adapters.probes.sessions import SessionProbe
 from primacy.node.ctl.doctor import unprotected_commits
 from primacy.node.drill import node, writer
 from primacy.node.monitor import context
-from primacy.node.prewarm import __main__ as prewarm
+from primacy.node.prewarm import main as prewarm
 from primacy.node.rotation import logins
 from primacy.node.rotation.settings import Role, Settings
 from primacy.node.upgrade import extensions

@@ -20,7 +20,7 @@ from click.testing import CliRunner
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import DrillFailed, DrillRefused, PeerSilent
-from primacy.node.drill import __main__ as commands
+from primacy.node.drill import main as commands
 from primacy.node.drill import node as nodes
 from primacy.node.drill.items import LOCK_S, Drill, DrillItems
 from primacy.node.drill.observer import Observer

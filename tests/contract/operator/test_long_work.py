@@ -50,7 +50,7 @@ main()
 # A migration's program, with a check that lasts as long, and repeats its options.
 MIGRATION = """
 import pathlib, sys, time
-from primacy.node.migrate import __main__ as program, commands, stall
+from primacy.node.migrate import main as program, commands, stall
 place = pathlib.Path(sys.argv[0]).parent
 stall.STALLED_S = float(sys.argv.pop(1))
 def check(_node, options):

@@ -22,7 +22,7 @@ from primacy.node.monitor.alerts.table import ALERTS
 from primacy.node.monitor.history.changes import read_changes
 from primacy.node.monitor.history.store import Recorder
 from primacy.node.monitor.history.text import as_text
-from primacy.node.prewarm import __main__ as prewarm
+from primacy.node.prewarm import main as prewarm
 from primacy_base.common.threads import Threads
 from primacy_base.hosts import healthy
 from tests.contract.doctor.test_doctor_end_to_end import NOT_HERE

@@ -42,7 +42,7 @@ STEPS = ("password-staged", "password-set", "password-tested", "password-publish
 # The program, killed as soon as it has reported the event in argv[1].
 DYING = """
 import os, sys
-from primacy.node.rotation.__main__ import log, main
+from primacy.node.rotation.main import log, main
 last = sys.argv.pop(1)
 main(lambda event, **fields: (log(event, **fields), event == last and os.kill(os.getpid(), 9)))
 """

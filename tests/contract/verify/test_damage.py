@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.errors import VerifyRefused
 from failover_agent.ports import VERIFY_DUE
 from primacy.node.verify import indexes, server
-from primacy.node.verify.__main__ import after_rewind
+from primacy.node.verify.main import after_rewind
 from primacy.node.verify.run import Request, verify
 from primacy_base.common import progress
 from tests.contract.upgrade import test_old_tablespaces as upgraded

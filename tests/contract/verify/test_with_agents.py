@@ -14,7 +14,7 @@ from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.config import load
 from failover_agent.ports import VERIFY_DUE
 from primacy.node.control_client import ControlClient
-from primacy.node.verify.__main__ import after_rewind
+from primacy.node.verify.main import after_rewind
 from primacy.node.verify.run import plan_of
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered

@@ -13,7 +13,7 @@ from primacy.cli.cluster.inventory import Host, Inventory
 from primacy.cli.commands.migrate import generations, remote, report, steps
 from primacy.cli.console.errors import Failure, Interrupted, Unreachable
 from primacy.cli.main import main
-from primacy.node.migrate import __main__ as node_program
+from primacy.node.migrate import main as node_program
 from primacy.node.migrate import commands as node_commands
 
 FROM = ("--from", "postgresql://mover:secret@db.example.com")

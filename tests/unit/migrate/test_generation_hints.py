@@ -7,7 +7,7 @@ import pytest
 
 from primacy.cli.commands.migrate import remote
 from primacy.cli.console.errors import Unreachable
-from primacy.node.migrate import __main__ as program
+from primacy.node.migrate import main as program
 from primacy.node.migrate.errors import MigrationFailed
 
 
