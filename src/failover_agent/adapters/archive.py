@@ -31,7 +31,8 @@ FOR_REWIND = "PRIMACY_RESTORE_FOR_REWIND"
 _MOST = 125
 _USUAL_SEGMENT = 16 << 20
 UPGRADED_FROM = "upgraded-from.json"  # in a data directory that pg_upgrade made
-UPGRADE_STANZA = shlex.join((sys.executable, "-m", "primacy.node.backup.stanza"))
+# Not `paths.NODE_PROGRAM`, because pathlib is slow to import.
+UPGRADE_STANZA = shlex.join((sys.executable.rpartition("/")[0] + "/primacy-node", "upgrade-stanza"))
 _NO_REPOSITORY = 103  # pgBackRest's exit status if, among other causes, the stanza is of another system
 # How the command of `primacy_backup` begins, in every release. A user's own command gets no batches.
 _OUR_COMMAND = "timeout --foreground -k 5 300 pgbackrest "

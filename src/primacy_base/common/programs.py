@@ -64,14 +64,18 @@ def run(
     env: Mapping[str, str] | None = None,
     user: str | None = None,
     on_line: Callable[[str], None] | None = None,
+    keeps_output: bool = False,
 ) -> Finished:
     """Run a program. After `timeout_s`, kill its process group and raise TookTooLong.
 
     `on_line` receives each line of standard error as it arrives (PostgreSQL's programs end progress lines
-    with a carriage return). `on_start` receives the process ID before the program has read any input.
+    with a carriage return); standard output is then discarded, unless `keeps_output` is set. `on_start`
+    receives the process ID before the program has read any input.
     """
     if on_line is not None:
-        return _run_with_lines(argv, timeout_s=timeout_s, env=env, user=user, on_line=on_line)
+        stdout = subprocess.PIPE if keeps_output else subprocess.DEVNULL
+        process = _start(argv, env, user, stdin=subprocess.DEVNULL, stdout=stdout)
+        return _finish_with_lines(process, _Limit(process, argv, timeout_s), on_line)
     process = _start(argv, env, user, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     if on_start is not None:
         on_start(process.pid)
@@ -99,16 +103,13 @@ def _finish_while_advancing(process: subprocess.Popen[str], stdin: str, limit: _
     raise limit.error()
 
 
-def _run_with_lines(
-    argv: Sequence[str],
-    *,
-    timeout_s: float | Stall,
-    env: Mapping[str, str] | None,
-    user: str | None,
-    on_line: Callable[[str], None],
+def _finish_with_lines(
+    process: subprocess.Popen[str], limit: _Limit, on_line: Callable[[str], None]
 ) -> Finished:
-    process = _start(argv, env, user, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
-    limit = _Limit(process, argv, timeout_s)
+    output: list[str] = []
+    reader = threading.Thread(target=output.extend, args=(process.stdout or (),), daemon=True)
+    reader.start()
+
     last: list[str] = []
     try:
         with limit.enforced():
@@ -118,12 +119,13 @@ def _run_with_lines(
                     limit.last_line = line
                     on_line(line.strip())
             status = process.wait()
+            reader.join()
     except BaseException:  # raised by `on_line`
         _kill_group(process)
         raise
     if limit.has_killed:
         raise limit.error()
-    return Finished(status, "", "".join(last))
+    return Finished(status, "".join(output), "".join(last))
 
 
 def lines(argv: Sequence[str], *, timeout_s: float | Stall, check: bool = False) -> Generator[str]:

@@ -15,7 +15,6 @@ import fcntl
 import json
 import os
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -185,8 +184,4 @@ def main() -> None:
         settings = Settings(args.of[0], 0, config=args.of[1]) if args.of else settings_file.load()
         upgrade(settings, or_back=args.or_back)
     except (AgentError, OSError) as error:
-        sys.exit(str(Failure("BackupFailed", f"upgrade of the stanza: {error}")))
-
-
-if __name__ == "__main__":
-    main()
+        raise Failure("BackupFailed", f"upgrade of the stanza: {error}") from error

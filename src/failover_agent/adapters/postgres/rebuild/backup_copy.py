@@ -9,11 +9,11 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from failover_agent.adapters import node_program
 from failover_agent.adapters.postgres.access import source as source_server
 from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
@@ -41,7 +41,6 @@ RETURN_S = 300.0  # a finished copy waits this long for its primary, but no long
 _PASSING = re.compile(
     r"\[(039|042|049|075|100|101|103)\]|waiting for write|made no progress|took longer|^pgbackrest info"
 )
-CHOOSE = (sys.executable, "-m", "primacy.node.backup.restore.clone_source")
 _ABOUT_PRIMARY = """
 SELECT pg_walfile_name(pg_current_wal_insert_lsn()), pg_current_wal_insert_lsn()::text,
  (SELECT coalesce(json_object_agg(oid, pg_tablespace_location(oid)), '{}') FROM pg_tablespace
@@ -143,13 +142,13 @@ class BackupCopies:
         parameters |= {"always": self._always, "settings": self._settings_file}
         stall = programs.Stall(CHOOSE_STALL_S)
         try:
-            done = programs.run(CHOOSE, timeout_s=stall, stdin=json.dumps(parameters), user=self._plan.user)
+            return node_program.ask(
+                "clone-source", stall=stall, stdin=json.dumps(parameters), user=self._plan.user
+            )
         except programs.TookTooLong as error:
             raise _unavailable(f"the repository does not answer for {CHOOSE_STALL_S:g} s") from error
-        if not done.ok:
-            raise _unavailable(done.error_line())
-        chosen: dict[str, str] = json.loads(done.out)
-        return chosen
+        except node_program.NoResult as error:
+            raise _unavailable(str(error)) from error
 
     def _restore(
         self, executor: Executor, first_wal: str, locations: Mapping[str, Path], progress: Progress

@@ -6,16 +6,15 @@ Invariant: the report never blocks a rejoin. It says so if it has to omit someth
 from __future__ import annotations
 
 import json
-import sys
 from pathlib import Path
 
+from failover_agent.adapters import node_program
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir.on_disk import ControlFile
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.replication import lsn
 from primacy_base.common import isolation, programs, progress
 
-COUNT = (sys.executable, "-m", "primacy.node.backup.extract.diverged.count")
 # The programs that it runs have sessions of their own, and a shorter limit.
 STALL = programs.Stall(90.0, processes=lambda pid: (pid, *progress.children(pid)))
 
@@ -43,7 +42,6 @@ def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end
         "user": plan.user,
     }
     try:
-        done = programs.run((*COUNT, json.dumps(request)), timeout_s=STALL)
-    except (programs.TookTooLong, OSError) as error:
+        return details | node_program.ask("count-diverged", json.dumps(request), stall=STALL)
+    except (node_program.NoResult, programs.TookTooLong) as error:
         return details | {"unreadable": str(error)}
-    return details | (json.loads(done.out) if done.ok else {"unreadable": done.error_line()})

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import json
-import sys
 from dataclasses import asdict
 
+from failover_agent.adapters import node_program
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.facts.indexes import SETTING
 from failover_agent.errors import IndexesUnchecked
 from failover_agent.ports import Progress
 from primacy_base.common import programs
 
-PROGRAM = (sys.executable, "-m", "primacy.node.indexes")
+NAMES_SHOWN = 50
 STALL = programs.Stall(120.0)  # it prints a new line every few seconds, and ends the statements that hang
 MARK = f"""(
     SELECT substr(entry, length('{SETTING}=') + 1)
@@ -26,11 +26,11 @@ def marking(state: str) -> str:
 
 def check(plan: PostgresPlan, state_after: str, progress: Progress) -> str:
     """See `ports.Postgres.check_indexes`."""
-    argv = (*PROGRAM, json.dumps(asdict(plan), default=str), state_after)
+    arguments = ("check-indexes", json.dumps(asdict(plan), default=str), state_after)
     try:
-        done = programs.run(argv, timeout_s=STALL, on_line=lambda line: progress(f"indexes {line}"))
-    except (programs.TookTooLong, OSError) as error:
+        answer = node_program.ask(*arguments, stall=STALL, on_line=lambda line: progress(f"indexes {line}"))
+    except (node_program.NoResult, programs.TookTooLong) as error:
         raise IndexesUnchecked(str(error), hint=IndexesUnchecked.remedy) from error
-    if not done.ok:
-        raise IndexesUnchecked(done.error_line(), hint=IndexesUnchecked.remedy)
-    return done.err.splitlines()[-1]
+
+    names = " ".join(answer["rebuilt"][:NAMES_SHOWN])
+    return f"{answer['verified']} verified, {len(answer['rebuilt'])} rebuilt {names}".strip()

@@ -14,7 +14,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.core.replication.copying import PRIMARY_BYTES_PER_S
-from failover_agent.errors import AgentError
 from primacy.node.backup import settings as settings_file
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
@@ -50,13 +49,10 @@ def choose(catalog: Catalog, timeline: int, lsn: int, *, always: bool = False) -
     return Choice(backup if always or by_backup_s < by_primary_s else None, because)
 
 
-def main() -> None:
+def main() -> dict[str, str]:
     request = json.load(sys.stdin)
-    try:
-        settings = settings_file.load(Path(request["settings"]) if request["settings"] else None)
-        catalog = Repository(settings).catalog(all_wal=False)
-    except AgentError as error:
-        sys.exit(str(error.args[0]))
+    settings = settings_file.load(Path(request["settings"]) if request["settings"] else None)
+    catalog = Repository(settings).catalog(all_wal=False)
 
     choice = choose(catalog, request["timeline"], request["lsn"], always=request["always"])
     own_system = request.get("system_identifier", catalog.system_identifier)
@@ -66,8 +62,4 @@ def main() -> None:
     answer = {"because": choice.because, "stanza": settings.stanza, "config": settings.config}
     if choice.backup:
         answer |= {"backup": choice.backup.label, "first_wal": choice.backup.first_wal}
-    json.dump(answer, sys.stdout)
-
-
-if __name__ == "__main__":
-    main()
+    return answer

@@ -1,4 +1,4 @@
-"""`python -m primacy.node.backup.extract.diverged.count REQUEST`: prints what a rewind is about to discard.
+"""`primacy-node count-diverged REQUEST`: counts what a rewind is about to discard.
 
 The agent runs it before pg_rewind, because only then do the catalogs and the WAL before the fork exist. So it
 has time limits. Past them it still counts every commit, and says that the rows are incomplete.
@@ -217,13 +217,8 @@ def _commands(
     return commands
 
 
-def main() -> None:
+def main() -> dict[str, Any]:
     try:
-        result = count(Request(**json.loads(sys.argv[1])))
+        return count(Request(**json.loads(sys.argv[1])))
     except (OSError, programs.TookTooLong) as error:
-        result = {"unreadable": str(error)}
-    print(json.dumps(result))
-
-
-if __name__ == "__main__":
-    main()
+        return {"unreadable": str(error)}
