@@ -81,7 +81,7 @@ class BlueGreen:
     def wait_until_replicating(self) -> Json:
         def replicating() -> Json | None:
             status = self.attempt("status")
-            if status.get("code") in ("MustCopyAgain", "ReverseSlotLost"):
+            if status.get("error") in ("MustCopyAgain", "ReverseSlotLost"):
                 raise DeadEnd(status["message"], hint=status["hint"])
             return status if status.get("phase") == "replicating" and not status["problem"] else None
 

@@ -12,5 +12,9 @@ class Parser(argparse.ArgumentParser):
     """A parser that raises Failure instead of exiting, so that a wrong argument gets an answer too."""
 
     def error(self, message: str) -> NoReturn:
-        hint = "Run `primacy apply`, so that the nodes have this command's release."
-        raise Failure("NotUnderstood", f"{self.prog}: {message}", hint)
+        raise not_understood(f"{self.prog}: {message}")
+
+
+def not_understood(message: str) -> Failure:
+    hint = "Run `primacy apply`, so that the nodes have this command's release."
+    return Failure("NotUnderstood", message, hint)

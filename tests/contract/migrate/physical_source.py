@@ -11,7 +11,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -26,6 +25,7 @@ import pytest
 import yaml
 
 from failover_agent import killpoints
+from failover_agent.paths import NODE_PROGRAM
 from rehearsal.clients.history import Ack
 from rehearsal.waiting import wait_for
 from tests.contract.failover.test_agents import ROOT, World
@@ -169,8 +169,7 @@ class Operator:
         } | changes
 
     def begin(self, *words: str, die_at: str = "") -> subprocess.Popen[str]:
-        program = (sys.executable, "-m", "primacy.node.migrate.physical")
-        argv = (*program, f"--config={self.world.configs['db1']}", *words)
+        argv = (NODE_PROGRAM, "migrate-physical", f"--config={self.world.configs['db1']}", *words)
         env = {**os.environ, "PYTHONPATH": str(ROOT / "src"), killpoints.VARIABLE: die_at}
         with entered(self.world.nodes["db1"].namespace):
             return subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=env)
@@ -181,12 +180,12 @@ class Operator:
     def run(self, *words: str, stdin: object = None) -> dict[str, Any]:
         output, _ = self._once_accepted(words, stdin=stdin)
         answer = json.loads(output)
-        assert answer["ok"], answer
+        assert "error" not in answer, answer
         return answer
 
     def refusal(self, *words: str) -> dict[str, Any]:
         answer = json.loads(self._once_accepted(words)[0])
-        assert not answer["ok"], answer
+        assert "error" in answer, answer
         return answer
 
     def killed(self, point: str, *words: str) -> None:

@@ -134,6 +134,25 @@ class Postgres:
             return False
 
 
+def findings_of(node, options):
+    """Return what the check finds, whether it passes or not."""
+    try:
+        return commands.check(node, options)["findings"]
+    except MigrationFailed as error:
+        if "findings" not in error.answer:
+            raise
+        return error.answer["findings"]
+
+
+def begin(node, options):
+    """Start a migration. A refusal shows its findings."""
+    try:
+        commands.start(node, options)
+    except MigrationFailed as error:
+        error.add_note(str(error.answer))
+        raise
+
+
 class Move:
     """The commands and the service of a migration, as they run on the target's primary."""
 
@@ -164,7 +183,7 @@ class Move:
     def check(self, **options):
         """Return the objects that were found, by severity and check."""
         found = {"error": {}, "warning": {}}
-        for one in commands.check(self.node, self.options(**options))["findings"]:
+        for one in findings_of(self.node, self.options(**options)):
             found[one["severity"]].setdefault(one["check"], []).append(one["object"])
         return found
 
@@ -188,13 +207,11 @@ class Move:
         assert self._service.exitcode == -signal.SIGKILL
 
     def start(self, die_at="", **options):
-        answer = commands.start(self.node, self.options(**options))
-        assert answer["ok"], answer
+        begin(self.node, self.options(**options))
         self.serve(die_at)
 
     def again(self):
-        answer = commands.start(self.node, Options())
-        assert answer["ok"], answer
+        begin(self.node, Options())
         self.wait_until_replicating()
 
     def status(self):

@@ -171,8 +171,7 @@ class SavedStates:
     def _build(self, state):
         with self.move({"verified": "unstarted", "switched": "verified"}[state]) as move:
             if state == "verified":
-                answer = commands.start(move.node, move.options(databases=("shop",)))
-                assert answer["ok"], answer
+                commands.start(move.node, move.options(databases=("shop",)))
                 move.wait_until_replicating()
             move.succeed({"verified": "verify", "switched": "switch"}[state])
             move.kill()

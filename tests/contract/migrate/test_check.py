@@ -46,7 +46,8 @@ def test_every_obstacle_is_named_and_nothing_is_written(move_of):
     before = move.source.value(next_transaction)
     with move.source.connect("report"), move.source.connect("postgres"):
         found = move.check()
-        assert not commands.start(move.node, move.options())["ok"]
+        with pytest.raises(MigrationFailed, match="CheckFailed"):
+            commands.start(move.node, move.options())
     assert found["error"] == {
         "keys": in_shop("public.computed", "public.with_json"),
         "row_security": in_shop("public.secret"),

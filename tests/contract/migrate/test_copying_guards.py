@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from primacy.node.migrate import commands, copying, replication, role_copy, scratch
+from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.replication import Subscription
 from primacy.node.rotation.settings import COMMENT
 
@@ -39,9 +40,10 @@ def test_no_migration_starts_that_would_lose_or_overwrite_data(unstarted):
     move.source.sql("CREATE TABLE of_another (id int PRIMARY KEY); CREATE ROLE heir LOGIN IN ROLE mover")
     move.target.sql("CREATE TABLE precious ()")
 
-    with move.source.connect("postgres"):
-        answer = commands.start(move.node, move.options(**ONLY_SHOP))
+    with move.source.connect("postgres"), pytest.raises(MigrationFailed) as refused:
+        commands.start(move.node, move.options(**ONLY_SHOP))
 
+    answer = refused.value.answer
     errors = {(one["check"], one["object"]) for one in answer["findings"] if one["severity"] == "error"}
     assert errors == {
         ("keys", 'public.with_json in "shop"'),
@@ -54,7 +56,7 @@ def test_no_migration_starts_that_would_lose_or_overwrite_data(unstarted):
         ("sessions", "role postgres"),
         ("target", 'database "shop"'),
     }
-    assert (answer["ok"], move.state) == (False, None)
+    assert (refused.value.name, move.state) == ("CheckFailed", None)
 
     move.target.sql(f"DROP TABLE precious; {EXTENSIONS_TABLE} UPDATE jobs SET id = 1")
     assert "target" in move.check(**ONLY_SHOP)["error"]

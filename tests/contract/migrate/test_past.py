@@ -229,8 +229,7 @@ def replicating(source_stanza, target_stanza):
             if source_stanza
             else move.options(databases=("shop",))
         )
-        answer = commands.start(move.node, options)
-        assert answer["ok"], answer
+        commands.start(move.node, options)
         move.serve()
         move.wait_until_replicating()
         move.succeed("verify")

@@ -5,6 +5,8 @@ Method: the source's C.UTF-8 is another locale, which sorts `a` before `B`. The 
 
 from __future__ import annotations
 
+import json
+
 import psycopg
 import pytest
 
@@ -67,7 +69,7 @@ def test_the_wrong_indexes_are_rebuilt_before_a_client_is_admitted(
     assert missed_by_a_client("db2") is None
 
     refused = [operator.attempt(step) for step in ("verify", "begin")]
-    assert [(one["code"], "public.high" in one["message"]) for one in refused] == [("CheckFailed", True)] * 2
+    assert [(one["error"], "public.high" in one["message"]) for one in refused] == [("CheckFailed", True)] * 2
     assert operator.run("status")["phase"] == "replicating"
 
     source.sql("DELETE FROM parted")
@@ -83,7 +85,7 @@ def test_the_wrong_indexes_are_rebuilt_before_a_client_is_admitted(
     for node in MEMBERS:
         until(lambda: missed_by_a_client(node) is not None)  # noqa: B023
         assert missed_by_a_client(node) == [0, 0]
-    assert '"ok": true' in completing.communicate()[0]
+    assert "error" not in json.loads(completing.communicate()[0])
     after = dict(world.nodes["db2"].sql(FILES))
     assert {name for name in after if after[name] != before[name]} == {"words_pkey", "late_pkey"}
 
@@ -109,7 +111,6 @@ def test_the_same_libraries_need_no_check_and_no_amcheck(
     until(lambda: missed_by_a_client("db2") == [0, 0])
 
     assert operator.run("verify") == {
-        "ok": True,
         "checked": 0,
         "to_rebuild": [],
         "unchecked": [],

@@ -84,7 +84,7 @@ def release_the_slots(operator: Operator) -> None:
     """Follow the hint with which the switch refuses."""
     refusal = operator.refusal("begin")
     assert "Patroni would drop" in refusal["message"]
-    operator.servers[0].shell(refusal["hint"].splitlines()[-1] + " >/dev/null")
+    operator.servers[0].shell(refusal["remedy"].splitlines()[-1] + " >/dev/null")
     until(lambda: "ignore_slots" in dynamic_configuration(operator.servers[0]))
 
 
@@ -174,7 +174,7 @@ def test_a_demotion_that_was_left_halfway_is_undone(
         until(lambda: "standby_cluster" in dynamic_configuration(primary))
         started = primary.sql("SELECT pg_postmaster_start_time()")
 
-        _, *commands = operator.refusal("begin")["hint"].splitlines()
+        _, *commands = operator.refusal("begin")["remedy"].splitlines()
         assert operator.run("back")["notes"][1:] == commands
         operator.do(demotion | {"commands": commands})
 

@@ -81,7 +81,7 @@ def test_a_switch_does_not_begin_if_the_fence_could_never_hold(world: World, ser
 
     accepted = operator.run("prepare", stdin=operator.request(ignore=["standbys"]))
     operator.configure(accepted["source"])
-    until(lambda: operator.attempt("begin", "--dry-run")["ok"])
+    until(lambda: "error" not in operator.attempt("begin", "--dry-run"))
 
     with psycopg.connect(host=str(primary.home), user="postgres", application_name="repmgr"):
         assert "repmgrd" in operator.attempt("begin").get("message", "")

@@ -61,7 +61,7 @@ def test_a_switch_that_is_killed_at_each_step_while_the_source_restarts_leaves_o
         begun = operator.run("begin")
         servers[0].stop()
         assert (
-            operator.attempt("complete", f"--token={begun['token']}", "--timeout-s=2")["code"] == "NotReady"
+            operator.attempt("complete", f"--token={begun['token']}", "--timeout-s=2")["error"] == "NotReady"
         )
         (servers[0].data / "standby.signal").touch()
         servers[0].start()
@@ -78,7 +78,7 @@ def test_a_switch_that_is_killed_at_each_step_while_the_source_restarts_leaves_o
         operator.killed("move-fenced", "complete", f"--token={begun['token']}")
         operator.restart_source()
         promotion = operator.run("back")["action"]
-        assert operator.attempt("complete", f"--token={begun['token']}")["code"] == "Busy"
+        assert operator.attempt("complete", f"--token={begun['token']}")["error"] == "Busy"
         operator.do(promotion)
         assert (writers(acks, time.time()), state(world)) == ({"source"}, "standby")
         operator.await_streaming()
@@ -107,13 +107,13 @@ def test_a_switch_stops_waiting_when_it_is_canceled_and_warns_against_a_late_dem
     operator = Operator(world, servers)
     operator.move_in()
     late = operator.attempt("complete", f"--token={operator.run('begin')['token']}", "--timeout-s=1")
-    assert (late["code"], "too late to demote" in late["hint"]) == ("NotReady", True)
+    assert (late["error"], "too late to demote" in late["remedy"]) == ("NotReady", True)
 
     waiting = operator.begin("complete", f"--token={operator.run('begin')['token']}", "--timeout-s=100")
     with pytest.raises(subprocess.TimeoutExpired):
         waiting.wait(5)
     operator.run("back")
-    assert json.loads(waiting.communicate(timeout=60)[0])["code"] == "Busy"
+    assert json.loads(waiting.communicate(timeout=60)[0])["error"] == "Busy"
 
 
 def test_the_copy_continues_after_a_failover_of_the_source(
@@ -142,7 +142,7 @@ def test_the_copy_continues_after_a_failover_of_the_source(
     assert old.address.replace(".", "-") in operator.attempt("begin")["message"], "it could not be fenced"
 
     assert operator.run("abort")["slots_left"] == [old.address]
-    assert (new.sql("SELECT 1 FROM pg_replication_slots"), operator.attempt("begin")["code"]) == (
+    assert (new.sql("SELECT 1 FROM pg_replication_slots"), operator.attempt("begin")["error"]) == (
         [],
         "NoMigration",
     )
@@ -180,16 +180,16 @@ def test_nothing_but_the_switch_promotes_and_a_source_that_is_promoted_by_hand_i
     for step, words in (("takeover", {"accept_loss": True}), ("detach", {}), ("detach", {"as_writer": True})):
         with pytest.raises(Refused):
             order(world, step, **words)
-    assert (operator.attempt("finish")["code"], state(world)) == ("Refused", "standby")
+    assert (operator.attempt("finish")["error"], state(world)) == ("Refused", "standby")
 
     primary = world.nodes[operator.switch()["primary"]]
-    assert operator.attempt("abort")["code"] == "Refused"
+    assert operator.attempt("abort")["error"] == "Refused"
     servers[1].sql("SELECT pg_promote()")
 
     until(lambda: "SourcePromoted" in problems(world))
     assert operator.run("status")["problem"]["code"] == "SourcePromoted"
-    assert not operator.attempt("back")["ok"]
-    assert operator.attempt("finish")["code"] == "Refused"
+    assert "error" in operator.attempt("back")
+    assert operator.attempt("finish")["error"] == "Refused"
 
     for server in servers:
         server.stop()

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from primacy.node.migrate import commands, scratch
+from primacy.node.migrate import scratch
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.state import Options
 from tests.support.postgres_versions import bin_dir
 
 from .schemas import EVERY_KIND
-from .servers import Move, until
+from .servers import Move, findings_of, until
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -144,7 +144,7 @@ def test_a_generation_is_rehearsed_on_its_own_and_then_copied_with_its_superuser
         ALTER ROLE ALL SET work_mem = '7MB'; GRANT SELECT ON ledger TO rewinder;
         ALTER FUNCTION pg_sleep(float8) COST 7""")
     move.target.sql("CREATE ROLE rewinder", database="postgres")
-    found = commands.check(Move(move.source, move.source).node, Options(generation=True))["findings"]
+    found = findings_of(Move(move.source, move.source).node, Options(generation=True))
     assert [one["check"] for one in found if one["severity"] == "error"] == ["built_in"]
     move.source.sql("ALTER FUNCTION pg_sleep(float8) COST 1")
 

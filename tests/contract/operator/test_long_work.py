@@ -61,7 +61,9 @@ def check(_node, options):
     return {"databases": options.databases}
 commands.check = check
 program._become_postgres = lambda: None
-program.main()
+from primacy.node import main
+sys.argv.insert(1, "migrate")
+main.main()
 """
 DIFFERS = 3
 SOON_S = 120
@@ -204,11 +206,11 @@ def test_a_migrations_check_outlives_its_connection(site: Site, node: Node) -> N
         site.db1.drop_connections()
         node.end()
 
-    assert (answer.result(), node.starts()) == ({"ok": True, "databases": ["shop"]}, 1)
+    assert (answer.result(), node.starts()) == ({"databases": ["shop"]}, 1)
 
 
 def test_a_migrations_check_that_hangs_is_ended(site: Site, node: Node) -> None:
-    assert check_remotely(site, node, 0.5)["code"] == "CheckFailed"
+    assert check_remotely(site, node, 0.5)["error"] == "CheckFailed"
 
 
 def test_ctrl_c_on_primacy_ctl_ends_the_work(site: Site, node: Node) -> None:

@@ -37,7 +37,7 @@ def test_clients_move_there_and_back_and_lose_nothing(move: Move) -> None:
     with move.recorder() as recorder, move.pgbench():
         move.copy()
         assert publish_five_pages(move) == 10
-        assert move.attempt("switch", "--yes")["code"] == "MustCompare"
+        assert move.attempt("switch", "--yes")["error"] == "MustCompare"
         move.migrate("verify")
 
         turn(move, recorder, "switch")
@@ -54,7 +54,7 @@ def test_clients_move_there_and_back_and_lose_nothing(move: Move) -> None:
 def test_the_password_is_in_no_log_and_no_status(move: Move) -> None:
     logs = [move.cluster.lab.execute(node, "journalctl", "-o", "cat") for node in move.cluster.nodes()]
 
-    assert any("failover_agent.migration start" in log for log in logs), "sudo logs the command"
+    assert any("primacy-node migrate start" in log for log in logs), "sudo logs the command"
     assert not any(move.password in text for text in (*logs, str(move.migrate("status"))))
 
 
@@ -64,7 +64,7 @@ def test_one_changed_row_is_found_and_copied_again(move: Move) -> None:
     found = move.attempt("verify")
 
     assert [one["object"] for one in found["differences"]] == ["table public.wagtailcore_page"]
-    assert move.attempt("switch", "--yes")["code"] == "Differs"
+    assert move.attempt("switch", "--yes")["error"] == "Differs"
     move.migrate("start")
     move.migrate("status", "--wait")
     move.migrate("verify")

@@ -226,7 +226,7 @@ def test_a_dropped_role_stops_the_switch_and_the_new_nodes_leave_the_balancer(bo
     both.migrate("verify")
     both.generation(BLUE).change("DROP ROLE leaver")
 
-    assert both.attempt("switch", "--yes")["code"] == "Differs"
+    assert both.attempt("switch", "--yes")["error"] == "Differs"
     assert registered(both) == {"db1", "db2", "read1"}
 
     both.migrate("start")

@@ -74,7 +74,7 @@ def follow_the_hints(move: Move) -> None:
         if answer["ok"]:
             return
         print(answer["message"], answer["hint"])
-        if answer["code"] != "Lagging":
+        if answer["error"] != "Lagging":
             assert "`primacy migrate start`" in answer["hint"], answer
             move.migrate("start")
     raise AssertionError(answer)
@@ -116,7 +116,7 @@ def test_during_the_copy(move: Move, recorder: Recorder) -> None:
 def test_while_replicating_a_switch_needs_a_new_comparison(move: Move, recorder: Recorder) -> None:
     lose_power(move, move.cluster.primary())
 
-    assert move.attempt("switch", "--yes")["code"] == "MustCompare"
+    assert move.attempt("switch", "--yes")["error"] == "MustCompare"
     follow_the_hints(move)
 
 
@@ -125,7 +125,7 @@ def test_before_a_switch_is_decided_the_source_serves_again(move: Move, recorder
 
     answer = switch_with_power_loss_at(move, "ready-before-give")
 
-    assert answer["code"] == "MustCompare"
+    assert answer["error"] == "MustCompare"
     assert_safe_turn(recorder, began, "source")
     follow_the_hints(move)
 
@@ -138,7 +138,7 @@ def test_after_a_switch_the_clients_can_still_return(move: Move, recorder: Recor
 
     lose_power(move, cluster.primary())
 
-    assert move.attempt("back", "--yes")["code"] == "MustCompare"
+    assert move.attempt("back", "--yes")["error"] == "MustCompare"
     move.migrate("verify")
     turn(move, recorder, "back")
 
@@ -154,6 +154,6 @@ def test_once_a_switch_is_decided_the_next_primary_completes_it(move: Move, reco
 
     assert answer["ok"], answer
     assert_safe_turn(recorder, began, "target")
-    assert move.attempt("status", "--wait")["code"] == "ReverseSlotLost", "no standby had the new slot"
+    assert move.attempt("status", "--wait")["error"] == "ReverseSlotLost", "no standby had the new slot"
     move.migrate("finish", "--yes")
     assert_no_traces(move)

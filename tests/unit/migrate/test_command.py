@@ -13,13 +13,12 @@ from primacy.cli.cluster.inventory import Host, Inventory
 from primacy.cli.commands.migrate import generations, remote, report, steps
 from primacy.cli.console.errors import Failure, Interrupted, Unreachable
 from primacy.cli.main import main
-from primacy.node.migrate import main as node_program
 from primacy.node.migrate import commands as node_commands
+from primacy.node.migrate import main as node_program
 
 FROM = ("--from", "postgresql://mover:secret@db.example.com")
-NONE = {"ok": True, "phase": "none"}
+NONE = {"phase": "none"}
 REPLICATING = {
-    "ok": True,
     "phase": "replicating",
     "clients_on": "source",
     "source": "host=db",
@@ -34,24 +33,29 @@ REPLICATING = {
     "rate_bytes_per_s": None,
     "left_s": None,
 }
-STARTED = {"ok": True, "findings": [], "databases": ["shop"]}
-WORKING = {"ok": True, "done": False, "step": "working"}
+STARTED = {"findings": [], "databases": ["shop"]}
+WORKING = {"done": False, "step": "working"}
 BLUE, GREEN = ("db1", "db2"), ("db201", "db202")
 
 
 def done(**result):
-    return {"ok": True, "done": True, "step": "", "result": {"ok": True, **result}}
+    return {"done": True, "step": "", "result": {"ok": True, **result}}
 
 
 def refusal(code, **more):
+    """As the service stores it."""
     return {"ok": False, "code": code, "message": "why", "hint": "how", **more}
+
+
+def error(name, **more):
+    return {**Failure(name, "why", "how").fields(), **more}
 
 
 class Nodes:
     """Each verb has a list of answers, whose last one repeats. An answer may be an error or a function."""
 
     def __init__(self):
-        self.answers = {"status": [REPLICATING], "request": [{"ok": True, "id": "7"}], "follow": [done()]}
+        self.answers = {"status": [REPLICATING], "request": [{"id": "7"}], "follow": [done()]}
         self.primaries = {"db1", "db201"}
         self.with_clients = BLUE
         self.names = BLUE
@@ -85,7 +89,7 @@ class Nodes:
         answer = answer() if callable(answer) else answer
         if isinstance(answer, BaseException):
             raise answer
-        return Result(name, int(not answer["ok"]), json.dumps(answer).encode(), "")
+        return Result(name, int("error" in answer), json.dumps(answer).encode(), "")
 
     def callers_of(self, text):
         return [name for name, line, _ in self.calls if text in line]
@@ -114,7 +118,7 @@ def as_json(*args):
     answer = json.loads(ran.stdout)
     assert ran.exit_code == int(not answer["ok"])
     if not answer["ok"]:
-        assert answer["code"] in (answer["error"], "Failure")
+        assert "code" not in answer
         assert answer["remedy"] == answer["hint"]
     return answer
 
@@ -137,7 +141,7 @@ def test_start_enables_every_node_and_sends_the_password_only_as_input(nodes):
 
 def test_a_refused_start_shows_its_findings_and_leaves_no_service(nodes):
     finding = {"severity": "error", "check": "keys", "message": "t\x1b[2J has no key", "hint": "Add one."}
-    nodes.answers |= {"status": [NONE], "start": [refusal("CheckFailed", findings=[finding])]}
+    nodes.answers |= {"status": [NONE], "start": [error("CheckFailed", findings=[finding])]}
 
     ran = migrate("start", *FROM)
 
@@ -146,14 +150,14 @@ def test_a_refused_start_shows_its_findings_and_leaves_no_service(nodes):
 
 
 def test_a_refused_start_does_not_stop_the_running_migration(nodes):
-    nodes.answers["start"] = [refusal("Busy")]
+    nodes.answers["start"] = [error("Busy")]
 
-    assert as_json("start", *FROM)["code"] == "Busy"
+    assert as_json("start", *FROM)["error"] == "Busy"
     assert nodes.enabled == set(BLUE)
 
 
 def test_a_nodes_error_is_printed_with_its_name_and_without_control_characters(nodes):
-    nodes.answers["start"] = [refusal("Busy", message="t\x1b[2J")]
+    nodes.answers["start"] = [error("Busy", message="t\x1b[2J")]
 
     ran = migrate("start", *FROM)
 
@@ -184,7 +188,7 @@ def test_a_request_is_followed_to_the_next_primary(nodes):
         nodes.dead, nodes.primaries = {"db1"}, {"db2"}
         return Interrupted("db1", "the connection was lost")
 
-    nodes.answers["follow"] = [WORKING, power_loss, refusal("NotPrimary"), done(pause_s=0.25)]
+    nodes.answers["follow"] = [WORKING, power_loss, error("NotPrimary"), done(pause_s=0.25)]
 
     assert as_json("switch", "--yes")["pause_s"] == 0.25
     assert nodes.callers_of("request") == ["db1"]
@@ -196,7 +200,7 @@ def test_a_cluster_that_stays_without_a_primary_is_a_failure(nodes, monkeypatch)
     nodes.dead = set(BLUE)
 
     answer = as_json("status")
-    assert (answer["error"], answer["code"]) == ("Unreachable", "Failure")
+    assert answer["error"] == "Unreachable"
 
 
 def test_ctrl_c_reports_that_the_work_continues(nodes):
@@ -248,7 +252,7 @@ def test_a_failed_abort_keeps_the_service_and_both_generations(nodes):
     nodes.names, nodes.enabled = BLUE + GREEN, set(GREEN)
     nodes.answers["follow"] = [done(**refusal("NotReady"))]
 
-    assert as_json("abort", "--yes")["code"] == "NotReady"
+    assert as_json("abort", "--yes")["error"] == "NotReady"
     assert (nodes.enabled, nodes.generations) == (set(GREEN), [])
 
 
@@ -262,7 +266,7 @@ def test_after_an_interruption_only_the_generation_without_clients_is_retired(
     nodes.names, nodes.with_clients, nodes.enabled = BLUE + GREEN, with_clients, set(enabled)
     nodes.answers["status"] = [NONE]
 
-    assert as_json(wrong, "--yes")["code"] == "Refused"
+    assert as_json(wrong, "--yes")["error"] == "Refused"
     assert as_json(right, "--yes")["ok"]
     assert nodes.generations == [f"after_{right}"]
 
@@ -275,8 +279,8 @@ def test_no_generation_is_retired_while_neither_has_the_clients(nodes):
 
 
 def test_no_generation_is_created_after_a_failed_check_or_during_a_migration(nodes):
-    nodes.answers["check"] = [refusal("CheckFailed"), STARTED]
-    assert as_json("start", "--to-version", "18")["code"] == "CheckFailed"
+    nodes.answers["check"] = [error("CheckFailed"), STARTED]
+    assert as_json("start", "--to-version", "18")["error"] == "CheckFailed"
 
     nodes.names, nodes.enabled = BLUE + GREEN, set(GREEN)
     assert as_json("start", "--to-version", "18")["error"] == "Busy"
@@ -290,7 +294,7 @@ def test_check_and_start_name_the_refused_settings_together_with_the_findings(no
 
     finding = {"severity": "error", "check": "keys", "message": "a table", "hint": "add a key"}
     monkeypatch.setattr(generations, "check", refuse)
-    nodes.answers["check"] = [refusal("CheckFailed", findings=[finding])]
+    nodes.answers["check"] = [error("CheckFailed", findings=[finding])]
 
     answer = as_json(verb, "--to-version", "18")
 
@@ -333,8 +337,8 @@ def test_wait_tolerates_a_transient_problem_but_not_a_lost_slot(nodes):
     )
     nodes.answers["status"] = [REPLICATING | {"phase": "copying"}, passing, REPLICATING, lost]
 
-    assert as_json("status", "--wait") == REPLICATING
-    assert as_json("status", "--wait")["code"] == "MustCopyAgain"
+    assert as_json("status", "--wait") == {"ok": True, **REPLICATING}
+    assert as_json("status", "--wait")["error"] == "MustCopyAgain"
 
 
 def test_watching_prints_each_status_until_ctrl_c(nodes):
@@ -342,7 +346,8 @@ def test_watching_prints_each_status_until_ctrl_c(nodes):
 
     ran = migrate("status", "--watch", "--json")
 
-    assert (ran.exit_code, list(map(json.loads, ran.stdout.splitlines()))) == (0, [REPLICATING, NONE])
+    printed = list(map(json.loads, ran.stdout.splitlines()))
+    assert (ran.exit_code, printed) == (0, [{"ok": True, **REPLICATING}, {"ok": True, **NONE}])
 
 
 def test_status_lists_the_largest_unfinished_tables_and_counts_the_rest():

@@ -2,27 +2,21 @@
 
 import json
 import subprocess
-import sys
 
 import pytest
 import yaml
 from tests.unit.test_config import PARTNER, but
 
+from failover_agent.paths import NODE_PROGRAM
 
-@pytest.mark.parametrize(
-    "args",
-    [
-        ("primacy.node.migrate", "--config", "agent.yml", "check"),
-        ("primacy.node.migrate", "--config", "agent.yml", "start"),
-        ("primacy.node.migrate", "--config", "agent.yml", "status"),
-    ],
-)
-def test_the_refusal_names_the_partner(tmp_path, args):
+
+@pytest.mark.parametrize("verb", ["check", "start", "status"])
+def test_the_refusal_names_the_partner(tmp_path, verb):
     (tmp_path / "agent.yml").write_text(yaml.safe_dump(but("partner", PARTNER)))
 
-    done = subprocess.run((sys.executable, "-m", *args), cwd=tmp_path, input=b"{}", capture_output=True)
+    argv = (NODE_PROGRAM, "migrate", "--config", "agent.yml", verb)
+    done = subprocess.run(argv, cwd=tmp_path, input=b"{}", capture_output=True)
 
-    answer = json.loads(done.stdout)
-    refusal = answer.get("findings", [answer])[0]
+    refusal = json.loads(done.stdout)
     assert (done.returncode, "has the partner far" in refusal["message"]) == (1, True)
-    assert "region detach" in refusal["hint"]
+    assert "region detach" in refusal["remedy"]

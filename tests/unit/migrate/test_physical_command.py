@@ -50,8 +50,7 @@ class Nodes:
         answer = self.answers.get((host.name, step), self.answers.get(step))
         if isinstance(answer, BaseException):
             raise answer
-        answer = {"ok": True} | answer
-        return Result(host.name, int(not answer["ok"]), json.dumps(answer).encode(), "")
+        return Result(host.name, int("error" in answer), json.dumps(answer).encode(), "")
 
     def play(self, *_):
         self.plays.append((self.secrets / "move-in.json").exists())
@@ -92,7 +91,7 @@ def test_the_superusers_password_reaches_the_nodes_only_on_standard_input_and_is
 
 def test_an_error_that_only_one_node_finds_keeps_the_source_unchanged(nodes):
     finding = {"severity": "error", "check": "hba", "message": "refuses db2", "hint": "Admit it."}
-    failed = {"ok": False, "code": "CheckFailed", "message": "1 error", "hint": "", "findings": [finding]}
+    failed = {"error": "CheckFailed", "message": "1 error", "remedy": "", "findings": [finding]}
     nodes.answers["db2", "check"] = failed
 
     done = migrate("start", *FROM, "--json")
@@ -103,7 +102,7 @@ def test_an_error_that_only_one_node_finds_keeps_the_source_unchanged(nodes):
 
 @pytest.mark.guard
 def test_a_failed_check_prints_the_inventorys_lines_but_not_the_sources_settings(nodes):
-    nodes.answers["check"] |= {"ok": False, "code": "CheckFailed", "message": "1 error", "hint": ""}
+    nodes.answers["check"] |= {"error": "CheckFailed", "message": "1 error", "remedy": ""}
 
     text, as_json = migrate("check", *FROM).output, migrate("check", *FROM, "--json").output
 
@@ -130,11 +129,11 @@ def test_what_the_inventory_declares_is_not_adopted(nodes):
     assert "work_mem" not in (nodes.secrets / "adopted.conf").read_text()
 
 
-def test_a_node_without_an_agent_is_told_apart_from_an_older_one(nodes, monkeypatch):
+def test_a_node_without_this_release_is_refused_before_any_change(nodes, monkeypatch):
     missing = Result("db1", 1, b"", f"sudo: {physical.PROGRAM[0]}: command not found")
     monkeypatch.setattr(Cluster, "run", lambda *_: missing)
 
-    assert "build is unfinished" in json.loads(migrate("check", *FROM, "--json").stdout)["hint"]
+    assert json.loads(migrate("start", *FROM, "--json").stdout)["error"] == "ReleaseMissing"
     assert nodes.plays == []
 
 
@@ -154,7 +153,7 @@ def test_the_lines_for_pg_hba_are_printed_once_for_all_nodes(nodes):
             {"severity": "error", "check": check, "message": f"{check} of {name}", "hint": "The same."}
             for check in ("hba", "disk")
         ]
-        failed = {"ok": False, "code": "CheckFailed", "message": "", "hint": "", "findings": findings}
+        failed = {"error": "CheckFailed", "message": "", "remedy": "", "findings": findings}
         nodes.answers[name, "check"] = failed
 
     answer = json.loads(migrate("check", *FROM, "--json").stdout)
@@ -165,7 +164,7 @@ def test_the_lines_for_pg_hba_are_printed_once_for_all_nodes(nodes):
 def test_status_says_how_to_continue_a_start_that_has_not_reached_the_nodes(nodes):
     nodes.play_fails = True
     migrate("start", *FROM)
-    nodes.answers["status"] = {"ok": False, "code": "NoMigration", "message": "knows of none", "hint": ""}
+    nodes.answers["status"] = {"error": "NoMigration", "message": "knows of none", "remedy": ""}
     hint = json.loads(migrate("status", "--json").stdout)["hint"]
 
     nodes.play_fails = False

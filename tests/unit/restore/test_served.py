@@ -262,7 +262,7 @@ def test_a_migration_ends_without_s3_and_leaves_its_moves_to_the_backup_timer(
 def test_a_switch_waits_for_the_first_backup_and_for_nothing_else(code, backups):
     cluster = Mock()
     target = Mock(cluster=cluster)
-    target.request.side_effect = Refused({"code": code, "message": "", "hint": ""})
+    target.request.side_effect = Refused({"error": code, "message": "", "remedy": ""})
 
     with pytest.raises(Refused):
         steps.move_clients(cluster, target, "switch", 10)

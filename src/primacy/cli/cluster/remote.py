@@ -1,4 +1,4 @@
-"""Calls the programs of the nodes' release that answer in JSON, whichever release that is."""
+"""Reads the answers of `primacy-node` and of `failoverctl --json`."""
 
 from __future__ import annotations
 
@@ -16,17 +16,23 @@ NOT_FOUND = 127  # the exit status for a missing program
 
 
 class Refused(Failure):
-    """A program's answer that reports an error: with `code` and `hint`, or with `error` and `remedy`."""
+    """A program's answer that reports an error, with the fields of `AgentError`."""
+
+    answer: Json
 
     def __init__(self, answer: Mapping[str, Any]) -> None:
-        name, hint = ("code", "hint") if "code" in answer else ("error", "remedy")
-        super().__init__(answer[name], answer["message"], answer[hint])
+        super().__init__(answer["error"], answer["message"], answer["remedy"])
         self.answer = dict(answer)
 
 
 def not_installed(host: str) -> Failure:
     hint = "The cluster's build is unfinished. Run `primacy apply`, which continues it."
     return Failure("RemoteCommandFailed", f"{host} has no agent yet", hint)
+
+
+def release_missing(host: str) -> Failure:
+    message = f"{host} has an earlier release of Primacy, or none"
+    return Failure("ReleaseMissing", message, "Run `primacy apply`, then repeat the command.")
 
 
 def answer_of(done: Result, purpose: str) -> Json:
@@ -37,7 +43,8 @@ def answer_of(done: Result, purpose: str) -> Json:
         message = f"{done.host} cannot run {purpose}: {done.error_line}"
         hint = "If its agent is older than this command, run `primacy apply`."
         if done.status == NOT_FOUND or done.error_line.endswith("command not found"):  # as sudo says it
-            raise not_installed(done.host) from None
+            missing = release_missing if NODE_PROGRAM in done.stderr else not_installed
+            raise missing(done.host) from None
         raise Failure("RemoteCommandFailed", message, hint) from None
     if not done.ok:
         raise Refused(answer)

@@ -35,14 +35,16 @@ def _primary(node: Node) -> Iterator[Server]:
 
 
 def check(node: Node, options: Options) -> Json:
-    """Check the source that standard input describes. Changes nothing."""
+    """Check the source that standard input describes. Changes nothing. Raises MigrationFailed."""
     names, findings = checks.check(node, options)
-    answer: Json = {"ok": True, "databases": names, "findings": [finding.fields() for finding in findings]}
+    answer: Json = {"databases": names, "findings": [finding.fields() for finding in findings]}
 
     errors = [finding for finding in findings if finding.severity == "error"]
     if errors:
         message = f"the check found {quantity(len(errors), 'error')}"
-        answer |= {"ok": False, **MigrationFailed("CheckFailed", message, "Follow their hints.").problem()}
+        failed = MigrationFailed("CheckFailed", message, "Follow their hints.")
+        failed.answer = answer
+        raise failed
     return answer
 
 
@@ -56,8 +58,7 @@ def start(node: Node, options: Options) -> Json:
             raise MigrationFailed("NoMigration", "no migration is under way", "Name a source.")
 
         answer = check(node, options)
-        if answer["ok"]:
-            _begin(target, options, answer["databases"])
+        _begin(target, options, answer["databases"])
         return answer
 
 
@@ -77,6 +78,8 @@ def _again(node: Node, target: Server, running: Migration, options: Options) -> 
     request_id = Store(target).submit({"verb": "again"})
     for _ in poll(AGAIN_S):
         answer = follow(node, request_id)
+        if answer["done"] and not answer["result"]["ok"]:
+            raise MigrationFailed.of_record(answer["result"])
         if answer["done"]:
             return {"findings": [], **answer["result"]}
     return {"findings": [], "id": request_id, "notes": ["The request waits for the current step to end."]}

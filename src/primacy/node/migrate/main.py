@@ -1,4 +1,4 @@
-"""`python -m failover_agent.migration`: the service, and what `primacy migrate` runs on a node."""
+"""`primacy-node migrate`: the service, and what `primacy migrate` runs on a node."""
 
 from __future__ import annotations
 
@@ -9,15 +9,14 @@ import pwd
 import signal
 import sys
 import threading
-from json import dumps
 from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
 
 from failover_agent import config, json_values, paths
 from failover_agent.adapters.postgres.plan import SUPERUSER
-from failover_agent.errors import AgentError
 from primacy.node import long_work
+from primacy.node.arguments import Parser, not_understood
 from primacy.node.backup import settings as backup_settings
 from primacy.node.migrate import commands, generations, stall
 from primacy.node.migrate.errors import MigrationFailed
@@ -69,8 +68,8 @@ def _become_postgres() -> None:
     os.chdir("/")
 
 
-def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="python -m failover_agent.migration")
+def _parser() -> Parser:
+    parser = Parser()
     parser.add_argument("--config", type=Path, default=config.DEFAULT_PATH, help="the agent's settings")
     verbs = parser.add_subparsers(dest="command", required=True)
 
@@ -101,8 +100,9 @@ def _answer(node: Node, args: argparse.Namespace, stdin: str) -> commands.Json:
     return commands.status(node) if args.command == "status" else commands.follow(node, args.id)
 
 
-def _run(args: argparse.Namespace) -> commands.Json:
+def main() -> commands.Json:
     """Run a command. The service never returns."""
+    args = _parser().parse_args()
     settings = config.load(args.config)
     node = node_of(settings)
     is_lasting = args.command in LASTING
@@ -121,23 +121,7 @@ def _run(args: argparse.Namespace) -> commands.Json:
         signal.signal(signal.SIGINT, signal.SIG_DFL)  # any step may be cut short
         Service(node).run(threading.Event())
         sys.exit()
-    return {"ok": True} | _answer(node, args, stdin)
-
-
-def main() -> None:
-    args = _parser().parse_args()
     try:
-        answer = _run(args)
-    except MigrationFailed as error:
-        answer = {"ok": False, **error.problem()}
-    except (AgentError, json_values.NotUnderstood) as error:
-        hint = "Run `primacy apply`, so that the nodes have this command's release."
-        name = error.name if isinstance(error, AgentError) else "NotUnderstood"
-        answer = {"ok": False, "code": name, "message": str(error.args[0]), "hint": hint}
-
-    print(dumps(answer))
-    sys.exit(0 if answer["ok"] else 1)
-
-
-if __name__ == "__main__":
-    main()
+        return _answer(node, args, stdin)
+    except json_values.NotUnderstood as error:
+        raise not_understood(str(error)) from None

@@ -32,7 +32,8 @@ def _clients() -> list[int]:
 def _give_up() -> None:
     message = f"the check has made no progress for {STALLED_S:g} s"
     hint = "Look for a lock in the source's pg_stat_activity, then run the command again."
-    print(json.dumps({"ok": False, **MigrationFailed("CheckFailed", message, hint).problem()}), flush=True)
+    # The main thread is blocked, so no exception could reach the entry point.
+    print(json.dumps(MigrationFailed("CheckFailed", message, hint).fields()), flush=True)
 
     for pid in _clients():
         with contextlib.suppress(ProcessLookupError):

@@ -13,9 +13,9 @@ from typing import Any
 import click
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.cluster.remote import Json, Refused
+from primacy.cli.cluster.remote import Json
 from primacy.cli.commands.migrate import generations, physical, preview, report, source, steps
-from primacy.cli.commands.migrate.remote import LATER
+from primacy.cli.commands.migrate.remote import LATER, with_problem
 from primacy.cli.console import arguments, consent
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import printable
@@ -87,9 +87,7 @@ def subcommand(body: Body) -> click.Command:
             except KeyboardInterrupt:
                 raise Failure("Canceled", "interrupted", INTERRUPTED.get(body.__name__, LATER)) from None
         except Failure as failure:
-            # `code` keeps its released values: for the controller's own errors, that is their class.
-            answer = failure.answer if isinstance(failure, Refused) else {"code": type(failure).__name__}
-            answer |= {"ok": False, "error": failure.name, "message": failure.message, "hint": failure.hint}
+            answer = {"ok": False, **failure.fields(), **failure.answer, "remedy": failure.hint}
             details = (
                 *preview.lines(answer.get("inventory", {})),
                 *report.findings(answer.get("findings", ())),
@@ -98,9 +96,8 @@ def subcommand(body: Body) -> click.Command:
             failure.is_answered = True
             raise
 
-        answer = {"ok": True} | answer
         _print(answer, lines, as_json)
-        sys.exit(0 if answer["ok"] else 1)
+        sys.exit(0 if answer.get("ok", True) else 1)
 
     with_json = click.option("--json", "as_json", is_flag=True, help="Print the answer as JSON.")
     return migrate.command()(with_physical(with_json(click.pass_obj(run))))
@@ -149,13 +146,13 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
         if watch:
             with contextlib.suppress(KeyboardInterrupt):
                 while True:
-                    state = _with_problem(target.call_with_retry("status"))
+                    state = with_problem(target.call_with_retry("status"))
                     if not as_json:
                         click.clear()
                     _print(state, report.status(state), as_json)
                     time.sleep(steps.POLL_S)
             sys.exit(0)
-        state = _with_problem(steps.wait(target) if wait else target.call_with_retry("status"))
+        state = with_problem(steps.wait(target) if wait else target.call_with_retry("status"))
     return state, report.status(state)
 
 
@@ -263,13 +260,10 @@ def _plan_or_result(answer: Json, done: str) -> list[str]:
     return [done, *answer.get("notes", ())]
 
 
-def _with_problem(state: Json) -> Json:
-    return state | {"ok": False, **state["problem"]} if state.get("problem") else state
-
-
 def _print(answer: Json, lines: Iterable[str], as_json: bool) -> None:
-    if not answer["ok"]:  # the names that the other commands use
-        answer = {"error": answer["code"], "remedy": answer["hint"]} | answer
+    answer = {"ok": True} | answer
+    if not answer["ok"]:
+        answer = answer | {"hint": answer["remedy"]}  # as in its findings
     if as_json:
         lines = [json.dumps(answer)]
     for line in lines:

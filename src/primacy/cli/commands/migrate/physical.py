@@ -1,4 +1,4 @@
-"""The verbs of a physical migration, which call `primacy.node.migrate.physical` on the nodes.
+"""The verbs of a physical migration, which call `primacy-node migrate-physical` on the nodes.
 
 Each can be repeated after an interruption. The source's superuser password travels on standard input, and
 is stored nowhere.
@@ -18,9 +18,10 @@ import click
 from primacy.cli.cluster import inventory, operations
 from primacy.cli.cluster.choose import choose
 from primacy.cli.cluster.connection import Cluster, Host
-from primacy.cli.cluster.remote import PYTHON, Json, Refused, answer_of
+from primacy.cli.cluster.remote import NODE_PROGRAM, Json, Refused, answer_of
 from primacy.cli.commands.migrate import physical_record as record
 from primacy.cli.commands.migrate import physical_report, preview, report, source
+from primacy.cli.commands.migrate.remote import with_problem
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import progress
 from primacy.cli.playbook.run_ansible import play
@@ -29,7 +30,7 @@ from primacy_base.common.wait import poll
 
 Outcome = tuple[Json, Iterable[str]]
 
-PROGRAM = (*PYTHON, "-m", "primacy.node.migrate.physical")
+PROGRAM = (NODE_PROGRAM, "migrate-physical")
 CALL_S = 3000.0  # a checkpoint, or the catalogs of many databases
 FENCE_S = 300.0  # for the operator to demote the source
 POLL_S = 2.0
@@ -165,11 +166,13 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
             break
 
         if watch:
-            physical_report.redraw([json.dumps(state)] if as_json else lines, clears=not as_json)
+            physical_report.redraw(
+                [json.dumps({"ok": True} | state)] if as_json else lines, clears=not as_json
+            )
         elif (nodes := physical_report.nodes(state)) != shown:
             progress(f"{time.strftime('%X')}  {nodes}")
             shown = nodes
-    return state | ({"ok": False, **state["problem"]} if state["problem"] else {}), lines
+    return with_problem(state), lines
 
 
 def _state(cluster: Cluster) -> Json:

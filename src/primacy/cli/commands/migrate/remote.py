@@ -1,4 +1,4 @@
-"""Calls `primacy.node.migrate` on the target's primary, whichever node that is at the time."""
+"""Calls `primacy-node migrate` on the target's primary, whichever node that is at the time."""
 
 from __future__ import annotations
 
@@ -12,12 +12,13 @@ from itertools import chain
 from primacy.cli.cluster import lasting
 from primacy.cli.cluster.choose import PATIENCE_S, choose
 from primacy.cli.cluster.connection import Cluster, Host, Result
-from primacy.cli.cluster.remote import PYTHON, Json, Refused, answer_of
+from primacy.cli.cluster.remote import NODE_PROGRAM, Json, Refused, answer_of
 from primacy.cli.console.errors import Failure, Interrupted, Unreachable
 from primacy.cli.console.text import progress
+from primacy.node.migrate.errors import MigrationFailed
 from primacy_base.common.wait import poll
 
-PROGRAM = (*PYTHON, "-m", "failover_agent.migration")
+PROGRAM = (NODE_PROGRAM, "migrate")
 UNIT = "failover-migration.service"
 ENABLE = ("sh", "-c", 'systemctl is-enabled -q "$0" || systemctl enable "$0" && systemctl start "$0"', UNIT)
 BACKUP_UNIT = "failover-backup.service"
@@ -27,7 +28,7 @@ CALL_S = 7200.0  # of a check, which is then followed further. An earlier releas
 ANSWER_S = 60.0
 FAILOVER_S = 180.0
 AGAIN_S = 1.0
-# The codes of a node that is no longer the primary, or whose server is stopping or starting.
+# The errors of a node that is no longer the primary, or whose server is stopping or starting.
 TRANSIENT = (
     *("NotPrimary", "ReadOnlySqlTransaction", "OperationalError", "ConnectionTimeout"),
     *("AdminShutdown", "CrashShutdown", "CannotConnectNow"),
@@ -93,7 +94,7 @@ class Target:
                     self._run(("systemctl", "restart", UNIT))  # a step can take hours
             may_interrupt = False
         if not state["result"]["ok"]:
-            raise Refused(state["result"])
+            raise Refused(fields_of(state["result"]))
         return dict(state["result"])
 
     def back_up(self) -> None:
@@ -147,6 +148,17 @@ class Target:
                 raise Unreachable(f"cluster {self.cluster.name}", why, self._see_status())
             self._primary = choice.node
         return self._primary
+
+
+def fields_of(record: Json) -> Json:
+    """Return a stored problem, or the stored result of a failed request, as the answer of an error."""
+    error = MigrationFailed.of_record(record)
+    return {**error.answer, **error.fields()}
+
+
+def with_problem(state: Json) -> Json:
+    """Return a status, as a failure if it has a problem."""
+    return state | {"ok": False, **fields_of(state["problem"])} if state.get("problem") else state
 
 
 def _require_ok(done: Result) -> None:

@@ -55,12 +55,11 @@ def check(cluster: Cluster, options: Json, version: int | None, tries_launch: bo
     except Failure as failure:
         if refusal is None:
             raise
-        answer = failure.answer if isinstance(failure, Refused) else {}
+        answer = dict(failure.answer)
 
     if refusal:
-        both = Refused({"code": refusal.name, "message": refusal.message, "hint": refusal.hint})
-        both.answer |= {"code": type(refusal).__name__, "findings": answer.get("findings", [])}
-        raise both
+        refusal.answer = {"findings": answer.get("findings", [])}
+        raise refusal
     return answer
 
 
@@ -149,7 +148,7 @@ def move_clients(cluster: Cluster, target: Target, verb: str, timeout_s: float) 
         return move()
     if under_way(target)["phase"] == "copying":
         hint = "`primacy migrate status` shows the progress."
-        raise Refused({"code": "NotReady", "message": "the migration is still copying", "hint": hint})
+        raise Failure("NotReady", "the migration is still copying", hint)
 
     # Registered before the switch, so that the health checks can follow the clients at once.
     generations.register_targets(cluster, (generations.CURRENT, generations.NEXT))
@@ -220,7 +219,7 @@ def _require_clients_on(side: str, verb: str) -> None:
     if side != ENDS_ON[verb]:
         move, other = ("switch", "abort") if verb == "finish" else ("back", "finish")
         hint = f"Run `primacy migrate {move}` first, or end the migration there with `{other}`."
-        raise Refused({"code": "Refused", "message": f"the clients are on the {side}", "hint": hint})
+        raise Failure("Refused", f"the clients are on the {side}", hint)
 
 
 def _side_with_clients(old: Cluster, new: Cluster) -> str:

@@ -1,16 +1,16 @@
-"""The program that a physical migration runs on a node, as root. It answers in JSON."""
+"""`primacy-node migrate-physical`: what a physical migration runs on a node, as root."""
 
 from __future__ import annotations
 
 import argparse
-import json
 import sys
 from pathlib import Path
 
 from failover_agent import config, json_values, paths
-from failover_agent.errors import AgentError
 from failover_agent.plans import postgres_plan
+from primacy.node.arguments import Parser, not_understood
 from primacy.node.control_client import ControlClient
+from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.physical import (
     check,
     description,
@@ -39,12 +39,9 @@ def _check(settings: config.Config, *, prepares: bool) -> Json:
             )
         if errors := sum(finding.severity == "error" for finding in findings):
             message = f"the checks found {errors} error(s)"
-            return answer | {
-                "ok": False,
-                "code": "CheckFailed",
-                "message": message,
-                "hint": "Follow each hint.",
-            }
+            failed = MigrationFailed("CheckFailed", message, "Follow each hint.")
+            failed.answer = answer
+            raise failed
 
         if prepares:
             answer["created_roles"] = roles.prepare(request, source, found)
@@ -83,8 +80,8 @@ def _answer(args: argparse.Namespace) -> Json:
     return steps[args.step]()
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m primacy.node.migrate.physical")
+def main() -> Json:
+    parser = Parser()
     parser.add_argument("--config", type=Path, default=config.DEFAULT_PATH, help="the agent's settings")
     steps = (
         "check",
@@ -108,22 +105,6 @@ def main() -> None:
     parser.add_argument("--timeout-s", type=float, default=300.0, help="complete: the wait for the fence")
 
     try:
-        answer: Json = {"ok": True} | _answer(parser.parse_args())
-    except AgentError as error:
-        name = error.fields()["error"]
-        answer = {"ok": False, "code": name, "message": str(error.args[0]), "hint": error.hint}
+        return _answer(parser.parse_args())
     except json_values.NotUnderstood:  # its text may quote a password
-        hint = "Run `primacy apply`, so that the nodes have this command's release."
-        answer = {
-            "ok": False,
-            "code": "NotUnderstood",
-            "message": "the request is not understood",
-            "hint": hint,
-        }
-
-    print(json.dumps(answer))
-    sys.exit(0 if answer["ok"] else 1)
-
-
-if __name__ == "__main__":
-    main()
+        raise not_understood("the request is not understood") from None
