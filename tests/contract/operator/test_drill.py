@@ -16,7 +16,6 @@ from typing import Any
 
 import psycopg
 import pytest
-from click.testing import CliRunner
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import DrillFailed, DrillRefused, PeerSilent
@@ -184,7 +183,7 @@ def test_a_scheduled_drill_does_not_break_logical_replication(
     window = "-".join(time.strftime("%H:%M", time.gmtime(time.time() + later_s)) for later_s in (-600, 3000))
     query(server, f"CREATE PUBLICATION orders {published}")
     try:
-        CliRunner().invoke(commands.main, ["scheduled", "--window", window], catch_exceptions=False)
+        commands.scheduled(window)
     finally:
         query(server, "DROP PUBLICATION orders")
 

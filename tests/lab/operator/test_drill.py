@@ -149,7 +149,7 @@ def test_a_window_has_one_drill_however_often_the_nodes_look(cluster: Cluster, p
 
     def look() -> Json:
         for node in cluster.nodes():
-            cluster.lab.execute(node, *PROGRAM, "scheduled", "--window", window, timeout_s=150)
+            cluster.lab.execute(node, PROGRAM[0], "drill-timer", window, timeout_s=150)
         return on_node(cluster, primary, "list")
 
     report = report_of(cluster, primary, look()["running"])

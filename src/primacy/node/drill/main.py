@@ -1,12 +1,9 @@
-"""The commands that `primacy drill` and the schedule's timer run on a node, as root. Each prints JSON."""
+"""`primacy-node drill`: what `primacy drill` and the schedule's timer run on a node, as root."""
 
 from __future__ import annotations
 
-import functools
-import sys
 import threading
 import time
-from collections.abc import Callable, Mapping
 from dataclasses import asdict, replace
 from typing import Any
 
@@ -14,8 +11,8 @@ import click
 
 from failover_agent import config
 from failover_agent.errors import AgentError, DrillFailed
+from primacy.node.arguments import not_understood
 from primacy.node.ctl.orders import lose_unlogged_option
-from primacy.node.ctl.output import print_json, report_errors
 from primacy.node.drill import faults, participant
 from primacy.node.drill.items import LOCK_S, Drill
 from primacy.node.drill.node import Node
@@ -32,45 +29,41 @@ kind_argument = click.argument("kind", type=click.Choice(KINDS))
 id_argument = click.argument("wanted")
 
 
+def main() -> dict[str, Any] | None:
+    try:
+        answer: dict[str, Any] | None = commands.main(standalone_mode=False)
+    except click.UsageError as error:
+        raise not_understood(error.format_message()) from None
+    return answer
+
+
 @click.group()
-def main() -> None:
+@click.pass_context
+def commands(context: click.Context) -> None:
     """Used by `primacy drill`."""
+    context.obj = _node()
 
 
 def _node() -> Node:
     return Node(config.load(config.DEFAULT_PATH))
 
 
-def answers(command: Callable[..., Mapping[str, Any]]) -> Callable[..., None]:
-    """Pass this node to the command, and print its result or its error's fields."""
-
-    @functools.wraps(command)
-    def run(**arguments: Any) -> None:
-        try:
-            print_json(command(_node(), **arguments))
-        except AgentError as error:
-            print_json(error.fields())
-            sys.exit(1)
-
-    return run
-
-
-@main.command()
+@commands.command()
 @kind_argument
-@answers
+@click.pass_obj
 def check(node: Node, kind: str) -> dict[str, Any]:
-    """Print the plan, or refuse. Changes nothing."""
+    """Return the plan, or refuse. Changes nothing."""
     plan = _plan(node, kind)
     node.check_doctor(kind)
     return asdict(plan)
 
 
-@main.command()
+@commands.command()
 @kind_argument
 @click.option("--by", required=True)
 @click.option("--confirmed", multiple=True, help="A notice that the operator has accepted.")
 @lose_unlogged_option
-@answers
+@click.pass_obj
 def begin(node: Node, kind: str, by: str, confirmed: tuple[str, ...], loses_unlogged: bool) -> dict[str, Any]:
     """Check again and take the lock. Nothing happens until every node has joined."""
     drill = replace(_new(node, kind, by), loses_unlogged=loses_unlogged)
@@ -101,9 +94,9 @@ def _new(node: Node, kind: str, by: str) -> Drill:
     return Drill(drill_id(kind, now), plan, by, now, until=now + LOCK_S)
 
 
-@main.command()
+@commands.command()
 @id_argument
-@answers
+@click.pass_obj
 def join(node: Node, wanted: str) -> dict[str, Any]:
     """Start this node's part in the background. A replica has none."""
     if not node.config.me.replica:
@@ -111,11 +104,11 @@ def join(node: Node, wanted: str) -> dict[str, Any]:
     return {}
 
 
-@main.command("take-part")
+@commands.command("take-part")
 @id_argument
-def take_part(wanted: str) -> None:
+@click.pass_obj
+def take_part(node: Node, wanted: str) -> None:
     """Run this node's part."""
-    node = _node()
     drill, parts = node.items.read()
     # An observer that rejoins has lost its measurements; the lock then expires.
     if drill and drill.id == wanted and drill.plan.observer == node.name and node.name not in parts:
@@ -124,12 +117,12 @@ def take_part(wanted: str) -> None:
     participant.take_part(node, wanted)
 
 
-@main.command("nat-fault")
+@commands.command("nat-fault")
 @id_argument
 @click.option("--failed", default="", help="Record that the script could not be started, and why.")
-@answers
+@click.pass_obj
 def nat_fault(node: Node, wanted: str, failed: str) -> dict[str, Any]:
-    """Record that the fault begins, and print the script for the NAT instance, which runs no agent."""
+    """Record that the fault begins, and return the script for the NAT instance, which runs no agent."""
     drill, _ = node.items.read()
     if drill is None or drill.id != wanted:
         raise DrillFailed(f"drill {wanted} is not running", hint="See `primacy drill --list`.")
@@ -143,12 +136,12 @@ def nat_fault(node: Node, wanted: str, failed: str) -> dict[str, Any]:
     return {"script": faults.script("nat", drill.plan.hold_s, drill.fault_by)}
 
 
-@main.command()
+@commands.command()
 @id_argument
 @click.option("--seen", default=0, help="Wait a while for the log to have more lines than this.")
-@answers
+@click.pass_obj
 def follow(node: Node, wanted: str, seen: int) -> dict[str, Any]:
-    """Print the drill's progress, and its report once it has one."""
+    """Return the drill's progress, and its report once it has one."""
     for _ in poll(FOLLOW_S, every_s=1.0):  # DynamoDB notifies no one
         drill, _parts = node.items.read()
         if drill is None or drill.id != wanted or not drill.is_running(time.time()):
@@ -160,18 +153,15 @@ def follow(node: Node, wanted: str, seen: int) -> dict[str, Any]:
     return {"step": drill.step, "log": drill.log}
 
 
-@main.command("list")
-@answers
+@commands.command("list")
+@click.pass_obj
 def list_reports(node: Node) -> dict[str, Any]:
-    """Print the running drill and the reports, newest first."""
+    """Return the running drill and the reports, newest first."""
     drill, _ = node.items.read()
     running = drill.id if drill and drill.is_running(time.time()) else None
     return {"running": running, "reports": [one for one in node.items.reports() if one["id"] != running]}
 
 
-@main.command()
-@click.option("--window", required=True, help="Such as 'Sun 03:00-04:00', in UTC.")
-@report_errors
 def scheduled(window: str) -> None:
     """Begin or join this window's switchover drill. `timer` runs this on every node."""
     now = time.time()
@@ -190,7 +180,3 @@ def scheduled(window: str) -> None:
     drill, parts = node.items.read()
     if drill and drill.by == SCHEDULE and drill.is_running(time.time()) and node.name not in parts:
         node.join(drill.id)
-
-
-if __name__ == "__main__":
-    main()

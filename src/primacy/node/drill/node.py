@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import sys
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -13,6 +12,7 @@ from typing import Any
 import psycopg
 from psycopg import sql
 
+from failover_agent import paths
 from failover_agent.adapters.aws.lease_store import open_store
 from failover_agent.config import Config
 from failover_agent.errors import DrillFailed, NoAgent
@@ -104,7 +104,7 @@ class Node:
         """Start this node's part in a unit of its own, which outlives the caller and the agent."""
         watchdog = (f"--property=WatchdogSec={STALLED_S}", "--property=WatchdogSignal=SIGKILL")
         unit = (f"--unit=failover-drill-{drill_id}", *watchdog)
-        part = (sys.executable, "-I", "-m", "failover_agent.drill", "take-part", drill_id)
+        part = (paths.NODE_PROGRAM, "drill", "take-part", drill_id)
         done = programs.run(("systemd-run", "--quiet", "--collect", *unit, *part), timeout_s=COMMAND_S)
         if not done.ok and "already" not in done.err:
             raise DrillFailed(f"cannot start the drill's unit: {done.error_line()}", hint="See `journalctl`.")

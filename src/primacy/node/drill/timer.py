@@ -12,10 +12,6 @@ LATE_S = 180.0  # other nodes may still have to join a drill that began in the w
 
 def main() -> None:
     if parse_weekly_window(sys.argv[1]).opened_at(time.time(), LATE_S) is not None:
-        from primacy.node.drill.main import main
+        from primacy.node.drill.main import scheduled
 
-        main(["scheduled", "--window", sys.argv[1]])
-
-
-if __name__ == "__main__":
-    main()
+        scheduled(sys.argv[1])

@@ -6,13 +6,13 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from primacy.cli.cluster.connection import Cluster
-from primacy.cli.cluster.remote import PYTHON, Json, answer_of
+from primacy.cli.cluster.connection import Cluster, Result
+from primacy.cli.cluster.remote import NODE_PROGRAM, Json, answer_of, release_missing
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import progress
 from primacy_base.common.wait import call_with_retry
 
-PROGRAM = (*PYTHON, "-m", "failover_agent.drill")
+PROGRAM = (NODE_PROGRAM, "drill")
 COMMAND_S = 150.0  # `check` runs doctor
 FOLLOW_S = 45.0
 SILENT_S = 240.0  # longer than the lock lasts
@@ -25,16 +25,16 @@ def reports(cluster: Cluster) -> Json:
 
 def check(cluster: Cluster, kind: str) -> Json:
     """Return the plan. Raises Failure if the drill is refused, or a host that it needs is unreachable."""
-    _require_reachable(cluster, [node.name for node in cluster.nodes])
+    _require_program(cluster)
     plan = _call(cluster, cluster.nodes[0].name, "check", kind)
-    _require_reachable(cluster, [plan["victim"]])
+    _run_on(cluster, [plan["victim"]], ["true"])
     return plan
 
 
 def begin(cluster: Cluster, plan: Mapping[str, Any], by: str, *, loses_unlogged: bool) -> str:
     """Take the lock, start every node's part, and return the drill's ID."""
     confirmed = [f"--confirmed={notice}" for notice in plan["notices"]]
-    if loses_unlogged and "unlogged_loss" in plan:  # 0.4.0 would refuse the option
+    if loses_unlogged:
         confirmed.append("--lose-unlogged-rows")
     observer = plan["observer"]
     drill_id = str(_call(cluster, observer, "begin", plan["kind"], f"--by={by}", *confirmed)["id"])
@@ -81,10 +81,20 @@ def _break_nat(cluster: Cluster, plan: Mapping[str, Any], drill_id: str) -> None
         _call(cluster, plan["observer"], "nat-fault", drill_id, f"--failed={why}")
 
 
-def _require_reachable(cluster: Cluster, names: list[str]) -> None:
-    for _, outcome in cluster.on_each(map(cluster.host, names), lambda host: cluster.run(host, ["true"])):
+def _require_program(cluster: Cluster) -> None:
+    """Every node takes part, so each must answer and have this release."""
+    for done in _run_on(cluster, [node.name for node in cluster.nodes], ["test", "-x", NODE_PROGRAM]):
+        if not done.ok:
+            raise release_missing(done.host)
+
+
+def _run_on(cluster: Cluster, names: list[str], argv: list[str]) -> list[Result]:
+    results = []
+    for _, outcome in cluster.on_each(map(cluster.host, names), lambda host: cluster.run(host, argv)):
         if isinstance(outcome, Failure):
             raise outcome.with_hint("A drill needs this host. Nothing was changed.")
+        results.append(outcome)
+    return results
 
 
 def _call(cluster: Cluster, node: str, *args: str, timeout_s: float = COMMAND_S) -> Json:
