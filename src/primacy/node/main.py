@@ -40,6 +40,7 @@ LOGGING = {
     "housekeeping": "primacy.node.housekeeping.main",
     "iam-login": "primacy.node.iam_login.main",
     "prewarm": "primacy.node.prewarm.main",
+    "rotation-timer": "primacy.node.rotation.timer",
     "storage": "primacy.node.storage.main",
     "switchover-timer": "primacy.node.ctl.timer",
     "upgrade-stanza": "primacy.node.backup.stanza",

@@ -42,9 +42,11 @@ STEPS = ("password-staged", "password-set", "password-tested", "password-publish
 # The program, killed as soon as it has reported the event in argv[1].
 DYING = """
 import os, sys
-from primacy.node.rotation.main import log, main
-last = sys.argv.pop(1)
-main(lambda event, **fields: (log(event, **fields), event == last and os.kill(os.getpid(), 9)))
+from primacy.node import main
+from primacy.node.rotation import main as program
+last, log = sys.argv.pop(1), program.log
+program.log = lambda event, **fields: (log(event, **fields), event == last and os.kill(os.getpid(), 9))
+main.main()
 """
 HBA = """
 local all,replication postgres trust
@@ -144,12 +146,20 @@ class Application:
         }
         (place / "settings.json").write_text(json.dumps(settings))
 
-    def run(self, mode: str = "--timer", dies_after: str = "") -> int:
-        command = (sys.executable, "-c", DYING, dies_after, mode, f"--settings={self.place}/settings.json")
+    def run(self, mode: str = "due", dies_after: str = "") -> int:
+        command = (
+            sys.executable,
+            "-c",
+            DYING,
+            dies_after,
+            "rotate",
+            mode,
+            f"--settings={self.place}/settings.json",
+        )
         return subprocess.run(command).returncode
 
     def rotated(self) -> dict[str, str]:
-        assert self.run("--now") == 0
+        assert self.run("now") == 0
         return self.login()
 
     def login(self, label: str = "AWSCURRENT") -> dict[str, str]:
@@ -219,7 +229,7 @@ def test_the_timer_rotates_at_first_and_then_only_when_due(app: Application) -> 
 def test_the_next_primary_finishes_after_a_crash(app: Application, step: str, loses_commits: bool) -> None:
     before = app.rotated()
 
-    assert app.run("--now", dies_after=step) == -signal.SIGKILL
+    assert app.run("now", dies_after=step) == -signal.SIGKILL
     assert app.works(before, app.login()) == [True, True]
     pending = app.login("AWSPENDING")
     if loses_commits:
@@ -268,7 +278,7 @@ def test_a_password_is_not_published_before_the_standby_has_replayed_it(app: App
     before, began = app.rotated(), time.time()
     app.servers.sql("SELECT pg_wal_replay_pause()", server=1)
     try:
-        assert (app.run("--now"), app.login()) == (1, before)
+        assert (app.run("now"), app.login()) == (1, before)
         assert records.load(Results, app.place / "results.json").roles[app.name].failing_since >= began
     finally:
         app.servers.sql("SELECT pg_wal_replay_resume()", server=1)
@@ -284,7 +294,7 @@ def test_a_login_that_is_refused_where_the_current_one_works_is_not_published(
     app = Application(servers, tmp_path, "closed")
     before = app.rotated()
 
-    assert (app.run("--now"), app.login()) == (1, before)
+    assert (app.run("now"), app.login()) == (1, before)
 
 
 @pytest.mark.guard
@@ -306,7 +316,7 @@ def test_a_secret_that_names_another_user_sets_no_password(app: Application) -> 
 def test_a_standby_does_nothing(app: Application) -> None:
     app.servers.answer = {"may": False, "why": "another node holds the lease"}
 
-    assert (app.run(), app.run("--now"), app.login()["username"]) == (0, 1, app.name)
+    assert (app.run(), app.run("now"), app.login()["username"]) == (0, 1, app.name)
 
 
 def test_site_yml_keeps_the_passwords_and_disables_logins_as_declared(app: Application, module: Any) -> None:
@@ -385,7 +395,7 @@ def test_a_standby_cluster_copies_the_logins_and_continues_the_rotation_once_pro
     writer, (first, second) = app.servers.answer, (app.rotated(), app.rotated())
 
     app.servers.answer = LEADS
-    assert (far.run(), far.run("--now")) == (0, 1)
+    assert (far.run(), far.run("now")) == (0, 1)
     assert [far.login("AWSPREVIOUS"), far.login()] == [login | {"ca": "far"} for login in (first, second)]
 
     app.servers.answer = writer

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -9,8 +10,11 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
+from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
+from primacy.cli.cluster.remote import NODE_PROGRAM
 from primacy.cli.commands.rotate import rotate
+from primacy.node.rotation.settings import RotationFailed
 
 
 @pytest.mark.parametrize(
@@ -79,3 +83,25 @@ def test_a_pairs_rotation_begins_only_if_the_partners_needed_hosts_run(
     CliRunner().invoke(rotate, ["authority", "--yes"], obj=cluster, catch_exceptions=False)
 
     assert len(played) == runs
+
+
+PUBLISHED = {"events": [{"event": "password-published", "values": {"role": "app"}}]}
+FAILED = PUBLISHED | RotationFailed("the standby lags", "Wait.").fields()
+
+
+@pytest.mark.parametrize(
+    ("done", "status", "shown"),
+    [
+        (Result("db1", 0, json.dumps(PUBLISHED).encode(), ""), 0, ["role=app"]),
+        (Result("db1", 1, json.dumps(FAILED).encode(), ""), 1, ["role=app", "RotationFailed", "Wait."]),
+        (Result("db1", 127, b"", f"runuser: failed to execute {NODE_PROGRAM}"), 1, ["ReleaseMissing"]),
+    ],
+)
+def test_a_rotation_of_passwords_shows_the_primarys_answer(monkeypatch, done, status, shown) -> None:
+    monkeypatch.setattr("primacy.cli.commands.rotate.require_primary", lambda *_: "db1")
+    found = Result("db1", 0, b"", "")
+    cluster = SimpleNamespace(run=lambda _, argv, *__: done if NODE_PROGRAM in argv else found)
+
+    ran = CliRunner().invoke(rotate, ["--yes"], obj=cluster, catch_exceptions=False)
+
+    assert (ran.exit_code, [text for text in shown if text in ran.output]) == (status, shown)

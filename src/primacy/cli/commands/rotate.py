@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -12,15 +11,16 @@ import click
 from primacy.cli.cluster import operations, pair, safeguards
 from primacy.cli.cluster.choose import STATUS_TIMEOUT_S, require_primary
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.cluster.remote import PYTHON
+from primacy.cli.cluster.remote import NODE_PROGRAM, Json, Refused, answer_of
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure, Interrupted
 from primacy.cli.console.text import printable, utc
 from primacy.cli.playbook.run_ansible import play, playbook_argv
 from primacy.cli.shared.failoverctl import AS_POSTGRES
+from primacy_base.common import logfmt
 
 SETTINGS = "/etc/primacy/rotation.json"
-PROGRAM = (*AS_POSTGRES, *PYTHON, "-m", "failover_agent.rotation")
+PROGRAM = (*AS_POSTGRES, NODE_PROGRAM, "rotate")
 TIMEOUT_S = 600.0
 PLAYBOOK = "rotate_certificates"
 AUTHORITY = ("-e", "rotate_authority=true")
@@ -83,17 +83,25 @@ def _passwords(cluster: Cluster, roles: Sequence[str], yes: bool) -> None:
     if not cluster.run(primary, ["test", "-e", SETTINGS]).ok:
         hint = "Set it in postgresql_roles, and run `primacy apply`."
         raise Failure("NotConfigured", "no role has rotate_days", hint)
-    argv = [*PROGRAM, "--now" if yes else "--plan", *(f"--role={role}" for role in roles)]
+    argv = [*PROGRAM, "now" if yes else "plan", *(f"--role={role}" for role in roles)]
     try:
         done = cluster.run(primary, argv, TIMEOUT_S)
     except Interrupted as lost:
         lost.hint = "The primary finishes an interrupted rotation. `primacy rotate` shows the current logins."
         raise
-    for line in done.stdout.splitlines() if yes or not done.ok else _described(json.loads(done.stdout)):
+
+    try:
+        answer = answer_of(done, "the rotation")
+    except Refused as refused:
+        _show(refused.answer)
+        raise refused.with_hint(refused.hint or AGAIN) from None
+    _show(answer)
+
+
+def _show(answer: Json) -> None:
+    events = (logfmt.line(one["event"], one["values"]) for one in answer.get("events", ()))
+    for line in (*events, *_described(answer.get("plans", ()))):
         click.echo(printable(line))
-    if not done.ok:
-        why, _, hint = done.stderr.strip().removeprefix("RotationFailed: ").partition(" HINT: ")
-        raise Failure("RotationFailed", why or f"the rotation failed on {done.host}", hint or AGAIN)
 
 
 def _described(plans: Sequence[Mapping[str, Any]]) -> Iterator[str]:
