@@ -22,6 +22,10 @@
           {{ primacy__installed.result.files
           | primacy.primacy.roles_obstacles(primacy_rotated_roles | map(attribute='name'), apply__ending) }}
 
+    - name: Require this release's programs
+      ansible.builtin.include_role: {name: failover_agent, tasks_from: require_programs}
+      when: primacy_rotated_roles | length > 0
+
     - name: Read the cluster's status
       ansible.builtin.command: failoverctl status --json
       register: apply__status

@@ -105,6 +105,15 @@
   any_errors_fatal: true
   become: true
   gather_facts: false
+  pre_tasks:
+    # The role storage rewrites this unit before the agents are set up, and a node of 0.4.0 lacks the program that it then names.
+    - name: Install the release next to the current one, for storage autoscaling
+      ansible.builtin.include_role:
+        name: failover_agent
+        tasks_from: "{{ hosts__step }}"
+      loop: [build, place]
+      loop_control: {loop_var: hosts__step}
+      when: not ansible_check_mode and '/etc/systemd/system/failover-storage.service' in primacy__found_paths
   roles:
     - role: postgresql
     - role: storage

@@ -8,7 +8,7 @@
       ansible.builtin.include_tasks: ../shared/tasks/checked.yml
 
     - name: Check that the verifier answers and has the keys
-      ansible.builtin.command: /opt/failover-agent/current/venv/bin/python -I -m failover_agent.iam_login --check 0
+      ansible.builtin.command: /opt/failover-agent/current/venv/bin/primacy-node iam-login --check 0
       changed_when: false
 
     - name: Turn IAM logins off

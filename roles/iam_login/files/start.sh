@@ -17,4 +17,4 @@ if [ "$state" != active ]; then
     echo "$files" >$record
     sync -f $record # with the unit and its files, which must survive a power loss
 fi
-/opt/failover-agent/current/venv/bin/python -I -m failover_agent.iam_login --check 60
+/opt/failover-agent/current/venv/bin/primacy-node iam-login --check 60

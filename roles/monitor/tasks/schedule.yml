@@ -18,5 +18,5 @@
           [Unit]
           ConditionPathExists=|/
           [Service]
-          ExecStart=-/opt/failover-agent/current/venv/bin/python -I -m failover_agent.drill.timer \
+          ExecStart=-/opt/failover-agent/current/venv/bin/primacy-node drill-timer \
               "{{ (primacy_drill_window or '').split() | join(' ') }}"

@@ -1,9 +1,9 @@
 ---
 # The nodes' new IAM permissions may take some seconds to apply.
 - name: Create the login roles on the primary, and rotate the passwords that are due
-  ansible.builtin.command: runuser -u postgres -- /opt/failover-agent/current/venv/bin/python -I -m failover_agent.rotation --timer
+  ansible.builtin.command: runuser -u postgres -- /opt/failover-agent/current/venv/bin/primacy-node rotate due
   register: rotation__run
-  changed_when: "'event=password-' in rotation__run.stdout"
+  changed_when: rotation__run.rc == 0 and (rotation__run.stdout | from_json).changed
   until: rotation__run.rc == 0
   retries: 3
   delay: 5

@@ -1,7 +1,11 @@
 ---
+- name: Require this release's programs
+  ansible.builtin.include_role: {name: failover_agent, tasks_from: require_programs}
+  when: storage__is_on and not ansible_check_mode
+
 # The nodes' new IAM permissions may take some seconds to apply.
 - name: Verify that EC2 lets the node grow its data volume
-  ansible.builtin.command: "{{ storage__python }} -I -m failover_agent.storage --check"
+  ansible.builtin.command: "{{ storage__program }} storage --check"
   register: storage__checked
   changed_when: false
   until: storage__checked.rc == 0

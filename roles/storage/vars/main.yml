@@ -1,8 +1,7 @@
 ---
 # The variables postgresql_* come from the role postgresql, which runs first in the same play.
 storage__is_on: "{{ primacy_data_volume_max_gib | int > 0 }}"
-storage__python: /opt/failover-agent/current/venv/bin/python
-storage__installed: /opt/failover-agent/current/venv/lib/python3*/site-packages/failover_agent/storage
+storage__program: /opt/failover-agent/current/venv/bin/primacy-node
 storage__device_unit: "{{ postgresql_data_device | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.device"
 # What provision.yml found, if it is part of this run.
 storage__provisioned: "{{ hostvars['localhost'].provision_data_volumes.result | default({}) }}"

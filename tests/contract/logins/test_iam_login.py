@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from contextlib import ExitStack
@@ -15,6 +14,7 @@ from typing import Any
 import psycopg
 import pytest
 
+from failover_agent.paths import NODE_PROGRAM
 from primacy_base.inventory import iam_logins
 from tests.contract.databases.test_settings_rendered import as_postgres, free_port
 from tests.contract.postgres_nodes import USER, newest_bin_dir
@@ -45,7 +45,7 @@ def start_postgres(stack: ExitStack, verifier_port: int) -> tuple[Path, int]:
 
 def test_a_token_logs_in_with_stored_keys_until_its_principal_is_removed(tmp_path: Path) -> None:
     settings, own_port = tmp_path / "settings", free_port()
-    program = [sys.executable, "-m", "failover_agent.iam_login", f"--settings={settings}"]
+    program = [NODE_PROGRAM, "iam-login", f"--settings={settings}"]
     program += [f"--keys={tmp_path}", f"--port={own_port}"]
     good = signed(claims(int(time.time())) | {"padding": "x" * 9000}).decode()
     expired = signed(claims(int(time.time()) - 901)).decode()

@@ -42,7 +42,7 @@ DIRTY_GB = f"select count(*) * 8192 / 1e9 {BUFFERS} isdirty"
 EVICT = f"select count(pg_buffercache_evict(bufferid)) {BUFFERS} relfilenode = {{}}"
 DROP_CACHE = 'sync "$1"; dd if="$1" iflag=nocache count=0'
 
-PREWARM = ("/opt/failover-agent/current/venv/bin/python", "-I", "-m", "failover_agent.prewarm", "--fast")
+PREWARM = ("/opt/failover-agent/current/venv/bin/primacy-node", "prewarm", "--fast")
 SHUT_DOWN = "database system is shut down"
 TRIALS = (("power_loss", True), ("switchover", False))  # and whether prewarmed
 

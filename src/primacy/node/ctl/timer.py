@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import sys
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -86,13 +85,6 @@ def _record(store: LeaseStore, item: Attributes, state: str, outcome: str) -> At
 
 
 def main() -> None:
-    try:
-        control = control_client(config.DEFAULT_PATH)
-        if control.cluster()["holder"] == config.load(config.DEFAULT_PATH).node:
-            run_if_due(lease_store(config.DEFAULT_PATH), control, time.time)
-    except AgentError as error:
-        sys.exit(str(error))
-
-
-if __name__ == "__main__":
-    main()
+    control = control_client(config.DEFAULT_PATH)
+    if control.cluster()["holder"] == config.load(config.DEFAULT_PATH).node:
+        run_if_due(lease_store(config.DEFAULT_PATH), control, time.time)

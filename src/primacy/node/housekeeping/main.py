@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
 import signal
-import sys
 from pathlib import Path
 
 from failover_agent import config, plans
@@ -22,10 +20,7 @@ def main() -> None:
         why = "; ".join(f'database "{name}": {reason}' for name, reason in left.items())
     except (AgentError, OSError) as error:
         why = str(error).partition("\n")[0]
+    except KeyboardInterrupt:
+        return
     if why:
-        sys.exit(str(Failure("HousekeepingPostponed", why, "The primary tries again.")))
-
-
-if __name__ == "__main__":
-    with contextlib.suppress(KeyboardInterrupt):
-        main()
+        raise Failure("HousekeepingPostponed", why, "The primary tries again.")

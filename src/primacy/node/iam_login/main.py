@@ -8,8 +8,7 @@ import socket
 from functools import partial
 from pathlib import Path
 
-import click
-
+from primacy.node.arguments import Parser
 from primacy.node.iam_login import ldap, tokens
 from primacy.node.iam_login.keys import KeyStore
 from primacy.node.iam_login.server import ADDRESS, Verifier
@@ -21,23 +20,21 @@ from primacy_base.common.wait import call_with_retry
 PORT = 390  # privileged, so that no other user's process can answer in the verifier's place
 
 
-@click.command()
-@click.option("--settings", type=Path, default="/etc/failover-iam-login.json", help="The settings file.")
-@click.option("--keys", type=Path, default="/var/lib/failover-iam-login", help="The directory of the keys.")
-@click.option("--port", default=PORT, help="The port on 127.0.0.1.")
-@click.option("--check", "within_s", type=float, help="Wait this many seconds for the service to be ready.")
-def main(settings: Path, keys: Path, port: int, within_s: float | None) -> None:
-    """Verify the tokens of IAM logins for PostgreSQL."""
-    store = KeyStore(keys)
-    if within_s is None:
+def main() -> None:
+    parser = Parser(description="Verify the tokens of IAM logins for PostgreSQL.")
+    parser.add_argument("--settings", type=Path, default="/etc/failover-iam-login.json")
+    parser.add_argument("--keys", type=Path, default="/var/lib/failover-iam-login", help="their directory")
+    parser.add_argument("--port", type=int, default=PORT, help="the port on 127.0.0.1")
+    parser.add_argument("--check", type=float, help="wait this many seconds for the service to be ready")
+    args = parser.parse_args()
+
+    store = KeyStore(args.keys)
+    if args.check is None:
         logging.basicConfig(level=logging.INFO, format="%(message)s")
-        asyncio.run(Verifier(settings, store).serve(port))
-        return
-    try:
-        check = partial(_check, settings, store, port)
-        call_with_retry(check, lambda error: isinstance(error, Failure), within_s, 0.2)
-    except Failure as failure:
-        raise click.ClickException(str(failure)) from failure
+        asyncio.run(Verifier(args.settings, store).serve(args.port))
+    else:
+        check = partial(_check, args.settings, store, args.port)
+        call_with_retry(check, lambda error: isinstance(error, Failure), args.check, 0.2)
 
 
 def _check(settings: Path, store: KeyStore, port: int) -> None:
@@ -57,7 +54,3 @@ def _check(settings: Path, store: KeyStore, port: int) -> None:
             "Check the URL, and that the node can reach it on port 443; `journalctl -u failover-iam-login`"
             " has the error.",
         )
-
-
-if __name__ == "__main__":
-    main()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib
 import signal
 import sys
-import threading
 import time
 from pathlib import Path
 
@@ -36,9 +35,7 @@ PARTS: tuple[str, ...] = (
     "writer_dns",
 )
 RESTART_JOURNALCTL_S = 5.0
-CHECK_EVERY_S = 5.0
 IDLE_S = 20  # longer than peers and Prometheus pause, because a TLS handshake costs more than an answer
-ROLLED_BACK = 3  # an exit status after which systemd does not restart the monitor
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
@@ -65,23 +62,8 @@ def main(path: Path, check: bool) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: monitor.stopping.set())
     NotifySupervisor().notify_ready("running")
-    status = run_until_stopped(monitor.stopping, Path(sys.argv[0]))
+    monitor.stopping.wait()
     listeners.close()
-    sys.exit(status)
-
-
-def run_until_stopped(stopping: threading.Event, program: Path) -> int:
-    """Wait for a signal, or for a rollback to a release without a monitor. Returns the exit status.
-
-    The agent of such a release never answers the monitor, which would report that there is no primary.
-    """
-    missed = 0
-    while not stopping.wait(CHECK_EVERY_S):
-        missed = 0 if program.exists() else missed + 1
-        if missed > 1:
-            click.echo(f"{program} is no longer installed; stopping", err=True)
-            return ROLLED_BACK
-    return 0
 
 
 def start(monitor: Monitor) -> HttpServers:

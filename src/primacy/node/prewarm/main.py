@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import argparse
 import re
-import sys
 from collections.abc import Iterable, Iterator
 from itertools import count
 
@@ -14,6 +12,7 @@ from failover_agent import config, plans
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.errors import AgentError
+from primacy.node.arguments import Parser
 from primacy.node.prewarm import blocks
 from primacy_base.common.errors import Failure
 from primacy_base.common.files import write_durably
@@ -67,15 +66,13 @@ def _fetch(plan: PostgresPlan, upstream: str) -> Iterator[bytes]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m failover_agent.prewarm", description=__doc__)
+    parser = Parser(description=__doc__)
     parser.add_argument("--fast", action="store_true", help="read at full speed, which may delay commits")
     pause_s = 0.0 if parser.parse_args().fast else blocks.PAUSE_S
     try:
         if read := run(plans.postgres_plan(config.load(config.DEFAULT_PATH)), pause_s):
             print(f"read {read / 1e6:.1f} MB into the page cache")
     except (psycopg.Error, OSError, AgentError) as error:
-        sys.exit(str(Failure("PrewarmFailed", str(error).strip(), "The timer tries again in five minutes.")))
-
-
-if __name__ == "__main__":
-    main()
+        raise Failure(
+            "PrewarmFailed", str(error).strip(), "The timer tries again in five minutes."
+        ) from error

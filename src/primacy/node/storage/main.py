@@ -5,22 +5,22 @@ Every request names an absolute size, derived from what EC2 reports, so a run ma
 
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
-import sys
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.errors import AgentError
+from primacy.node.arguments import Parser
 from primacy.node.control_client import ControlClient
 from primacy.node.storage import settings as settings_file
 from primacy.node.storage import volumes
 from primacy.node.storage.decision import GIB, HOUR_S, Sample, clone_needs_bytes, decide, primary_of
 from primacy.node.storage.settings import Settings, State
 from primacy_base.common import records
+from primacy_base.common.errors import Failure
 from primacy_base.common.logfmt import log
 from primacy_base.hosts import filesystem
 
@@ -83,7 +83,7 @@ def _ask_agent(settings: Settings) -> tuple[str, int]:
 
 def main() -> None:
     """Grow this node's data volume if it is due, and the file system on it."""
-    parser = argparse.ArgumentParser(prog="failover-storage", description=main.__doc__)
+    parser = Parser(description=main.__doc__)
     parser.add_argument("--settings", type=Path, default=settings_file.PATH, help="the settings file")
     parser.add_argument("--check", action="store_true", help="only verify that EC2 would allow it")
     args = parser.parse_args()
@@ -99,10 +99,6 @@ def main() -> None:
         if args.check:
             volumes.prove_may_grow(ec2, settings.volumes[settings.node])
         elif problems := run(settings, ec2, *_ask_agent(settings)).problems:
-            sys.exit("\n".join(problems.values()))
-    except (AgentError, filesystem.CannotGrow, OSError) as error:
-        sys.exit(str(error))
-
-
-if __name__ == "__main__":
-    main()
+            raise Failure("StorageNotGrown", "\n".join(problems.values()))
+    except (filesystem.CannotGrow, OSError) as error:
+        raise Failure("StorageNotGrown", str(error)) from error

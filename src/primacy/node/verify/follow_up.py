@@ -7,7 +7,6 @@ only named must fail here too.
 from __future__ import annotations
 
 import contextlib
-import sys
 from dataclasses import asdict
 
 from failover_agent import config
@@ -66,8 +65,4 @@ def main() -> None:
             print(line)
     except AgentError as error:
         why = f"the suspect pages cannot be examined yet: {error.args[0]}."
-        sys.exit(str(Failure("VerifyPostponed", why, "The monitor asks again in a minute.")))
-
-
-if __name__ == "__main__":
-    main()
+        raise Failure("VerifyPostponed", why, "The monitor asks again in a minute.") from error

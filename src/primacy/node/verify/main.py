@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 from failover_agent import config
 from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -41,8 +39,4 @@ def main() -> None:
             print(line)
     except AgentError as error:
         why = f"the check after the rewind has to wait: {error.args[0]}."
-        sys.exit(str(Failure("VerifyPostponed", why, "The timer tries again.")))
-
-
-if __name__ == "__main__":
-    main()
+        raise Failure("VerifyPostponed", why, "The timer tries again.") from error
