@@ -290,9 +290,9 @@ def test_a_switchover_to_a_cluster_that_cannot_serve_names_the_way_on(healthy, w
     began = healthy.scheduler.now
     told = answer(writer, "switchover")
 
-    assert "--mode quorum" in told["hint"]
+    assert "`primacy -i PARTNER_INVENTORY config replication --mode quorum`" in told["hint"]
     if when == "handed":
-        assert "takeover --accept-loss" in told["hint"]
+        assert "`primacy region takeover --accept-loss`" in told["hint"]
         assert answer(writer, "takeover", accept_loss=True)["changed"]
     else:
         assert all(window.end < began for window in writer.history.windows), "the gate has not closed"

@@ -75,7 +75,7 @@ def read(port: int, bin_dir: str = "", socket_dir: str = SOCKET_DIR) -> InUse:
             settings=session_options.NO_TRIGGERS,
             timeout_s=TIMEOUT_S,
         )
-        hint = "see `primacy status` and `journalctl -u primacy-postgresql` on this node."
+        hint = "see `primacy status --node NODE`, and `journalctl -u primacy-postgresql` on this node."
         return list(json.loads(checked("PostgresqlSilent", hint, "psql", done)))
 
     return in_use(rows, _libc())

@@ -13,6 +13,7 @@ from click.testing import CliRunner
 from primacy.cli.commands.page.command import page as command
 from primacy.cli.commands.page.feed import Feed, View
 from primacy.cli.commands.page.server import serving
+from primacy.cli.console import hints
 from rehearsal.waiting import wait_for
 
 from .page_nodes import Nodes
@@ -73,6 +74,17 @@ def test_without_monitors_the_loss_of_the_node_in_use_is_not_taken_for_the_loss_
         nodes.dead, nodes.primary = {source()}, "db2"
         wait_for("another source", lambda: source() not in nodes.dead, 60)
     assert states <= {"live", "connecting"}
+
+
+def test_a_hint_on_the_page_has_the_inventory_and_the_node() -> None:
+    nodes = Nodes()
+    nodes.dead = {"db1", "db3"}
+    nodes.views["db2"] = nodes.status() | {"problems": [{"remedy": "`primacy doctor --node THIS_NODE`"}]}
+
+    with hints.given(["shop"]), Feed(nodes) as feed:
+        status = feed.complete([], 60)["parts"]["status"]["value"]
+
+    assert status["problems"] == [{"remedy": "`primacy -i shop doctor --node db2`"}]
 
 
 def test_a_port_in_use_is_refused_with_a_remedy() -> None:

@@ -34,7 +34,12 @@ def test_an_older_agents_answer_is_judged_by_its_report(change, is_refused: bool
     older = encode(PartnerAnswer(None, replace(LEADER, **change)))
     del older["obstacle"]
 
-    assert (readiness.obstacle(decode(PartnerAnswer, older)) is not None) == is_refused
+    found = readiness.obstacle(decode(PartnerAnswer, older))
+
+    assert (found is not None) == is_refused
+    assert not found or all(
+        command.startswith("primacy -i PARTNER_INVENTORY ") for command in found.remedy.split("`")[1::2]
+    )
 
 
 @pytest.mark.parametrize(
