@@ -53,9 +53,10 @@
       - --config
       - "{{ failover_agent__config }}"
       - adopt
+      - --json
       - "{{ failover_agent__adopts }}"
   register: failover_agent__adopted
-  changed_when: "'was made ready' in failover_agent__adopted.stdout"
+  changed_when: failover_agent__adopted.rc == 0 and (failover_agent__adopted.stdout | from_json).changed
   when: failover_agent__adopts != '' and not ansible_check_mode
 
 - name: Install the bootstrap token, or remove it once the cluster exists

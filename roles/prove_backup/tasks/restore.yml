@@ -19,17 +19,13 @@
 
     - name: Record the restore's result
       ansible.builtin.set_fact:
-        prove_backup__copy: "{{ restore__result.stdout | from_json }}"
+        prove_backup__copy: "{{ restore__result.answer }}"
   rescue:
     - name: Record why the restore failed
       ansible.builtin.set_fact:
         prove_backup__wrong: >-
-          {{ prove_backup__errors or ('the test instance was lost' if prove_backup__is_lost
-          else (ansible_failed_result | default({})).msg | default('the test instance was lost', true)) }}
+          {{ 'the test instance was lost' if prove_backup__restored.unreachable is defined
+          else prove_backup__restored.message | default((ansible_failed_result | default({})).msg)
+          | default('the test instance was lost', true) }}
       vars:
-        # Errors from the restore program and from pgBackRest.
-        prove_backup__errors: >-
-          {{ (restore__log | default({})).stdout_lines | default([]) | select('search', '^restore: | ERROR: ') | join(' ') }}
-        prove_backup__is_lost: >-
-          {{ [restore__run | default({}), restore__result | default({}), restore__log | default({})]
-          | selectattr('unreachable', 'defined') | list | length > 0 }}
+        prove_backup__restored: "{{ restore__result | default({}) }}"

@@ -54,7 +54,7 @@ prove_backup__launch:
       shutdown -P "+$1"
       # The time starts again while a controller waits for the restore, and the restore reports progress.
       while sleep 600; do
-        awaited=$(find /run/primacy-restore.awaited -mmin -10 2>/dev/null)
+        awaited=$(find /run/failover-agent-work -name awaited -mmin -10 2>/dev/null)
         reported=$(journalctl -q -t primacy-restore --since=-10min -n 1 -o cat)
         if [ -n "$awaited" ] && [ -n "$reported" ]; then shutdown --no-wall -P "+$1"; fi
       done

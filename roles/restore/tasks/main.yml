@@ -5,7 +5,7 @@
 # From here on, the data is adopted like any other (roles/adopt).
 - name: Record the restored system identifier
   ansible.builtin.copy:
-    content: "{{ (restore__result.stdout | from_json).system_identifier }}"
+    content: "{{ restore__result.answer.system_identifier }}"
     dest: "{{ primacy_secrets_dir }}/adopting"
     mode: "0600"
   delegate_to: localhost
@@ -20,7 +20,7 @@
 - name: Report the last restored transaction
   ansible.builtin.debug:
     msg: >-
-      Restored and verified. Last committed transaction: {{ (restore__result.stdout | from_json).last_commit or 'before the backup' }}.
+      Restored and verified. Last committed transaction: {{ restore__result.answer.last_commit or 'before the backup' }}.
       {{ 'WARNING: open prepared transactions hold their locks: ' ~ restore__prepared | join(', ') if restore__prepared else '' }}
   vars:
-    restore__prepared: "{{ (restore__result.stdout | from_json).prepared }}"
+    restore__prepared: "{{ restore__result.answer.prepared }}"

@@ -4,7 +4,7 @@
 - name: Report the restore's warnings
   ansible.builtin.debug:
     msg: "WARNING: {{ item }}."
-  loop: "{{ (hostvars[groups['db'] | sort | first].restore__result.stdout | default('{}') | from_json).warnings | default([]) }}"
+  loop: "{{ restore__found.warnings | default([]) }}"
 
 - name: Report the logins, subscriptions and settings that need attention
   ansible.builtin.debug:
@@ -24,14 +24,11 @@
         and run `primacy apply`. Their values are in *.postgresql.auto.conf beside the data directory of {{ groups['db'] | sort | first }}.
   loop_control: {label: "{{ item.names | length }}"}
   when: item.names | length > 0
-  vars:
-    restore__found: "{{ hostvars[groups['db'] | sort | first].restore__result.stdout | default('{}') | from_json }}"
 
 - name: Say what was masked, and what was not
   when: restore__masking_report | length > 0
   vars:
-    restore__masking_report: >-
-      {{ (hostvars[groups['db'] | sort | first].restore__result.stdout | default('{}') | from_json).masking_report | default([]) }}
+    restore__masking_report: "{{ restore__found.masking_report | default([]) }}"
   block:
     - name: Pass the masking report to the command primacy
       primacy.primacy.report:

@@ -22,6 +22,7 @@ restore__question:
     backup: "{{ restore_snapshot | string }}"
     timeline: "{{ restore_timeline | string }}"
 restore__plan: "{{ hostvars['localhost'].restore__preview.result.answer }}"
+restore__found: "{{ hostvars[groups['db'] | sort | first].restore__result.answer | default({}) }}"
 restore__request:
   bin_dir: "{{ restore_postgres_version | primacy.primacy.bin_dir }}"
   data_dir: "{{ restore_data_dir }}"

@@ -9,7 +9,7 @@
 - name: Update the extensions of every database
   ansible.builtin.command:
     argv: >-
-      {{ ['/opt/failover-agent/current/venv/bin/python', '-m', 'failover_agent.upgrade', 'extensions', '--json']
+      {{ ['/opt/failover-agent/current/venv/bin/primacy-node', 'upgrade', 'extensions']
       + (['--pinned', update__pinned | to_json] if update__pinned else [])
       + (['--check'] if ansible_check_mode or update_packages == 'none' else []) }}
     expand_argument_vars: false
@@ -26,21 +26,19 @@
 - name: Fail if an extension was not updated
   ansible.builtin.fail:
     msg: >-
-      ExtensionNotUpdated: {{ update__extensions.stdout }} {{ update__extensions.stderr }} All hosts are up to date. HINT: if a view or
-      another object depends on the extension, drop it, repeat the command, and create it again.
+      {{ update__error.error }}: {{ update__error.message }}. All hosts are up to date. HINT: {{ update__error.remedy }}
+  vars:
+    update__error: >-
+      {{ {'error': 'ExtensionNotUpdated', 'message': update__extensions.stderr, 'remedy': 'Repeat the command.'}
+      | combine(update__extensions.stdout | default('{}', true) | from_json) }}
   when:
     - update_packages != 'none'
     - update__extensions.rc | default(0) != 0
-    - "update__extensions.stderr is not search('No module named failover_agent.upgrade|unrecognized arguments: --pinned')"
 
 - name: Report the extensions
   ansible.builtin.debug:
-    msg: "{{ (update__extensions.stdout | from_json).extensions if update__extensions.rc == 0 else update__too_old }}"
-  vars:
-    update__too_old: >-
-      This release of the agent cannot update extensions. HINT: run `primacy upgrade-agent`, then repeat
-      the command.
-  when: update__extensions is changed or (update_packages != 'none' and update__extensions.rc | default(0) != 0)
+    msg: "{{ (update__extensions.stdout | from_json).extensions }}"
+  when: update__extensions is changed
 
 - name: Name the extensions that stay outdated
   ansible.builtin.debug:

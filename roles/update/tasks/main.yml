@@ -20,6 +20,10 @@
         timeout: 300
         sleep: 1
 
+    - name: Require the program that updates the extensions
+      ansible.builtin.include_role: {name: failover_agent, tasks_from: require_node_program}
+      when: "'db' in group_names"
+
     - name: Choose and download the packages
       ansible.builtin.import_tasks: step.yml
       vars: {update__step: plan}

@@ -1,7 +1,6 @@
 ---
 - name: Try the upgrade without downtime
-  ansible.builtin.command:
-    argv: "{{ upgrade__agent_program + ['check', '--json'] }}"
+  ansible.builtin.command: "{{ upgrade__node_program }} upgrade check"
   register: upgrade__checked
   changed_when: false
   failed_when: upgrade__checked.stdout is not match('{')
@@ -13,17 +12,19 @@
     - name: Report warnings
       ansible.builtin.debug:
         msg: "{{ item.message }} HINT: {{ item.hint }}"
-      loop: "{{ upgrade__report.findings | selectattr('severity', 'equalto', 'warning') }}"
+      loop: "{{ upgrade__report.findings | default([]) | selectattr('severity', 'equalto', 'warning') }}"
       loop_control:
         label: "{{ item.check }}"
 
     - name: Check that nothing prevents the upgrade
       ansible.builtin.assert:
-        that: upgrade__report.ok
+        that: upgrade__checked.rc == 0
         quiet: true
         fail_msg: |-
-          {% for finding in upgrade__report.findings if finding.severity == 'error' %}
+          {% for finding in upgrade__report.findings | default([]) if finding.severity == 'error' %}
           UpgradeRefused: on {{ inventory_hostname }}: {{ finding.message }} HINT: {{ finding.hint }}
+          {% else %}
+          UpgradeRefused: on {{ inventory_hostname }}: {{ upgrade__report.message }} HINT: {{ upgrade__report.remedy }}
           {% endfor %}
           PostgreSQL {{ upgrade__version }} is installed, and {{ upgrade__plan.from_version }} continues to serve.
 

@@ -11,7 +11,7 @@
 
 - name: Make the lease name the writer's data
   ansible.builtin.command:
-    argv: [/opt/failover-agent/current/venv/bin/python, -m, failover_agent.upgrade.go_back, "{{ upgrade__request.pair_copies }}"]
+    argv: ["{{ upgrade__node_program }}", go-back, "{{ upgrade__request.pair_copies }}"]
   changed_when: true
   when: inventory_hostname == ansible_play_hosts_all | min
 

@@ -5,7 +5,7 @@
   when: upgrade__plan.finishes and inventory_hostname in upgrade__serving and upgrade__is_primary and not upgrade__follows
 
 - name: Read what became of the roles and subscriptions
-  ansible.builtin.command: "{{ upgrade__carry_over }} findings"
+  ansible.builtin.command: "{{ upgrade__node_program }} carry-over findings"
   register: upgrade__findings
   changed_when: false
   failed_when: false
@@ -20,7 +20,7 @@
   run_once: true
   when: not upgrade__request.check_only and not upgrade__follows
   vars:
-    upgrade__outcome: "{{ hostvars[upgrade__plan.primary].upgrade__ordered.stdout | default('{}') | from_json }}"
+    upgrade__outcome: "{{ hostvars[upgrade__plan.primary].upgrade__ordered.answer | default({}) }}"
     upgrade__is_held: "{{ upgrade__plan.held and upgrade__plan.step not in ['join', 'go_back'] }}"
     upgrade__slots: >-
       {{ ansible_play_hosts | map('extract', hostvars, ['upgrade__dropped', 'result']) | flatten | unique | sort
@@ -44,7 +44,7 @@
         if upgrade__slots else '' }}
       - >-
         {{ '' if upgrade__plan.step != 'go_back' or not upgrade__plan.finishes
-        else upgrade__found.stdout_lines if upgrade__found.rc == 0 else upgrade__not_carried }}
+        else (upgrade__found.stdout | from_json).findings if upgrade__found.rc == 0 else upgrade__not_carried }}
       - >-
         {{ 'Privileges are those of the time of the upgrade: run `primacy apply`, and repeat later GRANTs and REVOKEs.'
         if upgrade__plan.step == 'go_back' else '' }}

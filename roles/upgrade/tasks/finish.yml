@@ -46,14 +46,14 @@
 
 # PostgreSQL has failed to archive until now, and may pause for a minute before it works off the backlog.
 - name: Continue the backups with the old version
-  ansible.builtin.command: runuser -u postgres -- failover-backup --after-upgrade
+  primacy.primacy.long_work:
+    name: primacy-backup
+    argv: [failover-backup, --after-upgrade]
+    user: postgres
   register: upgrade__continued
   until: upgrade__continued is succeeded
   retries: 3
   delay: 10
-  changed_when: true
-  async: 31536000 # no limit: the command ends when it stalls
-  poll: 2
   when: upgrade__is_primary and upgrade__went_back and upgrade__node.has_backups
 
 - name: Continue a standby cluster's backups with the writer's version
@@ -68,34 +68,20 @@
   changed_when: false
   failed_when: false
 
-# Status 3: the unit is still at work. A primary without a plan has finished in an earlier run.
-- name: Wait for statistics, extensions, indexes and the full backup # noqa: command-instead-of-module
-  ansible.builtin.shell: |
-    state=$(systemctl show -P SubState failover-upgrade-finish)
-    {{ upgrade__agent_program | join(' ') }} finish --check --json && exit 0
-    case $state in running) exit 3 ;; start*) exit 3 ;; *) exit 1 ;; esac
+# A primary without a plan has finished in an earlier run.
+- name: Wait for statistics, extensions, indexes and the full backup
+  primacy.primacy.long_work:
+    name: primacy-await-upgrade
+    argv: ["{{ upgrade__node_program }}", upgrade, await-finish]
+    joins: true
   register: upgrade__finished
   changed_when: false
-  failed_when: false
-  until: upgrade__finished.rc != 3
-  retries: 6307200 # a year
-  delay: 5
   when: upgrade__is_primary and not (upgrade__went_back or upgrade__follows) and upgrade__switched.result.plan is truthy
-
-- name: Check that they are complete
-  ansible.builtin.assert:
-    that: upgrade__finished.rc == 0
-    quiet: true
-    fail_msg: >-
-      UpgradeUnfinished: PostgreSQL {{ upgrade__version }} serves, but a step after the upgrade failed: {{ upgrade__finished.stdout }}
-      {{ upgrade__finished.stderr }} HINT: it is retried; see `journalctl -u failover-upgrade-finish` on {{ inventory_hostname }}. Then
-      repeat the command.
-  when: upgrade__finished is not skipped
 
 - name: Report the stored values that the new version may compute differently
   ansible.builtin.debug:
     msg: "{{ item.message }} HINT: {{ item.hint }}"
-  loop: "{{ (upgrade__finished.stdout | default('{}', true) | from_json).findings | default([]) }}"
+  loop: "{{ upgrade__finished.answer.findings | default([]) }}"
   loop_control:
     label: "{{ item.check }}"
 

@@ -6,9 +6,9 @@
 - name: End the pair
   ansible.builtin.import_tasks: detach.yml
 
-# The new version may be too broken to answer, and a node's release may lack this program. end.yml then says so.
+# The new version may be too broken to answer. end.yml then says so.
 - name: Read the current roles
-  ansible.builtin.command: "{{ upgrade__carry_over }} read"
+  ansible.builtin.command: "{{ upgrade__node_program }} carry-over read"
   register: upgrade__roles
   changed_when: false
   failed_when: false
@@ -28,7 +28,7 @@
 
 - name: Give the roles to the standby that was held back
   ansible.builtin.command:
-    cmd: "{{ upgrade__carry_over }} store{{ ' --restore-roles' if upgrade_restore_roles | bool else '' }}"
+    cmd: "{{ upgrade__node_program }} carry-over store{{ ' --restore-roles' if upgrade_restore_roles | bool else '' }}"
     stdin: > # never empty, or the program would wait for SSH's terminal
       {{ (ansible_play_hosts | intersect([upgrade__plan.primary]) + ansible_play_hosts) | map('extract', hostvars, 'upgrade__roles')
       | selectattr('rc', 'defined') | rejectattr('rc') | map(attribute='stdout') | first | default('') | b64encode }}
@@ -40,9 +40,13 @@
 
 - name: Check that the standby has the roles
   ansible.builtin.assert:
-    that: upgrade__stored.rc == 0 or 'No module named' in upgrade__stored.stderr
+    that: upgrade__stored.rc == 0
     quiet: true
-    fail_msg: "{{ upgrade__stored.stderr }}"
+    fail_msg: "{{ upgrade__error.error }}: {{ upgrade__error.message }} HINT: {{ upgrade__error.remedy }}"
+  vars:
+    upgrade__error: >-
+      {{ {'error': 'UpgradeFailed', 'message': upgrade__stored.stderr, 'remedy': 'Repeat the command.'}
+      | combine(upgrade__stored.stdout | default('{}', true) | from_json) }}
   when: inventory_hostname == upgrade__plan.held
 
 - name: Drop the logical slots, whose consumers would skip commits
@@ -53,7 +57,7 @@
   changed_when: upgrade__dropped.result | default([]) | length > 0
 
 - name: Hand the lease to the standby that was held back
-  ansible.builtin.command: /opt/failover-agent/current/venv/bin/python -m failover_agent.upgrade.go_back
+  ansible.builtin.command: "{{ upgrade__node_program }} go-back"
   changed_when: true
   when: inventory_hostname == upgrade__plan.held
 

@@ -35,6 +35,10 @@
       Nothing was changed.
   run_once: true
 
+- name: Require the program that the steps need
+  ansible.builtin.include_role: {name: failover_agent, tasks_from: require_node_program}
+  when: upgrade__plan.step != 'nothing'
+
 - name: Wait for the read replicas
   ansible.builtin.include_role: {name: failover_agent, tasks_from: await_replicas}
   when: upgrade__plan.step == 'upgrade'

@@ -1,17 +1,15 @@
 ---
 - name: Create the new data directory
-  ansible.builtin.command:
-    argv: "{{ upgrade__agent_program + ['prepare'] }}"
+  ansible.builtin.command: "{{ upgrade__node_program }} upgrade prepare"
   changed_when: true
 
-# In the background, because an SSH tunnel ends after an hour. The timer, or an interrupted run, may be taking one.
+# The timer or an operator may be taking one.
 - name: Take a backup
-  ansible.builtin.command: failoverctl backup create --hurry
+  primacy.primacy.long_work:
+    name: primacy-backup
+    argv: [failoverctl, backup, create, --hurry, --json]
   register: upgrade__backup
-  changed_when: true
-  async: 31536000 # no limit: the command ends when it stalls
-  poll: 2
-  until: "'BackupRuns' not in upgrade__backup.stderr | default('')"
+  until: upgrade__backup.error | default('') != 'BackupRuns'
   retries: 3153600 # a year
   delay: 10
   when: upgrade__node.has_backups and inventory_hostname == upgrade__plan.primary
@@ -35,13 +33,12 @@
 
 # A refusal changes nothing, and its cause may pass: a standby or the archive is catching up.
 - name: Order the upgrade
-  ansible.builtin.command: failoverctl upgrade --yes --json --undo-after {{ upgrade__limit_s }}
+  primacy.primacy.long_work:
+    name: primacy-upgrade
+    argv: [failoverctl, upgrade, --yes, --json, --undo-after, "{{ upgrade__limit_s }}"]
   register: upgrade__ordered
-  changed_when: true
   failed_when: false
-  async: 31536000 # no limit: the command ends when it stalls
-  poll: 1
-  until: "'UpgradeRefused' not in upgrade__ordered.stdout | default('') or upgrade__ordered.attempts | default(0) >= 10"
+  until: upgrade__ordered.error | default('') != 'UpgradeRefused' or upgrade__ordered.attempts | default(0) >= 10
   retries: 10
   delay: 5
   vars:
@@ -50,9 +47,9 @@
 
 - name: Check that the agents have upgraded
   ansible.builtin.assert:
-    that: upgrade__ordered.rc == 0
+    that: upgrade__ordered.rc | default(1) == 0
     quiet: true
     fail_msg: >-
-      {{ upgrade__ordered.stderr }} The agents complete or undo the upgrade by themselves; `primacy status` shows which version
+      {{ upgrade__ordered.msg | default('') }} The agents complete or undo the upgrade by themselves; `primacy status` shows which version
       serves. Repeat the command to continue, or to start over.
   when: inventory_hostname == upgrade__plan.primary

@@ -5,8 +5,7 @@ upgrade__data_dir: "{{ postgresql_data_dir | regex_replace('/+$', '') }}"
 upgrade__folder: /var/lib/failover-agent/upgrade
 upgrade__staged: "{{ upgrade__folder }}/files"
 upgrade__program: /opt/failover-agent/switch_version # .py, and its modules in .d
-upgrade__agent_program: [/opt/failover-agent/current/venv/bin/python, -m, failover_agent.upgrade]
-upgrade__carry_over: /opt/failover-agent/current/venv/bin/python -m primacy.node.upgrade.carry_over
+upgrade__node_program: /opt/failover-agent/current/venv/bin/primacy-node
 upgrade__plan: "{{ hostvars['localhost'].upgrade_plan }}"
 upgrade__node: "{{ upgrade__inspection.result }}"
 # The nodes that run the inventory's version at the end of this run.

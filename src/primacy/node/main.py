@@ -26,11 +26,13 @@ ANSWERING = {
     "drill": "primacy.node.drill.main",
     "extract": "primacy.node.backup.extract.__main__",
     "go-back": "primacy.node.upgrade.go_back",
+    "last-commits": "primacy.node.last_commits",
     "migrate": "primacy.node.migrate.main",
     "migrate-physical": "primacy.node.migrate.physical.main",
     "restore": "primacy.node.backup.restore.__main__",
     "rotate": "primacy.node.rotation.main",
     "upgrade": "primacy.node.upgrade.__main__",
+    "work": "primacy.node.work",
 }
 # These write to a log that people read, so their error is text. They return nothing.
 LOGGING = {

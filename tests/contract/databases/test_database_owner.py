@@ -14,9 +14,9 @@ import yaml
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.errors import LedgerFailed, RestoreFailed
-from primacy.cli.commands import last_commits
 from primacy.cli.commands.bundle import collect
 from primacy.cli.commands.migrate import generations
+from primacy.node import last_commits
 from primacy.node.backup.markers import READ, RestoreMarkers
 from primacy.node.backup.restore import in_place
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
@@ -236,18 +236,14 @@ def test_backups_and_restores(owned: Owned) -> None:
 
 
 def test_a_copy_and_a_stop(owned: Owned) -> None:
-    def run(_host: str, argv: list[str], stdin: str) -> Any:
-        done = owned.isolated(*argv, stdin=stdin)
-        return SimpleNamespace(ok=done.returncode == 0, stdout=done.stdout, stderr=done.stderr)
-
     owned.sql("CREATE UNLOGGED TABLE public.visits ()", "shop", "app")
     BackupRunner(backups(owned), PERMITTED).check()
     where = (str(owned.server.bin_dir), str(owned.place / "masked"), str(owned.server.config), CLUSTER)
     request = Request(*where, {"time": "latest"}, is_copy=True, masking={"shop": "TRUNCATE visits"})
-    cluster: Any = SimpleNamespace(run=run, host=lambda _: SimpleNamespace(postgres_port=5432))
+    plan = replace(PLAN, socket_dir=owned.place, version=version(owned))
 
     assert list(NewCluster(request).run()["masked"]["shop"]["changed"]) == ["public.visits"]
-    assert last_commits._value(cluster, "db1", last_commits.ARCHIVES)
+    assert last_commits.Primary(plan).value(last_commits.ARCHIVES)
 
 
 def restore_test(owned: Owned, name: str) -> Json:

@@ -12,8 +12,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.errors import PostgresFailed
-from primacy.cli.commands import last_commits
-from primacy.node import databases
+from primacy.node import databases, last_commits
 from primacy.node.housekeeping import job, tables
 from tests.contract.housekeeping.servers import is_done, pair, run_job, switch_over
 from tests.contract.upgrade.linked_nodes import Node, clone

@@ -21,7 +21,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
-from primacy.cli.cluster import connection
+from primacy.cli.cluster import connection, lasting
 from primacy.cli.commands.maintain import due, run, steps
 from primacy.cli.console.errors import Failure
 from primacy.cli.main import main
@@ -31,6 +31,7 @@ from primacy.node.maintenance import Record
 from primacy_base.hosts.pool_watch.waiting import EXPIRY_TEXT
 from primacy_base.hosts.update import pending
 from tests.contract.provisioning.locked_region import ELSEWHERE, TABLE, items, lock_of, region_with_table
+from tests.support.node_jobs import install_work
 from tests.unit.roles.region import Region
 from tests.unit.roles.test_cluster_inventory import launch
 
@@ -64,7 +65,7 @@ class Shop:
         members = [{"name": n, "state": state, "certificates_expire_at": ends} for n, state in states.items()]
         endpoints = [{"name": "writer", "target": "db1"}]
         status = {"holder": "db1", "paused": False, "members": members, "endpoints": endpoints, **changes}
-        self.install("failoverctl", f"echo '{json.dumps(status)}'")
+        self.install("failoverctl", f"[ $1 = verify ] && exec verify; echo '{json.dumps(status)}'")
 
     def install(self, program: str, script: str) -> None:
         for server in (self.site.db1, self.site.db2):
@@ -134,9 +135,8 @@ def shop(site: Site, region: Region, monkeypatch: pytest.MonkeyPatch) -> Iterato
     made.set_window(window(-HOUR_S))
     made.set_status()
     made.set_pending()
-    made.install("systemctl", "echo exited")
-    made.install("systemd-run", "true")
-    made.install("journalctl", "echo db2: differs")
+    made.install("verify", "true")
+    monkeypatch.setattr(lasting, "NODE_PROGRAM", str(install_work(site.folder)))
     maintenance.write(store, Record(verified_at=time.time()))
     monkeypatch.setattr(connection, "MONITOR_SOCKET", str(site.folder / "monitor"))
     monkeypatch.setattr(pending, "DIRECTORY", site.folder)
@@ -283,7 +283,7 @@ def test_a_failed_step_stays_due_and_does_not_hold_back_the_others(shop: Shop) -
 
     shop.make_all_due()
     shop.during_playbook = fail_update
-    shop.install("systemctl", "echo failed")
+    shop.install("verify", "echo db2: differs; exit 3")
 
     primacy("maintain", error="MaintenanceFailed")
 

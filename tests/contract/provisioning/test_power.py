@@ -18,7 +18,7 @@ from click.testing import CliRunner
 
 from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
-from primacy.cli.commands import last_commits
+from primacy.cli.cluster.remote import NODE_PROGRAM
 from primacy.cli.commands.power import command as commands
 from primacy.cli.commands.power import side as power_side
 from primacy.cli.console.errors import Failure, Unreachable
@@ -63,6 +63,7 @@ class Shop:
         self.output = ""
         self.admits_clients = True
         self.unarchived = 0
+        self.has_node_program = True
 
     def host(self, name: str) -> Host:
         return next(one for one in self.hosts if one.name == name)
@@ -88,31 +89,26 @@ class Shop:
         status |= {"endpoints": [{"name": "writer", "target": "db2"}]}
         return Result("db1", 0, json.dumps(status).encode(), "")
 
-    def run(self, host: str, argv: tuple[str, ...], _timeout_s: float = 0, stdin: str = "") -> Result:
+    def run(self, host: str, argv: tuple[str, ...], _timeout_s: float = 0, _stdin: str = "") -> Result:
         assert host in self.running() & self.listed
         if host in self.unreachable:
             raise Unreachable(host, "no answer")
-        if "psql" in argv:
-            return Result(host, 0, json.dumps(self.answer(stdin)).encode(), "")
-        if argv == last_commits.NFT:
-            self.admits_clients = stdin == last_commits.REOPEN
-        elif argv[0] == "failoverctl":
+        if argv[0] == NODE_PROGRAM:
+            return Result(host, 0, json.dumps(self.last_commits(argv)).encode(), "")
+        if argv[0] == "failoverctl":
             self.is_paused = argv[1] == "pause"
-        elif argv[0] == "sh" and last_commits.READ_ONLY_FILE not in argv[2]:
+        elif argv[0] == "sh":
             (self.muted.add if argv[2] == commands.MUTE else self.muted.discard)(host)
+        elif argv[0] == "test":
+            return Result(host, int(not self.has_node_program), b"", "")
         return Result(host, int(argv == commands.MIGRATES and not self.migrates), b"", "")
 
-    def answer(self, statement: str) -> object:
-        """Answer for PostgreSQL. tests/contract/restore/test_last_commits.py asks a real one."""
-        answers = {
-            last_commits.ARCHIVES: True,
-            last_commits.END_SESSIONS: 0,
-            last_commits.COMMITS: "7:7:",
-            last_commits.IS_READ_ONLY.format(last_commits.READ_ONLY_FILE): True,
-            last_commits.SWITCH: "0/25000100 25",
-            last_commits.WAITING.format("25"): self.unarchived,
-        }
-        return next(answer for query, answer in answers.items() if query in statement)
+    def last_commits(self, argv: tuple[str, ...]) -> dict[str, object]:
+        """Answer for the node. tests/contract/restore/test_last_commits.py runs the real program."""
+        self.admits_clients = argv[-1] == "reopen"
+        error = {"error": "RemoteCommandFailed", "message": "the archiver is stuck", "remedy": ""}
+        output = json.dumps(error if self.unarchived else {})
+        return {"state": "ended", "status": self.unarchived, "output": output, "lines": [], "offset": 0}
 
     def on_progress(self, text: str) -> None:
         text = text.removesuffix(" of shop")
@@ -186,8 +182,6 @@ def shop(account: Account, clients: dict[str, Any], tmp_path: Path, monkeypatch:
         monkeypatch.setattr(module, "progress", made.on_progress)
         monkeypatch.setattr(module, "ORDER_S", 0)
     monkeypatch.setattr(commands, "RESTORE_S", 0)
-    monkeypatch.setattr(last_commits, "POLL_S", 0.01)
-    monkeypatch.setattr(last_commits, "STALLED_S", 3)
     monkeypatch.setattr(power, "ALARMS_S", 0)
     monkeypatch.setattr(power, "POLL_S", 0.2)
     return made
@@ -389,6 +383,12 @@ def test_a_replica_that_starts_after_the_checks_is_stopped_too(shop: Shop, monke
     shop.primacy("start")
     shop.account.ec2.stop_instances(InstanceIds=[replica])
     shop.account.lab.until_state(replica, "stopped")
+
+
+def test_a_cluster_of_an_earlier_release_is_refused_unchanged(shop: Shop) -> None:
+    shop.has_node_program = False
+
+    assert (shop.primacy("stop", "--yes"), is_as_before(shop)) == ("ReleaseMissing", True)
 
 
 def test_unarchived_commits_are_named_at_the_end(shop: Shop) -> None:

@@ -122,7 +122,7 @@ def test_site_yml_refuses_a_copy_whose_masking_has_not_finished(s3, tmp_path):
 
 
 def test_the_playbook_passes_on_the_masking_report(s3, tmp_path):
-    result = {"stdout": json.dumps({"masking_report": ["Masked in app: people"]})}
+    result = {"answer": {"masking_report": ["Masked in app: people"]}}
 
     output, _ = start(s3, tmp_path, role("restore", "report"), restore__result=result).communicate()
 

@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import contextlib
-import subprocess
 import threading
-from types import SimpleNamespace
+from dataclasses import replace
 
 import psycopg
 import pytest
 
-from primacy.cli.cluster.connection import Result
-from primacy.cli.commands import last_commits
-from primacy.cli.console.errors import Failure
+from primacy.node import last_commits
+from primacy_base.common.errors import Failure
 from primacy_base.common.wait import wait_until
 from tests.contract.archived_server import CLUSTER, ENOUGH_S, archived_server, as_postgres
 from tests.contract.namespaces import entered, node_with_neighbours
 from tests.contract.restore.test_new_cluster import query, restore
+from tests.support.postgres_plan import PLAN
+from tests.support.postgres_versions import major_version
 
 pytestmark = [pytest.mark.slow, pytest.mark.lab]
 
@@ -25,28 +25,26 @@ pytestmark = [pytest.mark.slow, pytest.mark.lab]
 def server():
     with node_with_neighbours("stop") as (node, *_), entered(node), archived_server(bundles=True) as server:
         with (server.place / "old/postgresql.conf").open("a") as conf:
-            conf.write(f"include_if_exists = '{on_this_host(server, last_commits.READ_ONLY_FILE)}'\n")
+            conf.write(f"include_if_exists = '{server.place}/stop.conf'\n")
         yield server
 
 
-def on_this_host(server, text):
-    text = text.replace("/run/postgresql", str(server.place)).replace("/run/", f"{server.place}/")
-    return text.replace("systemd-run --quiet --collect", "setsid --fork >/dev/null 2>&1")
-
-
 @pytest.fixture
-def cluster(server):
-    """Runs the commands here instead of over SSH."""
+def primary(server, monkeypatch):
+    """The expiry runs in a thread, because this machine has no systemd."""
+    plan = replace(PLAN, socket_dir=server.place, version=major_version(server.bin_dir))
+    made = last_commits.Primary(plan, server.place / "stop.conf")
+    run = last_commits.programs.run
 
-    def run(host, argv, stdin):
-        local = [on_this_host(server, word) for word in argv]
-        given = on_this_host(server, stdin).encode()
-        done = subprocess.run(local, input=given, capture_output=True, cwd="/")
-        return Result(host, done.returncode, done.stdout, done.stderr.decode())
+    def run_here(argv, **how):
+        if argv != last_commits.EXPIRE:
+            return run(argv, **how)
+        threading.Thread(target=made.expire, daemon=True).start()
+        return run(("true",), **how)
 
-    made = SimpleNamespace(name="shop", run=run, host=lambda _: SimpleNamespace(postgres_port=5432))
+    monkeypatch.setattr(last_commits.programs, "run", run_here)
     yield made
-    last_commits.reopen(made, "db1")
+    made.reopen()
 
 
 def listen(server, archive_command, more=""):
@@ -68,7 +66,7 @@ def admits():
     return False
 
 
-def test_every_commit_of_a_client_that_reconnects_is_in_the_backups(server, cluster):
+def test_every_commit_of_a_client_that_reconnects_is_in_the_backups(server, primary):
     listen(server, pushing(server))
     acknowledged = []
     is_off = threading.Event()
@@ -84,7 +82,7 @@ def test_every_commit_of_a_client_that_reconnects_is_in_the_backups(server, clus
     client.start()
     try:
         assert wait_until(lambda: len(acknowledged) > 10, ENOUGH_S)
-        last_commits.archive(cluster, "db1")
+        primary.archive()
         server.stop(server.place / "old", "immediate")  # archives nothing, like a shutdown without the agent
     finally:
         is_off.set()
@@ -119,7 +117,7 @@ def writing_locally(server, statement):
         client.join()
 
 
-def test_what_local_sessions_procedures_and_pg_cron_commit_last_is_in_the_backups(server, cluster):
+def test_what_local_sessions_procedures_and_pg_cron_commit_last_is_in_the_backups(server, primary):
     loop = "do $$ begin loop insert into late values ('{}'); commit; perform pg_sleep(0.05); end loop; end $$"
     writers = {"session", "procedure"}
     has_cron = (server.bin_dir.parent / "lib/pg_cron.so").exists()
@@ -142,7 +140,7 @@ def test_what_local_sessions_procedures_and_pg_cron_commit_last_is_in_the_backup
         writing_locally(server, loop.format("procedure")),
     ):
         assert wait_until(lambda: writers <= set(server.ask("table late").split()), ENOUGH_S)
-        last_commits.archive(cluster, "db1")
+        primary.archive()
         sleepers = "select from pg_stat_activity where wait_event = 'PgSleep' and query ~ 'slow'"
         assert wait_until(lambda: server.ask(f"select not exists ({sleepers})") == "t", ENOUGH_S)
         committed = server.ask(counts)
@@ -152,49 +150,49 @@ def test_what_local_sessions_procedures_and_pg_cron_commit_last_is_in_the_backup
     assert query(server, "late", counts) == committed
 
 
-def test_commits_that_cannot_be_stopped_are_reported(server, cluster):
+def test_commits_that_cannot_be_stopped_are_reported(server, primary):
     listen(server, "true")
 
     overriding = writing_locally(server, "begin read write; insert into rows values (0); commit")
     with overriding, pytest.raises(Failure, match="still commits"):
-        last_commits.archive(cluster, "db1")
+        primary.archive()
 
 
-def test_a_server_that_does_not_become_read_only_is_reported(server, cluster):
+def test_a_server_that_does_not_become_read_only_is_reported(server, primary):
     listen(server, "true")
     server.ask("alter system set default_transaction_read_only = off")
 
     with pytest.raises(Failure, match="can still commit"):
-        last_commits.archive(cluster, "db1")
+        primary.archive()
 
     server.ask("alter system reset default_transaction_read_only")
 
 
-def test_a_failing_archive_is_reported_and_clients_can_be_admitted_again(server, cluster, monkeypatch):
+def test_a_failing_archive_is_reported_and_clients_can_be_admitted_again(server, primary, monkeypatch):
     listen(server, "false")
     server.ask("insert into rows values (0)")
     monkeypatch.setattr(last_commits, "STALLED_S", 2)
 
     with pytest.raises(Failure, match="archiver"):
-        last_commits.archive(cluster, "db1")
+        primary.archive()
 
     assert not admits()
-    last_commits.reopen(cluster, "db1")
+    primary.reopen()
     assert wait_until(admits, 30)
 
 
-def test_clients_return_even_if_the_command_is_killed(server, cluster, monkeypatch):
+def test_clients_return_even_if_the_command_is_killed(server, primary, monkeypatch):
     listen(server, "true")
     monkeypatch.setattr(last_commits, "CLOSED_S", 2)
 
-    last_commits.archive(cluster, "db1")
+    primary.archive()
 
     assert wait_until(admits, 30)
 
 
-def test_without_an_archive_clients_stay(server, cluster):
+def test_without_an_archive_clients_stay(server, primary):
     listen(server, "")
 
-    last_commits.archive(cluster, "db1")
+    primary.archive()
 
     assert admits()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -21,6 +20,7 @@ from primacy.node.backup.restore.new_cluster import NewCluster, Request
 from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
 from tests.contract.restore.failing_fetches import failing_fetches
+from tests.support.node_jobs import PRIMACY_NODE
 
 pytestmark = pytest.mark.needs("root")
 
@@ -100,9 +100,9 @@ def test_the_program_restores_the_latest_and_leaves_subscriptions_to_the_old_clu
     wanted = request(server, "latest", {"time": "latest"})
     path.write_text(json.dumps({name: getattr(wanted, name) for name in Request.__slots__}))
 
-    as_postgres(sys.executable, "-m", "failover_agent.restore", path)
+    answer = as_postgres("sh", "-c", 'exec "$0" restore <"$1" 2>/dev/null', PRIMACY_NODE, path)
 
-    assert json.loads(path.with_name("result.json").read_text())["system_identifier"].isdigit()
+    assert json.loads(answer)["system_identifier"].isdigit()
     assert server.ask("select subenabled from pg_subscription") == "t"
     assert query(server, "latest", "select max(n), bool_or(subenabled) from rows, pg_subscription") == "4|f"
 

@@ -6,7 +6,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 from dataclasses import asdict
 
 import pytest
@@ -18,6 +17,7 @@ from primacy_base.common.wait import wait_until
 from primacy_base.hosts.inspect_server import has_unfinished_restore
 from tests.contract.archived_server import ENOUGH_S, archived_server, as_postgres
 from tests.contract.restore.test_new_cluster import query, request, restore
+from tests.support.node_jobs import PRIMACY_NODE
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
@@ -128,7 +128,7 @@ def program(server, name, script):
     path.write_text(
         json.dumps(asdict(request(server, name, LATEST, is_copy=True, masking={"postgres": script})))
     )
-    return sys.executable, "-m", "failover_agent.restore", path
+    return "sh", "-c", 'exec "$0" restore <"$1"', PRIMACY_NODE, path
 
 
 @pytest.mark.guard

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
@@ -21,6 +21,7 @@ from primacy.node.upgrade.finish import Finish
 from rehearsal.waiting import wait_for
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.upgrade.test_checks import check, refusals, target_of, value
+from tests.support.node_jobs import PRIMACY_NODE
 from tests.unit.test_config import GOOD
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -212,8 +213,12 @@ def command(server: Node, *args: str) -> tuple[int, dict[str, Any]]:
     postgres = {"version": server.plan.version, **{name: str(getattr(server.plan, name)) for name in paths}}
     config = server.place / "agent.yml"
     config.write_text(json.dumps(GOOD | {"postgres": postgres, "state_dir": str(server.plan.state_dir)}))
-    argv = (sys.executable, "-m", "failover_agent.upgrade", *args, "--json", f"--config={config}")
-    done = subprocess.run(argv, stdout=subprocess.PIPE, check=False)
+    argv = (PRIMACY_NODE, "upgrade", *args, f"--config={config}")
+    systemctl = server.place / "systemctl"  # the unit that finishes is not at work
+    systemctl.write_text("#!/bin/sh\necho auto-restart\n")
+    systemctl.chmod(0o755)
+    env = os.environ | {"PATH": f"{server.place}:{os.environ['PATH']}"}
+    done = subprocess.run(argv, stdout=subprocess.PIPE, env=env, check=False)
     return done.returncode, json.loads(done.stdout)
 
 
@@ -222,15 +227,15 @@ def test_the_commands_answer_with_json_and_an_exit_status() -> None:
         create(old)
         (old.plan.state_dir / "upgrade/plan.json").write_text(json.dumps(asdict(old.prepared), default=str))
 
-        assert command(old, "prepare") == (0, {"ok": True, "changed": True})
+        assert command(old, "prepare") == (0, {"changed": True})
         assert command(old, "check")[0] == 0
         assert command(old, "finish")[0] == 1, "the node has not been upgraded"
         new = upgrade(old)
-        status, report = command(new, "finish", "--check")
-        assert (status, report["done"], report["error"]) == (1, [], "")
+        status, report = command(new, "await-finish")
+        assert (status, report["error"]) == (1, "UpgradeUnfinished")
         assert command(new, "finish")[0] == 0
-        assert command(new, "finish", "--check")[0] == 0
-        assert command(new, "extensions", "--check") == (0, {"ok": True, "extensions": []})
+        assert command(new, "await-finish")[0] == 0
+        assert command(new, "extensions", "--check") == (0, {"extensions": []})
 
 
 AUDIT = """

@@ -18,16 +18,18 @@ NEW = ClusterSpec(nodes=1, pooler="pgbouncer")  # not the pooler of the source
 def cut_ssh_during_the_restore(lab):
     """Resets SSH under the task that waits, as an Instance Connect Endpoint does after an hour.
 
-    Returns the connections that were reset: none if no restore is running.
+    Returns the connections that were reset.
     """
 
     def on_db1(script):
         return lab.execute("db1", "sh", "-c", script, check=False)
 
-    if not on_db1("systemctl -q is-active primacy-restore && systemctl kill -s STOP primacy-restore && echo"):
-        return []
-    wait_for("a task that waits", lambda: on_db1("grep -lzx 'timeou[t]' /proc/[0-9]*/cmdline"), 60)
-    return on_db1("ss -HK sport = :22; systemctl kill -s CONT primacy-restore").splitlines()
+    def signal(name):
+        return f"systemctl kill -s {name} 'primacy-restore-*.scope'"
+
+    wait_for("the restore", lambda: on_db1("systemctl list-units --no-legend 'primacy-restore-*.scope'"), 120)
+    on_db1(signal("STOP"))
+    return on_db1(f"ss -HK sport = :22; {signal('CONT')}").splitlines()
 
 
 def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster, tmp_path):
@@ -46,7 +48,7 @@ def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster
 
     def on_task(name):
         print(name)
-        if name.startswith("restore : Wait") and not cut:
+        if name.startswith("restore : Restore and verify") and not cut:
             cut.extend(cut_ssh_during_the_restore(cluster.lab))
 
     new.play("restore.yml", NEW, on_task, tmp_path / "restore.log", *words)

@@ -27,7 +27,7 @@ from tests.runner.features import LOGS
 pytestmark = pytest.mark.lab
 
 WAIT_S = 400
-PYTHON = "/opt/failover-agent/current/venv/bin/python"
+PRIMACY_NODE = "/opt/failover-agent/current/venv/bin/primacy-node"
 FOLDER = "/var/lib/failover-agent/upgrade"
 POINTS = "/var/lib/die-at"  # one line for each kill point that is left; the last one applies
 DROP_IN = r"""[Service]
@@ -75,7 +75,7 @@ def cluster() -> Iterator[Cluster]:
 def prepare(cluster: Cluster) -> str:
     """Do what the playbook does before its order, without the backup. Returns the primary."""
     primary = str(cluster.wait_until_healthy(SPEC.nodes, WAIT_S)["holder"])
-    shell(cluster, primary, f"{PYTHON} -m failover_agent.upgrade prepare")
+    shell(cluster, primary, f"{PRIMACY_NODE} upgrade prepare")
     for node in cluster.nodes():
         shell(cluster, node, f"cp {FOLDER}/plan.json {FOLDER}/prepared.json; sync -f {FOLDER}")
     return primary

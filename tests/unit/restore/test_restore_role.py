@@ -23,7 +23,7 @@ MODULES = {
     "retire_lease": {"result": {"exists": False}},
     "aws_caller_info": {"account": "1"},
     "plan_restore": PREVIEW,
-    "command": {"rc": 0, "stdout": json.dumps({"system_identifier": "5"})},
+    "long_work": {"rc": 0, "answer": {"system_identifier": "5"}},
 }
 
 
@@ -40,8 +40,8 @@ def run(tasks, variables=None, groups=None, **modules):
 
 def request(**variables):
     """Return what the node's program is asked to do."""
-    _, writing = run("data", variables).called("file_set")
-    return json.loads(writing.args["entries"][0]["content"])
+    (restoring,) = run("data", variables).called("long_work")
+    return json.loads(restoring.arg("stdin"))
 
 
 @pytest.mark.parametrize(
@@ -121,13 +121,12 @@ def test_a_copy_is_detached_and_masked_except_in_a_restore_test(tmp_path):
     assert staging(**masked, primacy_copy_of="shop", restore__proof={}) == (False, {})
 
 
-def test_only_this_runs_verified_data_is_adopted():
-    failed = run("main", command=lambda call: {"rc": int(str(call.args).startswith("cat")), "stdout": ""})
+@pytest.mark.parametrize("result", [{"rc": 1}, {"rc": None}, {}], ids=["failed", "lost", "not started"])
+def test_only_verified_data_is_adopted(result):
+    failed = run("main", long_work=result)
     assert (failed.error, failed.called("copy")) == ("RestoreFailed", [])
 
     passed = run("main")
-    _, writing = passed.called("file_set")
-    assert writing.args["entries"][1] == {"path": "/var/lib/primacy-restore/result.json", "state": "absent"}
     assert [call.arg("content") for call in passed.called("copy")] == ["5"]
 
 

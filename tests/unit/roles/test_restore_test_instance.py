@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from primacy.node import long_work
+
 VARIABLES = Path(__file__).parents[3] / "roles/prove_backup/vars/main.yml"
 # Ten minutes pass once.
 PROGRAMS = {"sleep": 'mkdir "$0.once" 2>/dev/null', "shutdown": 'echo "$@"', "journalctl": 'echo "$JOURNAL"'}
@@ -28,7 +30,8 @@ def test_the_shutdown_is_postponed_only_for_an_awaited_restore_that_advances(
         (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
         (tmp_path / name).chmod(0o755)
     if is_awaited:
-        (tmp_path / "primacy-restore.awaited").touch()
+        (work := tmp_path / long_work.HOME.name / "1").mkdir(parents=True)
+        (work / "awaited").touch()
     env = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "JOURNAL": journal}
 
     done = subprocess.run(("sh", "-c", script, "sh", "60"), env=env, capture_output=True, text=True)

@@ -15,7 +15,7 @@ from tests.unit.roles.programs import ROLES
 from primacy.node.upgrade.extensions import Outdated
 
 pytestmark = pytest.mark.playbook
-NODES_PYTHON = "/opt/failover-agent/current/venv/bin/python"
+PRIMACY_NODE = "/opt/failover-agent/current/venv/bin/primacy-node"
 PLAY = """
 - hosts: localhost
   gather_facts: false
@@ -36,9 +36,9 @@ def test_only_a_run_without_packages_leaves_an_extension_behind(
 ) -> None:
     outdated = asdict(Outdated("shop", "vector", "0.7.0", "0.8.0"))
     program(tmp_path / "failoverctl", {"holder": "localhost"})
-    program(tmp_path / "python", {"ok": True, "extensions": [outdated]})
+    program(tmp_path / "node", {"extensions": [outdated]})
     tasks = (ROLES / "update/tasks/extensions.yml").read_text()
-    (tmp_path / "extensions.yml").write_text(tasks.replace(NODES_PYTHON, str(tmp_path / "python")))
+    (tmp_path / "extensions.yml").write_text(tasks.replace(PRIMACY_NODE, str(tmp_path / "node")))
     (tmp_path / "play.yml").write_text(PLAY)
 
     playbook = Path(sys.executable).parent / "ansible-playbook"
@@ -46,6 +46,6 @@ def test_only_a_run_without_packages_leaves_an_extension_behind(
     command = (playbook, "play.yml", "-e", f"update_packages={packages}")
     output = subprocess.check_output(command, cwd=tmp_path, env=os.environ | {"PATH": path}, text=True)
 
-    assert ("--check" in (tmp_path / "python.args").read_text()) == is_left_behind
+    assert ("--check" in (tmp_path / "node.args").read_text()) == is_left_behind
     assert ("ExtensionsLeftBehind" in output, "changed=0" in output) == (is_left_behind, is_left_behind)
     assert "vector" in output

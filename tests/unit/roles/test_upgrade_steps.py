@@ -24,13 +24,13 @@ VARIABLES = {
 }
 # A part of each command that changes or protects data.
 COMMANDS = {
-    "check": "'check', '--json'",
+    "check": "upgrade check",
     "back up": "backup create",
     "detach": "region detach",
     "upgrade": "failoverctl upgrade",
-    "store roles": "carry_over store",
-    "write lease": "upgrade.go_back",
-    "await finish": "finish --check",
+    "store roles": "carry-over store",
+    "write lease": "primacy-node go-back",
+    "await finish": "await-finish",
     "compare": "failoverctl verify",
 }
 HARMLESS = {"await health", "check"}
@@ -46,8 +46,9 @@ def step_of(call):
     if call.name == "switch_version":
         step = call.arg("arguments", "step")
         return step if step not in ("inspect", "begin", "plan") else None
-    if call.name in ("command", "shell"):
-        return next((step for step, part in COMMANDS.items() if part in str(call.args)), None)
+    if call.name in ("command", "shell", "long_work"):
+        words = " ".join(map(str, call.arg("argv"))) if "argv" in call.args else str(call.args)
+        return next((step for step, part in COMMANDS.items() if part in words), None)
     return {"failover_agent/wait_healthy": "await health", "apt": "remove packages"}.get(call.name)
 
 
@@ -62,7 +63,8 @@ class Run:
             **self._variables
         )
         self._inspected = set()
-        modules = {"switch_version": self._switch_version, "command": self._command, "shell": self._command}
+        modules = dict.fromkeys(("command", "shell", "long_work"), self._command)
+        modules["switch_version"] = self._switch_version
 
         self.play = Play(GROUPS, self._variables, modules, skipped_roles=OTHER_ROLES)
         self.play.run_playbook("upgrade_postgresql.yml")
@@ -87,8 +89,10 @@ class Run:
 
     def _command(self, call):
         fails = step_of(call) == self._failing
-        answer = {"ok": not fails, "changed": True, "findings": [], "expected_downtime_s": 9}
-        return {"rc": int(fails), "stdout": json.dumps(answer), "stderr": "Failed: as planned" * fails}
+        answer = {"changed": True, "findings": [], "expected_downtime_s": 9}
+        if fails:
+            answer = {"error": "Failed", "message": "as planned", "remedy": ""}
+        return {"rc": int(fails), "stdout": json.dumps(answer), "stderr": "", "answer": answer}
 
 
 def test_an_upgrade_follows_a_backup_and_the_standbys_are_compared_before_the_end():
@@ -204,7 +208,7 @@ def test_a_standby_cluster_sets_its_data_aside_last_and_deletes_it_only_on_reque
 def test_no_output_shows_the_roles_passwords():
     tasks = yaml.safe_load((ROOT / "roles/upgrade/tasks/go_back.yml").read_text())
 
-    assert [task.get("no_log") for task in tasks if "upgrade__carry_over" in str(task)] == [True, True]
+    assert [task.get("no_log") for task in tasks if "carry-over" in str(task)] == [True, True]
 
 
 @pytest.mark.parametrize(("is_next", "error"), [(False, "GenerationRefused"), (True, "")])

@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 from rehearsal.cluster import Cluster
 
 RESTORE_S = 900
-PYTHON = "/opt/failover-agent/current/venv/bin/python"
-START = 'printf %s "$2" > "$1/request.json" && "$3" -m failover_agent.restore "$1/request.json"'
+PRIMACY_NODE = "/opt/failover-agent/current/venv/bin/primacy-node"
+START = 'printf %s "$2" | "$3" restore'
 # Starts the copy on a private Unix socket.
 READ = """
 set -e
@@ -39,7 +39,7 @@ class Copy:
             "target": {"time": said(self._moment)},
         }
         self._cluster.lab.execute(self._node, "install", "-d", "-o", "postgres", self._place)
-        self._shell(START, json.dumps(wish), PYTHON)
+        self._shell(START, json.dumps(wish), PRIMACY_NODE)
 
     def read_and_remove(self, database: str, statement: str) -> list[str]:
         """Query the copy and remove it. Return the rows, with columns separated by spaces."""

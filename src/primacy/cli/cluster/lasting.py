@@ -1,20 +1,53 @@
-"""Runs a command whose work outlives the connection, and finds that work again.
+"""Runs work that outlives the connection, and finds that work again.
 
-The node's part is `primacy.node.long_work`.
+The node's part is `primacy.node.long_work`. `run_job` has it run any program. `run` and `LastingRun` are for
+commands that move themselves there, and that Ctrl-C ends.
 """
 
 from __future__ import annotations
 
 import contextlib
 import uuid
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from primacy.cli.cluster.connection import Cluster, Host, Result
+from primacy.cli.cluster.remote import NODE_PROGRAM, Json, Refused, answer_of, release_missing
 from primacy.cli.console.errors import Interrupted, Unreachable
+from primacy_base.common import jobs
+from primacy_base.common.jobs import AGAIN_S, RECONNECT_S, Job, Outcome
 from primacy_base.common.wait import call_with_retry
 
-RECONNECT_S = 300.0
-AGAIN_S = 2.0
+SLACK_S = 60.0  # for connecting, and for the start of a program on a busy node
+
+
+def run_job(
+    cluster: Cluster,
+    host: Host | str,
+    job: Job,
+    show: Callable[[list[str]], object],
+    *,
+    reconnect_s: float = RECONNECT_S,
+    call_s: float = jobs.CALL_S,
+) -> Outcome:
+    """Run a job to its end, as `jobs.run` does. Raises Failure if the node is lost, not if the job fails."""
+
+    def call(request: str) -> Json:
+        return answer_of(cluster.run(host, (NODE_PROGRAM, "work"), call_s + SLACK_S, request), job.name)
+
+    return jobs.run(job, call, lost=Unreachable, show=show, reconnect_s=reconnect_s, call_s=call_s)
+
+
+def answer_of_job(outcome: Outcome) -> Json:
+    """Return a job's answer. Raises Refused with its error."""
+    if error := outcome.error:
+        raise Refused(error)
+    return outcome.answer
+
+
+def require_jobs(cluster: Cluster, host: Host) -> None:
+    """Raises Failure if the host cannot run jobs. For a command that would change something before one."""
+    if not cluster.run(host, ("test", "-x", NODE_PROGRAM)).ok:
+        raise release_missing(host.name)
 
 
 class LastingRun:
@@ -28,7 +61,7 @@ class LastingRun:
         self.follow = ["failoverctl", "follow", f"--run={run_id}"]
 
     def find_again(self, lost: Unreachable) -> None:
-        """Reconnect. Raises `lost` if the work had not begun, or the node has rebooted or is too old."""
+        """Reconnect. Raises `lost` if the work had not begun, or the node has rebooted."""
 
         def is_there() -> bool:
             return self._cluster.run(self._host, [*self.follow, "--json"]).ok

@@ -43,11 +43,10 @@ def follow(path: Path, run_id: str | None, as_json: bool) -> None:
 
 def _state_of(work: long_work.Work) -> dict[str, object]:
     is_running = work.is_running()
-    status = work.read("status")
     return {
         "command": work.read("command"),
         "running": is_running,
         "progress": work.progress(),
-        "exit_status": int(status) if status else None,
+        "exit_status": work.status(),
         "output": work.read("out"),
     }

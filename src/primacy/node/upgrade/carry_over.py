@@ -1,8 +1,8 @@
-"""Takes the roles of an upgraded cluster to the standby that was held back, for going back to it.
+"""`primacy-node carry-over`: takes the roles of an upgraded cluster to the standby that was held back.
 
 upgrade_postgresql.yml runs `read` on the upgraded nodes, and passes the output in base64 to `store` on that
 standby, once its agent has stopped. The agent applies the roles before it admits clients
-(`failover_agent.runtime.saved_roles`), and `findings` prints what it did.
+(`failover_agent.runtime.saved_roles`), and `findings` returns what it did.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.rebuild import after_restore
 from failover_agent.core.backup.restoring import ROLES_STATE_FILE
 from failover_agent.core.model import LeaseItem, Unknown
-from failover_agent.errors import AgentError, UpgradeFailed, UpgradeRefused
+from failover_agent.errors import UpgradeFailed, UpgradeRefused
 from primacy.node.upgrade.go_back import lease_store
 
 
@@ -62,25 +62,17 @@ def _findings(plan: PostgresPlan) -> list[str]:
     return findings
 
 
-def main() -> None:
+def main() -> dict[str, Any]:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("step", choices=("read", "store", "findings"))
     parser.add_argument("--restore-roles", action="store_true", help="for `store`: keep the old roles")
     args = parser.parse_args()
 
-    try:
-        settings = config.load(config.DEFAULT_PATH)
-        plan = plans.postgres_plan(settings)
-        if args.step == "read":
-            before = after_restore.current(plan)
-            print(json.dumps({**before, "slots": []}))  # the playbook names them
-        elif args.step == "store":
-            store(plan, lease_store(settings).read(), base64.b64decode(sys.stdin.read()), args.restore_roles)
-        else:
-            print(*_findings(plan), sep="\n")
-    except AgentError as error:
-        sys.exit(str(error))
-
-
-if __name__ == "__main__":
-    main()
+    settings = config.load(config.DEFAULT_PATH)
+    plan = plans.postgres_plan(settings)
+    if args.step == "read":
+        return {**after_restore.current(plan), "slots": []}  # the playbook names them
+    if args.step == "findings":
+        return {"findings": _findings(plan)}
+    store(plan, lease_store(settings).read(), base64.b64decode(sys.stdin.read()), args.restore_roles)
+    return {}

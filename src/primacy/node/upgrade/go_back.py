@@ -1,4 +1,4 @@
-"""Hand the lease of an upgraded cluster to the standby that was held back. All later writes are lost.
+"""`primacy-node go-back`: hands the lease to the standby that was held back. All later writes are lost.
 
 upgrade_postgresql.yml runs this on that standby, once it has stopped every agent. In a standby cluster it
 passes the writer's system identifier instead, which that cluster then copies.
@@ -16,7 +16,7 @@ from failover_agent import config, plans
 from failover_agent.adapters.aws.lease_store import open_store
 from failover_agent.adapters.postgres.data_dir.on_disk import read_control
 from failover_agent.core.model import LeaseItem, SyncSet, Version, WriteAccepted
-from failover_agent.errors import AgentError, UpgradeRefused
+from failover_agent.errors import UpgradeRefused
 from failover_agent.ports import LeaseStore
 from primacy.node.monitor.history.records import announcement
 
@@ -112,18 +112,13 @@ def lease_store(settings: config.Config) -> LeaseStore:
     )
 
 
-def main() -> None:
-    try:
-        settings = config.load(config.DEFAULT_PATH)
-        store = lease_store(settings)
-        if len(sys.argv) > 1:
-            await_copy(store, sys.argv[1], time.sleep)
-        else:
-            identifier = read_control(plans.postgres_plan(settings)).system_identifier
-            go_back(store, settings.node, identifier, time.sleep)
-    except AgentError as error:
-        sys.exit(str(error))
-
-
-if __name__ == "__main__":
-    main()
+def main() -> dict[str, str]:
+    settings = config.load(config.DEFAULT_PATH)
+    store = lease_store(settings)
+    if len(sys.argv) > 1:
+        identifier = sys.argv[1]
+        await_copy(store, identifier, time.sleep)
+    else:
+        identifier = read_control(plans.postgres_plan(settings)).system_identifier
+        go_back(store, settings.node, identifier, time.sleep)
+    return {"system_identifier": identifier}

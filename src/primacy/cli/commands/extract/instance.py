@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import json
 import math
-import shlex
 import signal
 import sys
 import tempfile
@@ -16,9 +15,9 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from primacy.cli.cluster import inventory
+from primacy.cli.cluster import inventory, lasting
 from primacy.cli.cluster.connection import Cluster, Host, close_channel
-from primacy.cli.cluster.remote import PYTHON, Json, Refused
+from primacy.cli.cluster.remote import NODE_PROGRAM, Json
 from primacy.cli.console.errors import Failure, Interrupted, Unreachable
 from primacy.cli.console.text import note, progress
 from primacy.cli.playbook.run_ansible import play
@@ -26,32 +25,23 @@ from primacy.cli.playbook.screen import Screen
 from primacy.node.backup.extract.files import ARCHIVE
 from primacy.node.backup.served.periods import split
 from primacy_base.common import units, wait
+from primacy_base.common.jobs import Job
 from primacy_base.common.ownership import tag_of
 
-PROGRAM = (*PYTHON, "-m", "primacy.node.backup.extract")
+PROGRAM = (NODE_PROGRAM, "extract")
 SETUP_LIMIT_H = 1
 UNATTENDED_MIN = 30
 POSTPONE_EVERY_S = 60.0
 UNREACHABLE_S = 600.0
 POLL_S = 2.0
+SHOW_S = 5.0
 SILENT_S = 60.0
 PUT_S = 600.0
 CHUNK_BYTES = 1 << 20
 RUN_TAG = "primacy:proof-run"
-# It may be repeated after a lost connection. The script has the request, in which systemd would expand `$`.
-START = """
-test -e "$0/log" && exit
-cat > "$0/run"
-systemd-run --quiet --unit=primacy-extract --collect --service-type=exec --uid=postgres \
-    --property=StandardOutput="file:$0/result" --property=StandardError="file:$0/log" sh "$0/run"
-"""
 PUT = 'mkdir -p "${0%/*}" && gunzip > "$0"'
 POSTPONE = f'said=$(shutdown --no-wall -P +{UNATTENDED_MIN} 2>&1) || echo "$said"'
-STATE = """
-systemctl is-active primacy-extract
-stat --format=%s "$0/$1" 2>/dev/null || echo 0
-tail --lines="+$2" "$0/log"
-"""
+SIZE = 'stat --format=%s "$0" 2>/dev/null || echo 0'
 
 
 class Instance(Cluster):
@@ -72,31 +62,26 @@ class Instance(Cluster):
         """Restore and dump, and show the progress. The program ends if it stalls. Raises Failure."""
         directory = self._directory
         paths = {"directory": directory, "bin_dir": self._bin_dir, "config": f"{directory}/pgbackrest.conf"}
-        script = shlex.join(["exec", *PROGRAM, "dump", json.dumps(request | paths)])
-        self._output(["sh", "-c", START, directory], script)
+        job = Job("primacy-extract", (*PROGRAM, "dump", json.dumps(request | paths)), user="postgres")
 
-        log: list[str] = []
-        for _ in wait.poll(math.inf, every_s=POLL_S):
+        def show(lines: list[str]) -> None:
             self._postpone_shutdown()
-            output = self._output(["sh", "-c", STATE, directory, ARCHIVE, str(len(log) + 1)])
-            state, size, *lines = output.split("\n")[:-1]
             for line in lines:
                 screen.phase(f"  {line}")
-            log += lines
-            if state in ("inactive", "failed"):
-                break
-            if int(size):
-                screen.running(f"the archive has {units.size(int(size))}")
+            if size := int(self._output(["sh", "-c", SIZE, self.path(ARCHIVE)])):
+                screen.running(f"the archive has {units.size(size)}")
 
+        self._postpone_shutdown()
         try:
-            answer: Json = json.loads(self._output(["cat", f"{directory}/result"]))
-        except ValueError:
-            message = f"the restore ended without a result, after: {''.join(log[-1:])}"
+            outcome = lasting.run_job(self, self._host, job, show, reconnect_s=UNREACHABLE_S, call_s=SHOW_S)
+        except Unreachable as error:
+            raise Failure("ExtractFailed", error.message, "Repeat the command.") from None
+
+        if not outcome.answer:
+            message = f"the restore ended without a result, after: {''.join(outcome.log[-1:])}"
             hint = "For more memory or space, set prove_backup_instance_type or prove_backup_volume_gib."
-            raise Failure("ExtractFailed", message, hint) from None
-        if "error" in answer:
-            raise Refused(answer)
-        return answer
+            raise Failure("ExtractFailed", message, hint)
+        return lasting.answer_of_job(outcome)
 
     def path(self, name: str) -> str:
         return f"{self._directory}/{name}"
@@ -176,7 +161,7 @@ def _set_up(cluster: Cluster, plan: Json, beside: Host, run: str) -> Instance:
             "stanza": plan["stanza"],
             "target": plan.get("archived_target", plan["target"]),
             "generation": generation_of(cluster, plan),
-            "version": plan.get("major_version", ""),  # a node of an earlier release does not tell
+            "version": plan.get("major_version", ""),
             "node": beside.name,
             "variables": [name for name in inventory.VARIABLES if name.startswith("ansible_")],
             "file": str(file),

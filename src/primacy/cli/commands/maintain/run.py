@@ -125,6 +125,7 @@ class Run:
             click.echo("Nothing is due.")
             return
         self._require_no_obstacle(_is_resumed(found))
+        steps.require_possible(self._cluster, found)
         self.report("started", ". ".join(f"{step}: {why}" for step, why in found.items()))
         failures: list[str] = []
         why_left = "for the next window"

@@ -21,10 +21,10 @@ from typing import TYPE_CHECKING
 
 import click
 
-from primacy.cli.cluster import operations, pair, safeguards
+from primacy.cli.cluster import lasting, operations, pair, safeguards
 from primacy.cli.cluster.connection import Cluster
+from primacy.cli.cluster.remote import NODE_PROGRAM, answer_of
 from primacy.cli.cluster.safeguards import Safeguard
-from primacy.cli.commands import last_commits
 from primacy.cli.commands.power.side import (
     AGAIN,
     ORDER_S,
@@ -42,6 +42,7 @@ from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, printable, progress
 from primacy.node.monitor.alerts.stops import FILE as STOPS
 from primacy_base.common import errors
+from primacy_base.common.jobs import Job
 from primacy_base.common.ownership import Owner
 from primacy_base.common.wait import call_with_retry
 from primacy_base.hosts import healthy
@@ -63,6 +64,8 @@ then echo "$0 $(date +%s)" >>{STOPS}; chmod 644 {STOPS}; fi
 systemctl enable -q --now failover-monitor.service
 if test -e {TIMER}; then systemctl disable -q --now failover-monitor.timer; rm {TIMER}; fi"""
 MIGRATES = ("systemctl", "is-enabled", "-q", "failover-migration.service")
+LAST_COMMITS = (NODE_PROGRAM, "last-commits")
+REOPEN_S = 120.0
 
 
 @click.command(short_help="Stop all of the cluster's instances, without alerts.")
@@ -229,6 +232,7 @@ def _checked(cluster: Cluster, power: Power) -> Side:
 
     with hints.about(cluster.inventory):
         status = await_healthy(cluster, 15, "Nothing was stopped. See `primacy status`.")
+    lasting.require_jobs(cluster, cluster.host(status["holder"]))
     has_migration_service = cluster.run(status["holder"], MIGRATES).ok
     if has_migration_service or any(host.group == "db_next" for host in cluster.hosts):
         operations.require(cluster, "stop", {"migration": "see `primacy migrate status`"})
@@ -255,9 +259,18 @@ def _quiesce(sides: Sequence[Side]) -> None:
 
 def _archive_last_commits(sides: Sequence[Side]) -> None:
     """Archive what can be. A failure does not prevent the stop, because the volumes keep the commits."""
+    from primacy.node.last_commits import JOB  # slow to import
+
+    def show(lines: list[str]) -> None:
+        for line in lines:
+            progress(f"  {line}")
+
+    job = Job(JOB, (*LAST_COMMITS, "archive"))
     for side in sides:
+        primary = side.record.primary
+        progress(f"Ending the sessions, and archiving the last commits of {side.cluster.name}")
         try:
-            last_commits.archive(side.cluster, side.record.primary)
+            lasting.answer_of_job(lasting.run_job(side.cluster, primary, job, show, reconnect_s=RESTORE_S))
         except Failure as failure:
             side.why_not_archived = failure.message
 
@@ -275,9 +288,10 @@ def _admit_clients(side: Side) -> None:
     """Undo `_archive_last_commits`, on a primary that may not have been powered off."""
     if side.record.is_quiet and side.record.primary in running_nodes(side):
         try:
-            last_commits.reopen(side.cluster, side.record.primary)
+            done = side.cluster.run(side.record.primary, (*LAST_COMMITS, "reopen"), REOPEN_S)
+            answer_of(done, "the admission of clients")
         except Failure as failure:
-            note(f"connections and writes may be refused for {last_commits.CLOSED_S} s: {failure.message}")
+            note(f"connections and writes may be refused for 10 minutes: {failure.message}")
 
 
 def _power_off(side: Side) -> None:

@@ -1,7 +1,4 @@
-"""`python -m primacy.node.backup.extract STEP REQUEST`: runs one step, and prints its answer as JSON.
-
-Progress goes to standard error.
-"""
+"""`primacy-node extract STEP REQUEST`: runs one step of `primacy extract`."""
 
 from __future__ import annotations
 
@@ -10,7 +7,6 @@ import json
 import sys
 from typing import Any
 
-from failover_agent.errors import AgentError
 from primacy.node.backup import settings
 from primacy.node.backup.extract import archive, dump, spelling
 from primacy.node.backup.extract.diverged import steps
@@ -35,15 +31,6 @@ def answer(step: str, request: dict[str, Any]) -> dict[str, Any]:
     return dump.run(Request(**request))
 
 
-def main() -> None:
-    try:
-        with contextlib.redirect_stdout(sys.stderr):
-            result = answer(sys.argv[1], json.loads(sys.argv[2]))
-    except AgentError as error:
-        result = error.fields()
-    print(json.dumps(result))
-    sys.exit("error" in result)
-
-
-if __name__ == "__main__":
-    main()
+def main() -> dict[str, Any]:
+    with contextlib.redirect_stdout(sys.stderr):
+        return answer(sys.argv[1], json.loads(sys.argv[2]))

@@ -1,28 +1,21 @@
-"""`python -m failover_agent.restore REQUEST`: runs `new_cluster`, and writes result.json beside it."""
+"""`primacy-node restore`: runs `new_cluster`. The request is on standard input."""
 
 from __future__ import annotations
 
+import contextlib
 import json
 import sys
-from pathlib import Path
+from typing import Any
 
-from failover_agent.errors import AgentError
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
 from primacy_base.common import records
 from primacy_base.common.errors import Failure
 
 
-def main() -> None:
-    request = Path(sys.argv[1])
-    result = request.with_name("result.json")
-    result.unlink(missing_ok=True)
+def main() -> dict[str, Any]:
+    request = records.from_json(Request, json.load(sys.stdin))
     try:
-        result.write_text(json.dumps(NewCluster(records.load(Request, request)).run()))
-    except AgentError as error:
-        sys.exit(str(error))
+        with contextlib.redirect_stdout(sys.stderr):
+            return NewCluster(request).run()
     except OSError as error:
-        sys.exit(str(Failure("RestoreFailed", str(error))))
-
-
-if __name__ == "__main__":
-    main()
+        raise Failure("RestoreFailed", str(error)) from error
