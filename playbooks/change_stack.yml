@@ -2,7 +2,7 @@
 # Moves failover control of a healthy cluster between the agents and Pacemaker, according to primacy_ha_stack. PostgreSQL keeps running,
 # but there is no failover during the change; an interrupted run resumes when you repeat it.
 #   ansible-playbook primacy.primacy.change_stack -i inventory/NAME
-- name: Allow ha_stack to differ from the running cluster
+- name: Allow primacy_ha_stack to differ from the running cluster
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false

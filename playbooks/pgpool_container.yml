@@ -14,7 +14,7 @@
     primacy_members: []
     primacy_endpoints: []
     primacy_pooler: pgpool
-    pgpool_connections: "{{ pgpool_server_connections | default(100) }}"
+    primacy_pool_connections: "{{ pgpool_server_connections | default(100) }}"
   tasks:
     - name: Check that the database and the container are named
       ansible.builtin.assert:

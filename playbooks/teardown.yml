@@ -25,17 +25,6 @@
       prompt: Type the cluster's name to terminate its instances and delete its network
       private: false
   tasks:
-    - name: Check that the inventory's instances are those to be deleted
-      ansible.builtin.assert:
-        that: teardown_target == teardown_of_inventory
-        quiet: true
-        fail_msg: >-
-          ChangeRefused: teardown_cluster and teardown_region name {{ teardown_target }}, but the inventory describes
-          {{ teardown_of_inventory }}. Nothing was changed. HINT: use that cluster's own inventory.
-      vars:
-        teardown_target: "{{ teardown_cluster | default(primacy_cluster) }} in {{ teardown_region | default(primacy_region) }}"
-        teardown_of_inventory: "{{ primacy_cluster }} in {{ primacy_region }}"
-
     - name: Check that the inventory has no nodes only if the cluster has none
       when: "'db' not in groups"
       block:

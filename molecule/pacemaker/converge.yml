@@ -4,7 +4,7 @@
   gather_facts: false
   roles:
     - role: cluster_secrets
-      vars: {cluster_secrets_stack: pacemaker}
+      vars: {primacy_ha_stack: pacemaker}
 
 - name: Have Pacemaker decide
   hosts: db

@@ -33,14 +33,14 @@
     - role: primacy # for its settings
   tasks:
     # The file `stack` exists while Pacemaker controls failover.
-    - name: Check that ha_stack matches the running cluster
+    - name: Check that primacy_ha_stack matches the running cluster
       ansible.builtin.assert:
         that: >-
           check_stack_may_differ | default(false) or (primacy_secrets_dir ~ '/system-identifier') is not file
           or ((primacy_secrets_dir ~ '/stack') is file) == primacy_has_pacemaker
         quiet: true
         fail_msg: >-
-          StackDiffers: primacy_ha_stack is '{{ ha_stack }}', but in the running cluster {{ 'the agents control' if
+          StackDiffers: primacy_ha_stack is '{{ primacy_ha_stack }}', but in the running cluster {{ 'the agents control' if
           primacy_has_pacemaker else 'Pacemaker controls' }} failover. Nothing was changed. HINT: `primacy change-stack` changes the
           stack without stopping PostgreSQL. Or revert the setting.
 
@@ -48,8 +48,8 @@
       primacy.primacy.controller:
         program: read_cluster
         request:
-          region: "{{ provision_region | default(primacy_region) }}"
-          cluster: "{{ provision_cluster | default(primacy_cluster) | string }}"
+          region: "{{ primacy_region }}"
+          cluster: "{{ primacy_cluster | string }}"
           secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"
       register: check_resources
       check_mode: false

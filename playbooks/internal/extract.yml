@@ -16,7 +16,7 @@
       vars:
         restore_cluster: "{{ primacy_cluster }}"
         restore_generation: "{{ prove_backup__extract.generation }}"
-        restore_postgres_version: "{{ prove_backup__extract.version or postgresql_version }}"
+        restore__version: "{{ prove_backup__extract.version or postgresql_version }}"
         restore_to_lsn: "{{ prove_backup__extract.target.lsn }}"
         restore_timeline: "{{ prove_backup__extract.target.timeline }}"
 

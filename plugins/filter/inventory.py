@@ -30,9 +30,11 @@ from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     indirect,
     matrix,
     outdated_secrets,
+    overrides,
     partner,
     releases,
     replicas,
+    second_names,
     ssh_keys,
     unread,
     upgrade,
@@ -78,6 +80,13 @@ def inventory_problems(
             zones.unskipped({host: _values(one, zones.OF_A_HOST) for host, one in by_host.items()})
         )
     return list(found) or _of_another_cluster({"localhost": hostvars["localhost"], **by_host})
+
+
+def role_problems(variables: Variables, names: Iterable[str]) -> list[str]:
+    """Return one message per second name among `names`, and per shared setting of the wrong type."""
+    validated, _ = _specs()
+    values = _values(variables, sorted(validated.keys() & second_names.settings().values()))
+    return [one.refusal for one in second_names.findings(names)] + inventory.wrong_values(values, validated)
 
 
 def identity_problems(hostvars: Variables) -> list[str]:
@@ -143,7 +152,7 @@ def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[st
     names = ("inventory_hostname", "ec2_tags", "primacy_az")
     hosts = [_values(hostvars[host], names) for host in hostvars]
     hosts = [host for host in hosts if "primacy:cluster" in host.get("ec2_tags", {})]
-    wanted, unknown = _wanted(hostvars["localhost"], "provision")
+    wanted, unknown = _wanted(hostvars["localhost"])
     return _refusals(differences.in_aws(wanted, found, hosts), listed_names(may_differ), unknown)
 
 
@@ -156,7 +165,7 @@ def node_changes(
     if too_old := releases.node_refusal(node, found["release"]):
         return [str(too_old)]
 
-    wanted, unknown = _wanted(hostvars[node], "failover_agent")
+    wanted, unknown = _wanted(hostvars[node])
     agent = yaml.safe_load(found["agent"])
     knows_addresses = unknown.isdisjoint(("primacy_endpoints", *differences.ADDRESSES))
     for address in differences.abandoned_addresses(wanted, agent) if knows_addresses else ():
@@ -228,13 +237,21 @@ def _ignored(hostvars: Variables, scopes: list[Variables], prefix: str) -> list[
         sources=_evaluated(scopes[0]["ansible_inventory_sources"]),
         groups=_evaluated(scopes[0]["groups"]),
         names=names,
+        names_in_cluster={str(name) for one in scopes if _is_of_cluster(one) for name in one},
         mappings=[_readable(variables, unread.KEYS) for variables in scopes],
         evaluate=evaluate,
         options=options,
         run=_run(options, prefix),
         is_strict=_is_strict(hostvars),
     )
-    return list(ignored.findings(given, _specs()[1], _aliases(), definitions.Product(ROOT)))
+    return list(ignored.findings(given, _specs()[1], definitions.Product(ROOT)))
+
+
+def _is_of_cluster(variables: Variables) -> bool:
+    """False for a host that is in the inventory for another purpose. One that is planned has no name yet."""
+    groups = variables.get("group_names", ())
+    is_named_by_us = overrides.HOSTS.fullmatch(variables.get("inventory_hostname", "localhost"))
+    return bool(is_named_by_us) or any(map(overrides.GROUPS.fullmatch, groups))
 
 
 def _run(options: list[str], prefix: str) -> arguments.Run:
@@ -260,23 +277,13 @@ def _refusals(found: Iterable[Any], may_differ: list[str], unknown: set[str]) ->
     return list(changes.refusals(found, {*may_differ, *unknown}))
 
 
-def _wanted(variables: Variables, role: str) -> tuple[dict[str, Any], set[str]]:
-    """Return the settings as `role` sees them, and the names of those that cannot be evaluated here.
-
-    A variable of the role overrides the setting behind it.
-    """
+def _wanted(variables: Variables) -> tuple[dict[str, Any], set[str]]:
+    """Return the settings with their defaults, and the names of those that cannot be evaluated here."""
     fixed = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
     names = [*fixed, "primacy_backup", "primacy_endpoints", *differences.ADDRESSES]
-    literals = {
-        name: value for name, value in _defaults().items() if name in names and "{{" not in str(value)
-    }
-    own = {
-        name: setting for name, setting in _aliases().items() if name.startswith(role) and setting in fixed
-    }
-    settings = {name: name for name in names} | own
-    values = _values(variables, settings)
-    unknown = {settings[name] for name in settings.keys() & set(variables) - values.keys()}
-    return literals | {settings[name]: value for name, value in values.items()}, unknown
+    literals = {name: value for name, value in defaults.literals().items() if name in names}
+    values = _values(variables, names)
+    return literals | values, set(names) & set(variables) - values.keys()
 
 
 def _scopes(by_host: Mapping[str, Variables], hostvars: Variables) -> Iterator[Variables]:
@@ -363,9 +370,6 @@ def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
             or option.get("type") in ("bool", "int", "float")
             or name.endswith(inventory.NETWORKS)
         }
-    for name, setting in _aliases().items():
-        if name in settable and {"choices", "options"} & set(validated.get(setting, ())):
-            validated[name] = validated[setting]
     return validated, settable
 
 
@@ -373,15 +377,6 @@ def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
 def _defaults() -> dict[str, Any]:
     files = [*(ROOT / "roles").glob("*/defaults/main.yml"), *(ROOT / "roles").glob("*/defaults/main/*.yml")]
     return {name: value for file in files for name, value in _read(str(file)).items()}
-
-
-def _aliases() -> dict[str, str]:
-    """Map each role variable whose default only passes on a setting to that setting."""
-    passes_on = re.compile(r"{{ (\w+)( \| default\([^{]*\))? }}")
-    plain = {
-        name: found[1] for name, value in _defaults().items() if (found := passes_on.fullmatch(str(value)))
-    }
-    return plain | {"failover_agent_data_dir": "postgresql_data_dir"}
 
 
 @cache
@@ -396,6 +391,7 @@ class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
             "inventory_problems": inventory_problems,
+            "role_problems": role_problems,
             "operation_problems": operation_problems,
             "software_problems": software_problems,
             "unknown_settings": unknown_settings,

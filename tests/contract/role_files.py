@@ -58,7 +58,7 @@ def render(place: Path, versions: Sequence[int], **inventory: Any) -> subprocess
     for version in versions:
         (place / str(version)).mkdir(exist_ok=True)
     asked = {"versions": list(versions), "templates": TEMPLATES, "role": f"{role}/templates/"}
-    places = {"place": str(place), "postgresql_secrets_dir": str(place)}
+    places = {"place": str(place), "primacy_secrets_dir": str(place)}
     (place / "given.json").write_text(json.dumps(GIVEN | asked | places | inventory))
     (place / "play.yml").write_text(PLAY.format(vars_files=vars_files))
     playbook = str(Path(sys.executable).parent / "ansible-playbook")

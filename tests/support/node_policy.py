@@ -28,12 +28,12 @@ def statements(
         Environment(autoescape=False)  # noqa: S701  # JSON
         .from_string(TEMPLATE.read_text())
         .render(
-            provision_region="eu-central-1",
-            provision_cluster=cluster,
-            provision_store_table=table,
+            primacy_region="eu-central-1",
+            primacy_cluster=cluster,
+            primacy_store_table=table,
             provision_fencing_method=method,
-            provision_kms_key=kms_key,
-            provision_way_out=defaults.literals()["primacy_way_out"],
+            primacy_kms_key=kms_key,
+            primacy_egress=defaults.literals()["primacy_way_out"],
             provision_has_replicas=replicas,
             primacy_data_volume_max_gib=max_gib,
             **named or {},
@@ -49,9 +49,9 @@ def of_backups(bucket: str, kms_key: str = "") -> list[dict[str, Any]]:
         Environment(autoescape=False)  # noqa: S701  # JSON
         .from_string((TEMPLATE.parent / "backup-policy.json.j2").read_text())
         .render(
-            provision_region="eu-central-1",
+            primacy_region="eu-central-1",
             provision_backup_bucket_name=bucket,
-            provision_backup_kms_key=kms_key,
+            primacy_backup_kms_key=kms_key,
         )
     )
     found: list[dict[str, Any]] = json.loads(text)["Statement"]

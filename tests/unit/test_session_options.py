@@ -46,7 +46,7 @@ EXCEPTIONS = {
     "src/primacy_base/hosts/try_server.py": "a new, empty server, whose settings it tries",
 }
 # Sessions of an application's role, or without SQL.
-UNPRIVILEGED = re.compile(r"app_host_user|service=|replication=yes|--version")
+UNPRIVILEGED = re.compile(r"primacy_app_user|service=|replication=yes|--version")
 
 
 def files(*patterns: str) -> dict[str, str]:

@@ -15,14 +15,14 @@ from dataclasses import dataclass, field
 
 Condition = Mapping[str, Mapping[str, object]]
 
-_EC2 = "arn:aws:ec2:{{ provision_region }}:*"
-_OURS = {"aws:ResourceTag/primacy:cluster": "{{ provision_cluster }}"}
+_EC2 = "arn:aws:ec2:{{ primacy_region }}:*"
+_OURS = {"aws:ResourceTag/primacy:cluster": "{{ primacy_cluster }}"}
 # Describe actions support no resource-level permissions, only a region condition.
-_IN_REGION: Condition = {"StringEquals": {"aws:RequestedRegion": "{{ provision_region }}"}}
+_IN_REGION: Condition = {"StringEquals": {"aws:RequestedRegion": "{{ primacy_region }}"}}
 _METHOD = "provision_fencing_method | default('none')"
-_BY_NAT = "provision_way_out == 'nat-instances'"
+_BY_NAT = "primacy_egress == 'nat-instances'"
 _TABLES = "provision_named_table_ids | default([])"
-_SUBNETS = "provision_private_subnet_ids | default([])"
+_SUBNETS = "primacy_private_subnet_ids | default([])"
 _CLOUDWATCH = "primacy_has_cloudwatch | default(false)"
 _REPLICAS = "provision_has_replicas | default(false)"
 _STORAGE = "primacy_data_volume_max_gib | default(0) | int > 0"
@@ -33,7 +33,7 @@ _AS_JSON = "| tojson }}"
 
 def _arns(kind: str, ids: str) -> str:
     """Return a template expression for the ARNs of resources that the inventory names by ID."""
-    prefix = f"'arn:aws:ec2:' ~ provision_region ~ ':*:{kind}/'"
+    prefix = f"'arn:aws:ec2:' ~ primacy_region ~ ':*:{kind}/'"
     return f"{{{{ {ids} | map('replace', '', {prefix}, 1) | list {_AS_JSON}"
 
 
@@ -110,13 +110,13 @@ STATEMENTS = (
     Statement(
         "StartItWithItsKey",
         ("kms:CreateGrant",),
-        "{{ provision_kms_key }}",
+        "{{ primacy_kms_key }}",
         {
             "Bool": {"kms:GrantIsForAWSResource": "true"},
-            "StringEquals": {"kms:ViaService": "ec2.{{ provision_region }}.amazonaws.com"},
+            "StringEquals": {"kms:ViaService": "ec2.{{ primacy_region }}.amazonaws.com"},
         },
         when=f"({_METHOD} == 'stop-instance' or {_REPLICAS})"
-        " and provision_kms_key | default('') not in ['', 'create']",
+        " and primacy_kms_key | default('') not in ['', 'create']",
     ),
     Statement(
         "CutALostNodeOff",
@@ -185,16 +185,16 @@ STATEMENTS = (
     Statement(
         "SendLogs",
         ("logs:CreateLogStream", "logs:PutLogEvents"),
-        "arn:aws:logs:{{ provision_region }}:*:log-group:/primacy/{{ provision_cluster }}/*",
+        "arn:aws:logs:{{ primacy_region }}:*:log-group:/primacy/{{ primacy_cluster }}/*",
         when=_CLOUDWATCH,
     ),
     Statement(
         "KeepTheLease",
         ("dynamodb:GetItem", "dynamodb:PutItem", "dynamodb:Query"),
-        "arn:aws:dynamodb:{{ provision_region }}:*:table/{{ provision_store_table }}",
+        "arn:aws:dynamodb:{{ primacy_region }}:*:table/{{ primacy_store_table }}",
         {
             "ForAllValues:StringLike": {  # the second is for later generations
-                "dynamodb:LeadingKeys": ["{{ provision_cluster }}", "{{ provision_cluster }}#*"]
+                "dynamodb:LeadingKeys": ["{{ primacy_cluster }}", "{{ primacy_cluster }}#*"]
             },
             "Null": {"dynamodb:LeadingKeys": "false"},  # else a request without any key passes
         },

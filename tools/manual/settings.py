@@ -121,7 +121,7 @@ def sections() -> dict[str, list[Setting]]:
 
 
 def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
-    options = {name: option for entry in specs.values() for name, option in entry["options"].items()}
+    options = {name: option for entry in specs.values() for name, option in entry.get("options", {}).items()}
     if not options:
         return
     defaults = yaml.safe_load((ROLES / "primacy/defaults/main/settings.yml").read_text())
@@ -169,7 +169,7 @@ def _default(name: str, defaults: Mapping[str, Any]) -> str | None:
 
 
 def _is_read_by(role: str, name: str) -> bool:
-    return re.search(rf"\b{name}\b", (ROLES / role / "defaults/main.yml").read_text()) is not None
+    return re.search(rf"\b{name}\b", (ROLES / role / "vars/main.yml").read_text()) is not None
 
 
 def _shown(value: object) -> str:

@@ -3,13 +3,14 @@
 - name: Ask for it, and look at the answer
   vars:
     preflight_asks_the_account: false
-    preflight_stack: "{{ verify_case.stack | default('pgpool') }}"
-    preflight_mode: "{{ verify_case.mode | default('async') }}"
-    preflight_profile: "{{ verify_case.profile | default('balanced') }}"
-    preflight_node_count: "{{ verify_case.nodes | default(1) }}"
-    preflight_vpc_cidr: "{{ verify_case.vpc | default(primacy_vpc_cidr) }}"
-    preflight_subnet_cidrs: "{{ verify_case.subnets | default(primacy_private_cidrs + primacy_public_cidrs) }}"
-    preflight_endpoints: [{name: writer, vip: "{{ verify_case.vip | default(primacy_vip_writer) }}"}]
+    primacy_ha_stack: "{{ verify_case.stack | default('pgpool') }}"
+    primacy_fencing: {}
+    primacy_mode: "{{ verify_case.mode | default('async') }}"
+    primacy_profile: "{{ verify_case.profile | default('balanced') }}"
+    primacy_node_count: "{{ verify_case.nodes | default(1) }}"
+    primacy_vpc_cidr: "{{ verify_case.vpc | default(hostvars[inventory_hostname].primacy_vpc_cidr) }}"
+    preflight__subnet_cidrs: "{{ verify_case.subnets | default(primacy_private_cidrs + primacy_public_cidrs) }}"
+    primacy_endpoints: [{name: writer, vip: "{{ verify_case.vip | default(primacy_vip_writer) }}"}]
   block:
     - name: Ask for it
       ansible.builtin.include_role:

@@ -14,7 +14,7 @@
     that: adopt__begun in ['', adopt__found.data.system_identifier]
     quiet: true
     fail_msg: >-
-      AnotherAdoptionBegan: {{ adopt_secrets_dir }}/adopting records system identifier {{ adopt__begun }}, but {{ adopt__path }} on
+      AnotherAdoptionBegan: {{ primacy_secrets_dir }}/adopting records system identifier {{ adopt__begun }}, but {{ adopt__path }} on
       {{ inventory_hostname }} has {{ adopt__found.data.system_identifier }}. Nothing was changed. HINT: use the host and path of the
       first run. Delete that file only if you want to abandon that adoption.
 
@@ -24,7 +24,7 @@
     quiet: true
     fail_msg: >-
       AdoptionRefused: pg_hba.conf on {{ inventory_hostname }} restricts access with: {{ adopt__found.hba_restrictions | join(' | ') }}.
-      The cluster would admit every role with its password to every database, from postgresql_client_cidrs. The server was not changed.
+      The cluster would admit every role with its password to every database, from primacy_client_cidrs. The server was not changed.
       HINT: declare the restrictions in postgresql_hba_entries (docs/how-to/databases.md), or set it to [] to end them.
   when: adopt__begun == ''
 

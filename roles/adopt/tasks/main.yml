@@ -1,18 +1,21 @@
 ---
-# Acts only before the cluster exists: adopts the data on adopt_host, and refuses existing data on any other host.
+# Acts only before the cluster exists: adopts the data on postgresql_adopt_host, and refuses existing data on any other host.
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Look for existing PostgreSQL data and servers
   primacy.primacy.host_program:
     name: inspect_server
     arguments:
       path: "{{ adopt__path }}"
-      version: "{{ adopt_version | int }}"
+      version: "{{ postgresql_version | int }}"
       bin_dir: "{{ adopt__bin_dir }}"
       settings_of_ours: "{{ adopt__settings_of_ours }}"
-      extension_packages: "{{ adopt_extension_packages }}"
+      extension_packages: "{{ adopt__extension_packages }}"
       locales: "{{ postgresql_databases | primacy.primacy.databases_locales }}"
-      writable_paths: "{{ [adopt_data_mount] + adopt_writable_paths }}"
+      writable_paths: "{{ [postgresql_data_mount] + postgresql_writable_paths | default([]) }}"
       begun: "{{ adopt__begun != '' }}"
-      stop: "{{ adopt_stop | bool }}"
+      stop: "{{ postgresql_adopt_stop | bool }}"
   register: adopt__inspected
   check_mode: false
   when: not adopt__is_recorded

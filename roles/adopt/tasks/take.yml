@@ -7,7 +7,7 @@
       {% for name, value in adopt__found.settings | dictsort %}
       {{ name }} = {{ value | primacy.primacy.conf_quoted }}
       {% endfor %}
-    dest: "{{ adopt_secrets_dir }}/adopted.conf"
+    dest: "{{ primacy_secrets_dir }}/adopted.conf"
     mode: "0600"
   delegate_to: localhost
   become: false
@@ -17,7 +17,7 @@
 - name: Record the adopted system identifier
   ansible.builtin.copy:
     content: "{{ adopt__found.data.system_identifier }}"
-    dest: "{{ adopt_secrets_dir }}/adopting"
+    dest: "{{ primacy_secrets_dir }}/adopting"
     mode: "0600"
   delegate_to: localhost
   become: false

@@ -1,12 +1,16 @@
 ---
-adopt__bin_dir: "{{ adopt_version | primacy.primacy.bin_dir }}"
-adopt__here: "{{ inventory_hostname == adopt_host }}"
+adopt__extension_packages: "{{ postgresql_extension_packages | default([], true) + primacy_extension_packages | default([]) }}"
+
+adopt__bin_dir: "{{ postgresql_version | primacy.primacy.bin_dir }}"
+adopt__here: "{{ inventory_hostname == postgresql_adopt_host }}"
 # With -e, `true` is a string.
 adopt__path: >-
-  {{ adopt_place if not adopt__here or adopt_data_dir is boolean or adopt_data_dir | lower in ['true', 'yes', 'on'] else adopt_data_dir }}
+  {{ postgresql_data_dir if not adopt__here or postgresql_adopt_data_dir is boolean
+  or postgresql_adopt_data_dir | lower in ['true', 'yes', 'on'] else postgresql_adopt_data_dir }}
 # Once the controller has recorded the cluster, nothing is adopted and existing data is expected.
-adopt__is_recorded: "{{ (adopt_secrets_dir ~ '/system-identifier') is file }}"
-adopt__begun: "{{ lookup('ansible.builtin.file', adopt_secrets_dir ~ '/adopting') if (adopt_secrets_dir ~ '/adopting') is file else '' }}"
+adopt__is_recorded: "{{ (primacy_secrets_dir ~ '/system-identifier') is file }}"
+adopt__begun: >-
+  {{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting') if (primacy_secrets_dir ~ '/adopting') is file else '' }}
 adopt__found: "{{ adopt__inspected.result }}"
 # Set by the role postgresql or by the agent.
 adopt__settings_of_ours:

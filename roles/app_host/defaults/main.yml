@@ -1,8 +1,4 @@
 ---
-app_host_postgres_version: "{{ postgresql_version }}"
-app_host_secrets_dir: "{{ primacy_secrets_dir }}"
-app_host_database: "{{ primacy_app_database }}"
-app_host_user: "{{ primacy_app_user }}"
 app_host_endpoints: >-
   {{ primacy_routed_endpoints + primacy_pool_services + primacy_reader_balancer_services + primacy_writer_balancer_services }}
 # TCP retransmissions before a connection fails, for the whole host. 15 is Linux's default; 1 aborts uploads that stall.

@@ -9,7 +9,7 @@
 - name: Install psql, pgbench and psycopg in the background
   ansible.builtin.command:
     argv: "{{ app_host__background + ['apt-get', '--yes', '--no-install-recommends', 'install'] + app_host__packages }}"
-    creates: "{{ app_host_postgres_version | primacy.primacy.bin_dir }}/pgbench"
+    creates: "{{ postgresql_version | primacy.primacy.bin_dir }}/pgbench"
   vars:
     app_host__background: [systemd-run, --quiet, --collect, --no-block, --setenv=DEBIAN_FRONTEND=noninteractive]
   when: app_host__packages is not subset(primacy__found_packages)

@@ -4,13 +4,13 @@
 - name: "Connect as the application to {{ app_host__check.host }}"
   ansible.builtin.command:
     argv: [sh, -c, 'IFS= read -r PGPASSWORD; export PGPASSWORD; exec psql -XAtwc "select pg_is_in_recovery()"']
-    stdin: "{{ lookup('ansible.builtin.file', app_host_secrets_dir ~ '/passwords/app') }}"
+    stdin: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/passwords/app') }}"
     expand_argument_vars: false
   environment:
     PGHOST: "{{ app_host__check.host }}"
     PGPORT: "{{ app_host__check.port }}"
-    PGDATABASE: "{{ app_host_database }}"
-    PGUSER: "{{ app_host_user }}"
+    PGDATABASE: "{{ primacy_app_database }}"
+    PGUSER: "{{ primacy_app_user }}"
     PGSSLMODE: verify-full
     PGSSLROOTCERT: "{{ app_host__ca_on_nodes }}"
     PGGSSENCMODE: disable
@@ -29,6 +29,6 @@
     quiet: true
     fail_msg: >-
       EndpointUnreachable: {{ inventory_hostname }} connected to {{ app_host__check.host }}:{{ app_host__check.port }} as
-      {{ app_host_user }}, and pg_is_in_recovery() is '{{ app_host__answer.stdout | default('') }}'; expected
+      {{ primacy_app_user }}, and pg_is_in_recovery() is '{{ app_host__answer.stdout | default('') }}'; expected
       {{ app_host__check.in_recovery | join(' or ') }}. {{ app_host__answer.stderr | default('') }} HINT: run
       `primacy doctor --node {{ inventory_hostname }}`.

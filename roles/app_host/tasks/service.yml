@@ -4,7 +4,7 @@
     entries:
       - {path: /etc/primacy, state: directory}
       - path: /etc/primacy/ca.crt
-        content: "{{ lookup('ansible.builtin.file', app_host_secrets_dir ~ '/ca.crt') }}\n"
+        content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"
       - path: /etc/primacy/app.pgpass
         content: "{{ lookup('ansible.builtin.template', 'app.pgpass.j2') }}"
         mode: "0600"

@@ -1,7 +1,7 @@
 ---
 app_host__packages:
-  - "postgresql-client-{{ app_host_postgres_version }}"
-  - "postgresql-{{ app_host_postgres_version }}"
+  - "postgresql-client-{{ postgresql_version }}"
+  - "postgresql-{{ postgresql_version }}"
   - python3-psycopg
 # Debian ships pgbench in the server package, but this host must not run a server.
 app_host__masks:

@@ -4,6 +4,9 @@
 #   /etc/primacy/backup.json                   read by failover-backup and failoverctl
 #   /run/pgbackrest, /run/primacy-backup       locks; metrics
 #   failover-backup.timer, failover-backup.service; failover-backup-ledger.timer and .service
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Install pgBackRest
   ansible.builtin.apt:
     name: pgbackrest

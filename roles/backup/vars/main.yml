@@ -1,15 +1,21 @@
 ---
-backup__s3_host: "{{ backup_s3_endpoint or 's3.' ~ backup_region ~ '.amazonaws.com' }}"
+# The repository. A restore passes those of the backups that it reads to tasks/reader.yml.
+backup__stanza: "{{ primacy_stanza }}"
+backup__region: "{{ primacy_region }}"
+backup__bucket: "{{ primacy_backup_bucket_name }}"
+backup__kms_key: "{{ primacy_backup_kms_key }}"
+
+backup__s3_host: "{{ backup_s3_endpoint or 's3.' ~ backup__region ~ '.amazonaws.com' }}"
 backup__partner: "{{ primacy_partner_backup | default({}) }}"
 backup__psql: [runuser, -u, postgres, --, env, "PGOPTIONS={{ {} | primacy.primacy.session_options }}",
-               psql, -XAtq, -h, /run/postgresql, -p, "{{ backup_postgres_port }}", -c]
+               psql, -XAtq, -h, /run/postgresql, -p, "{{ postgresql_port }}", -c]
 backup__pending: select pending_restart from pg_settings where name = 'archive_mode'
 backup__has_copy: "{{ primacy_backup_copy_bucket is truthy or primacy_backup_copy_region is truthy }}"
 backup__settings:
-  stanza: "{{ backup_cluster }}"
-  retention_days: "{{ backup_retention_days | int }}"
-  window: "{{ backup_window }}"
-  postgres_port: "{{ backup_postgres_port | int }}"
+  stanza: "{{ backup__stanza }}"
+  retention_days: "{{ primacy_backup_retention_days | int }}"
+  window: "{{ primacy_backup_window }}"
+  postgres_port: "{{ postgresql_port | int }}"
 backup__files:
   - path: /etc/pgbackrest.conf
     content: "{{ lookup('ansible.builtin.template', 'pgbackrest.conf.j2') }}"

@@ -1,7 +1,4 @@
 ---
-cluster_secrets_dir: "{{ primacy_secrets_dir }}"
-cluster_secrets_cluster: "{{ primacy_cluster }}"
-cluster_secrets_stack: "{{ ha_stack }}"
 cluster_secrets_passwords: "{{ ['replication', 'rewind', 'app'] + primacy_password_files | default([]) }}"
 # A node's certificate is renewed when it has fewer days left than this.
 cluster_secrets_renew_days: 90

@@ -3,9 +3,6 @@ argument_specs:
   main:
     short_description: Passwords, keys and certificates
     options: &options
-      cluster_secrets_dir: {type: path, description: "The secrets directory on the controller (mode 0700)."}
-      cluster_secrets_cluster: {type: str, description: "The cluster's name, for the subject of the CA."}
-      cluster_secrets_stack: {type: str, description: "The HA stack. Pacemaker needs an additional key for Corosync."}
       cluster_secrets_passwords: {type: list, elements: str, description: "Names of the passwords to generate."}
       cluster_secrets_renew_days: {type: int, description: "Renew a certificate this many days before it expires."}
       cluster_secrets_node_days: {type: int, description: "Validity of a node certificate, in days."}

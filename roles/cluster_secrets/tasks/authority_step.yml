@@ -5,7 +5,7 @@
     program: authority
     step: "{{ cluster_secrets__authority_step }}"
     request:
-      directory: "{{ cluster_secrets_dir | expanduser | realpath }}"
+      directory: "{{ primacy_secrets_dir | expanduser | realpath }}"
       days: "{{ cluster_secrets_ca_days | int }}"
       partner: "{{ primacy_partner if primacy_pair | default({}) else {} }}"
   register: cluster_secrets__authority

@@ -4,7 +4,7 @@
     that: cluster_secrets__are_stored
     quiet: true
     fail_msg: >-
-      SecretsMoved: primacy_secrets is 'directory', but {{ cluster_secrets_dir }} is a working copy of a secret in Secrets Manager, and may
+      SecretsMoved: primacy_secrets is 'directory', but {{ primacy_secrets_dir }} is a working copy of a secret in Secrets Manager, and may
       be outdated. Nothing was changed. HINT: set primacy_secrets: secrets-manager, or move the secrets back with
       `primacy move-secrets`.
 

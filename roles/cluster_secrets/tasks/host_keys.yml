@@ -10,5 +10,5 @@
   vars:
     cluster_secrets_kinds: >-
       {{ ['nodes', 'servers', 'monitors', 'replicators', 'poolers', 'exporters']
-      | map('regex_replace', '^', cluster_secrets_dir ~ '/') | map('regex_replace', '$', '/' ~ inventory_hostname ~ '.crt')
+      | map('regex_replace', '^', primacy_secrets_dir ~ '/') | map('regex_replace', '$', '/' ~ inventory_hostname ~ '.crt')
       | select('file') | map('dirname') | map('basename') | list }}

@@ -2,8 +2,8 @@
 - name: Keep the secrets directory out of Git
   ansible.builtin.copy:
     content: "*\n"
-    dest: "{{ cluster_secrets_dir }}/.gitignore"
+    dest: "{{ primacy_secrets_dir }}/.gitignore"
     mode: "0600"
   when:
-    - (cluster_secrets_dir | expanduser ~ '/.gitignore') is not file
+    - (primacy_secrets_dir | expanduser ~ '/.gitignore') is not file
     - not (ansible_check_mode and cluster_secrets_folders is changed)

@@ -1,12 +1,15 @@
 ---
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Create the secrets directory
   ansible.builtin.file:
-    path: "{{ cluster_secrets_dir }}/{{ item }}"
+    path: "{{ primacy_secrets_dir }}/{{ item }}"
     state: directory
     mode: "0700"
   loop: >-
     {{ ['', 'nodes', 'passwords', 'ssh'] + (['generations', 'generations/' ~ primacy_generation] if primacy_generation > 1 else []) }}
-  loop_control: {label: "{{ cluster_secrets_dir }}/{{ item }}"}
+  loop_control: {label: "{{ primacy_secrets_dir }}/{{ item }}"}
   register: cluster_secrets_folders
 
 - name: Keep the secrets directory out of Git
@@ -23,9 +26,9 @@
     - not (ansible_check_mode and cluster_secrets_folders is changed)
   changed_when: not cluster_secrets__are_stored  # each controller has a file of its own
   vars:
-    cluster_secrets__file: "{{ cluster_secrets_dir | expanduser | realpath }}/cluster.json"
+    cluster_secrets__file: "{{ primacy_secrets_dir | expanduser | realpath }}/cluster.json"
     cluster_secrets__record:
-      cluster: "{{ primacy_cluster | default(cluster_secrets_cluster) }}"
+      cluster: "{{ primacy_cluster }}"
       region: "{{ primacy_region | default('') }}"
 
 - name: Generate the passwords
@@ -34,9 +37,9 @@
 # Corosync requires at least 128 characters.
 - name: Generate the Corosync key
   ansible.builtin.set_fact:
-    cluster_secrets_made: "{{ lookup('ansible.builtin.password', cluster_secrets_dir ~ '/corosync-key',
+    cluster_secrets_made: "{{ lookup('ansible.builtin.password', primacy_secrets_dir ~ '/corosync-key',
       length=256, chars=['ascii_letters', 'digits']) | length }}"
-  when: cluster_secrets_stack == 'pacemaker' and not ansible_check_mode
+  when: primacy_ha_stack == 'pacemaker' and not ansible_check_mode
   no_log: true
 
 # On a first run in check mode, the directory does not exist.
@@ -45,9 +48,9 @@
   block:
     - name: Generate the SSH key pair
       community.crypto.openssh_keypair:
-        path: "{{ cluster_secrets_dir }}/ssh/id_ed25519"
+        path: "{{ primacy_secrets_dir }}/ssh/id_ed25519"
         type: ed25519
-        comment: "{{ cluster_secrets_cluster }}"
+        comment: "{{ primacy_cluster }}"
         mode: "0600"
 
     - name: Create the cluster's CA

@@ -8,10 +8,10 @@
   register: cluster_secrets_certified
   changed_when: cluster_secrets_certified.result | default([]) | length > 0
   check_mode: false # the program has its own
-  when: not ansible_check_mode or (cluster_secrets_dir ~ '/ca.crt') is file and cluster_secrets__host_keys is not defined
+  when: not ansible_check_mode or (primacy_secrets_dir ~ '/ca.crt') is file and cluster_secrets__host_keys is not defined
   vars:
     cluster_secrets_certify_request:
-      folder: "{{ cluster_secrets_dir | expanduser | realpath }}"
+      folder: "{{ primacy_secrets_dir | expanduser | realpath }}"
       nodes: "{{ dict(primacy_members | map(attribute='name') | zip(cluster_secrets_addresses)) }}"
       poolers: "{{ cluster_secrets_poolers }}"
       replicators: "{{ dict.fromkeys(primacy_members | map(attribute='name'), []) if primacy_replicates_by_certificate else {} }}"

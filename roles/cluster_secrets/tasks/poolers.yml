@@ -2,7 +2,7 @@
 # Creates a CA and host certificates for poolers in front of an external database.
 - name: Create the secrets directory
   ansible.builtin.file:
-    path: "{{ cluster_secrets_dir }}"
+    path: "{{ primacy_secrets_dir }}"
     state: directory
     mode: "0700"
   register: cluster_secrets_folders

@@ -31,7 +31,7 @@
     cluster_secrets_kept: >-
       {%- set words = [] -%}
       {%- for kind in cluster_secrets_keys -%}
-      {%- set file = cluster_secrets_dir ~ '/' ~ kind ~ '/' ~ inventory_hostname ~ '.key' -%}
+      {%- set file = primacy_secrets_dir ~ '/' ~ kind ~ '/' ~ inventory_hostname ~ '.key' -%}
       {{- words.extend(['!', '-path', lookup('ansible.builtin.file', file)] if file is file else []) -}}
       {%- endfor -%}
       {{ words }}

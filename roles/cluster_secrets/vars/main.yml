@@ -2,8 +2,8 @@
 cluster_secrets__are_stored: "{{ primacy_secrets == 'secrets-manager' }}"
 cluster_secrets__request:
   region: "{{ primacy_region }}"
-  cluster: "{{ cluster_secrets_cluster }}"
-  directory: "{{ cluster_secrets_dir | expanduser | realpath }}"
+  cluster: "{{ primacy_cluster }}"
+  directory: "{{ primacy_secrets_dir | expanduser | realpath }}"
   iam_prefix: "{{ primacy_iam_prefix }}"
   iam_path: "{{ primacy_iam_path }}"
   check_mode: "{{ ansible_check_mode }}"

@@ -17,13 +17,13 @@
 - name: Fetch the packed release into the controller's cache
   ansible.builtin.fetch:
     src: "{{ failover_agent__release_dir }}/packed.tar.gz"
-    dest: "{{ failover_agent__packed }}.{{ failover_agent_instance.id }}"
+    dest: "{{ failover_agent__packed }}.{{ primacy_instance.id }}"
     flat: true
   become: false
 
 - name: Give the complete archive its final name
   ansible.builtin.command:
-    argv: [mv, "{{ failover_agent__packed }}.{{ failover_agent_instance.id }}", "{{ failover_agent__packed }}"]
+    argv: [mv, "{{ failover_agent__packed }}.{{ primacy_instance.id }}", "{{ failover_agent__packed }}"]
   delegate_to: localhost
   become: false
   changed_when: true

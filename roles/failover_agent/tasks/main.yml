@@ -12,6 +12,9 @@
 #
 # Never stops the gate or touches PostgreSQL. A running agent is restarted at the end (restart.yml), unless failover_agent_restart is
 # false; then the caller restarts the agents one at a time.
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Compare a new node's collation versions with the cluster's
   ansible.builtin.include_tasks: compare_collations.yml
   when:

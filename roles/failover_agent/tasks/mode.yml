@@ -13,7 +13,7 @@
   register: failover_agent__mode_previous
   changed_when: false
   check_mode: false
-  when: primacy_builds_next_generation and not failover_agent_mode
+  when: primacy_builds_next_generation and not failover_agent__declared_mode
 
 - name: Switch the replication mode
   ansible.builtin.command: failoverctl config --mode {{ failover_agent__mode_wanted }} --json

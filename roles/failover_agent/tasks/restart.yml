@@ -15,19 +15,19 @@
   when: "'due:' in failover_agent__due.stdout"
   vars:
     failover_agent__read: "{{ rolling__status if rolling_role is defined else failover_agent__before }}"
-    failover_agent__was: "{{ failover_agent__read | primacy.primacy.before_restart(failover_agent_node, inventory_hostname) }}"
+    failover_agent__was: "{{ failover_agent__read | primacy.primacy.before_restart(inventory_hostname, inventory_hostname) }}"
   block:
     # A restart would abort the job, and a clone would start over.
     - name: Wait for a clone or rewind
       ansible.builtin.include_tasks: await_copies.yml
       vars:
-        failover_agent__awaited: ["{{ failover_agent_node }}"]
+        failover_agent__awaited: ["{{ inventory_hostname }}"]
       when: failover_agent__was.job in ['clone', 'rewind']
 
     - name: Wait until no clone, rewind or initdb is running
       primacy.primacy.host_program:
         name: wait_idle
-        arguments: {node: "{{ failover_agent_node }}", timeout_s: 1200}
+        arguments: {node: "{{ inventory_hostname }}", timeout_s: 1200}
       when: failover_agent__was.job in ['clone', 'rewind', 'initdb']
 
     # Only an older agent needs a pause. The timer comes first, so that it cannot outlast a run that is interrupted or loses the primary.
@@ -56,7 +56,7 @@
       primacy.primacy.host_program:
         name: wait_restarted
         arguments:
-          node: "{{ failover_agent_node }}"
+          node: "{{ inventory_hostname }}"
           state: "{{ failover_agent__was.state }}"
           epoch: "{{ failover_agent__was.epoch }}"
           paused: "{{ failover_agent__was.pauses }}"
@@ -68,7 +68,7 @@
         that: failover_agent__was | primacy.primacy.has_kept_lease(failover_agent__now)
         quiet: true
         fail_msg: >-
-          LeaseMoved: before the agent on {{ failover_agent_node }} was restarted, {{ failover_agent__was.holder }} held the lease in
+          LeaseMoved: before the agent on {{ inventory_hostname }} was restarted, {{ failover_agent__was.holder }} held the lease in
           epoch {{ failover_agent__was.epoch }}; now {{ failover_agent__now.holder }} holds it in epoch {{ failover_agent__now.epoch }}.
           No further agent was restarted. HINT: check `journalctl -u failover-agent` on both nodes. Then repeat the command to
           restart the remaining agents.

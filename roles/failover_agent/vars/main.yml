@@ -1,8 +1,12 @@
 ---
+failover_agent__declared_mode: "{{ primacy_mode | default('', true) }}" # empty: quorum, but a running cluster stays strict
+# Older agents accept only this value. The lease records the stack that is actually in control (roles/pacemaker).
+failover_agent__stack: "{{ primacy_ha_stack | regex_replace('^(agents|pacemaker)$', 'pgpool') }}"
+
 failover_agent__home: /opt/failover-agent
 failover_agent__config: /etc/failover-agent/agent.yml
 failover_agent__release_dir: "{{ failover_agent__home }}/releases/{{ failover_agent__wheel.release }}"
-failover_agent__mount_unit: "{{ failover_agent_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
+failover_agent__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
 # The output of build_wheel.py: {release, wheel, constraints, built}.
 failover_agent__wheel: "{{ failover_agent__built.stdout | from_json }}"
 failover_agent__installer: "{{ lookup('ansible.builtin.file', 'install_release.sh') }}"
@@ -19,44 +23,44 @@ failover_agent__first: >-
   {%- endfor -%}
   {{ alike | first }}
 failover_agent__agent_config:
-  cluster: "{{ failover_agent_cluster }}"
-  node: "{{ failover_agent_node }}"
-  mode: "{{ failover_agent_mode or 'quorum' }}"
-  stack: "{{ failover_agent_stack }}"
-  profile: "{{ failover_agent_profile }}"
+  cluster: "{{ primacy_cluster }}"
+  node: "{{ inventory_hostname }}"
+  mode: "{{ failover_agent__declared_mode or 'quorum' }}"
+  stack: "{{ failover_agent__stack }}"
+  profile: "{{ primacy_profile }}"
   timings: "{{ failover_agent_timings }}"
   liveness: "{{ failover_agent_liveness | combine({'ballast_bytes': failover_agent_ballast_bytes | int}) }}"
   leave_after_s: "{{ failover_agent_leave_after_s }}"
   fencing: >-
-    {{ failover_agent_fencing | primacy.primacy.released_keys | combine({'acl_id': failover_agent_fence_acl_id}
-    if failover_agent_fencing.method | default('none') == 'isolate' else {}) }}
+    {{ primacy_fencing | primacy.primacy.released_keys | combine({'acl_id': primacy_fence_acl_id | default('')}
+    if primacy_fencing.method | default('none') == 'isolate' else {}) }}
   lag_limit_bytes: "{{ failover_agent_lag_limit_bytes | int }}"
   priority: "{{ failover_agent_priority | int }}"
   nofailover: "{{ failover_agent_nofailover | bool }}"
-  failsafe: "{{ failover_agent_failsafe | bool }}"
-  relay: "{{ failover_agent_relay | bool }}"
-  instance: "{{ failover_agent_instance }}"
+  failsafe: "{{ primacy_failsafe | bool }}"
+  relay: "{{ primacy_relay | bool }}"
+  instance: "{{ primacy_instance }}"
   store:
-    table: "{{ failover_agent_store_table }}"
-    region: "{{ failover_agent_region }}"
-    endpoint_url: "{{ failover_agent_endpoint_urls.dynamodb | default('') }}"
+    table: "{{ primacy_store_table }}"
+    region: "{{ primacy_region }}"
+    endpoint_url: "{{ primacy_endpoint_urls.dynamodb | default('') }}"
   ec2: "{{ failover_agent__ec2 | combine(failover_agent__way_out) }}"
   endpoints: "{{ failover_agent__endpoints }}"
-  members: "{{ failover_agent_members }}"
+  members: "{{ primacy_members }}"
   postgres:
-    version: "{{ failover_agent_postgres_version | int }}"
-    bin_dir: "{{ failover_agent_postgres_version | primacy.primacy.bin_dir }}"
-    data_dir: "{{ failover_agent_data_dir }}"
+    version: "{{ postgresql_version | int }}"
+    bin_dir: "{{ postgresql_version | primacy.primacy.bin_dir }}"
+    data_dir: "{{ postgresql_data_dir }}"
     config_file: /etc/primacy/postgresql/postgresql.conf
     agent_config_file: /etc/primacy/postgresql/agent.conf
     unit: primacy-postgresql.service
     user: postgres
     socket_dir: /run/postgresql
-    port: "{{ failover_agent_postgres_port | int }}"
+    port: "{{ postgresql_port | int }}"
     replication_port: "{{ failover_agent_replication_port | int }}"
   peers: >-
     {{ {'port': failover_agent_peer_port | int}
-    | combine({'check_port': failover_agent_check_port | int} if failover_agent_check_port | int else {}) }}
+    | combine({'check_port': primacy_check_port | int} if primacy_check_port | int else {}) }}
   tls: >-
     {{ {'ca': '/etc/primacy/tls/ca.crt', 'cert': '/etc/primacy/tls/node.crt', 'key': '/etc/primacy/tls/node.key'}
     | combine({'replication_cert': '/etc/primacy/tls/replication.crt'} if primacy_replicates_by_certificate else {}) }}
@@ -67,27 +71,27 @@ failover_agent__agent_config:
   state_dir: /var/lib/failover-agent
   run_dir: /run/failover-agent
 failover_agent__ec2:
-  region: "{{ failover_agent_region }}"
-  endpoint_url: "{{ failover_agent_endpoint_urls.ec2 | default('') }}"
-  route_table_ids: "{{ failover_agent_route_table_ids | sort }}"
+  region: "{{ primacy_region }}"
+  endpoint_url: "{{ primacy_endpoint_urls.ec2 | default('') }}"
+  route_table_ids: "{{ primacy_route_table_ids | sort }}"
 # Like every key added after 0.1.0, leads_to is omitted at its default. An older agent rejects unknown keys, and a node may be rolled
 # back to one.
 failover_agent__endpoints: >-
   {%- set found = [] -%}
-  {%- for item in failover_agent_endpoints | primacy.primacy.released_keys -%}
+  {%- for item in primacy_generation_endpoints | primacy.primacy.released_keys -%}
   {{- found.append(item if item.leads_to | default('primary') != 'primary'
   else item | dict2items | rejectattr('key', 'equalto', 'leads_to') | items2dict) -}}
   {%- endfor -%}
   {{ found }}
 failover_agent__way_out: >-
-  {{ {} if failover_agent_way_out == 'nat-instances' else {'way_out': failover_agent_way_out} }}
+  {{ {} if primacy_egress == 'nat-instances' else {'way_out': primacy_egress} }}
 failover_agent__archive: >-
   {{ ({'archive_accepts_repeats': true} if failover_agent_archive_accepts_repeats | bool else {})
   | combine({} if failover_agent_copies_from == 'primary' else {'copies_from': failover_agent_copies_from}) }}
 failover_agent__unlogged: >-
   {{ {'lose_unlogged_rows': true} if primacy_lose_unlogged_rows | bool else {} }}
 failover_agent__late: >-
-  {{ {'replay_delay_min': failover_agent_replay_delay_min | int} if failover_agent_replay_delay_min | int else {} }}
+  {{ {'replay_delay_min': postgresql_replay_delay_min | int} if postgresql_replay_delay_min | default(0) | int else {} }}
 failover_agent__readers: >-
   {{ {'max_staleness_s': failover_agent_max_staleness_s | int} if failover_agent_max_staleness_s | int else {} }}
 failover_agent__generations: >-
@@ -101,25 +105,25 @@ failover_agent__source_ca: "{{ primacy_source.files if primacy_source | default(
 # Removed once the controller has recorded the cluster (L6).
 failover_agent__token:
   path: /etc/primacy/secrets/bootstrap-token
-  state: "{{ 'file' if failover_agent_bootstrap_token else 'absent' }}"
-  content: "{{ failover_agent_bootstrap_token }}\n"
+  state: "{{ 'file' if primacy_bootstrap_token else 'absent' }}"
+  content: "{{ primacy_bootstrap_token }}\n"
   mode: "0600"
 failover_agent__secrets:
   - {path: /etc/primacy/secrets, state: directory, mode: "0700"}
   - path: /etc/primacy/secrets/replication
-    content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/passwords/replication') }}\n"
+    content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/passwords/replication') }}\n"
     mode: "0600"
   - path: /etc/primacy/secrets/rewind
-    content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/passwords/rewind') }}\n"
+    content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/passwords/rewind') }}\n"
     mode: "0600"
   - path: /etc/primacy/tls/node.crt
-    content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/nodes/' ~ failover_agent_node ~ '.crt') }}\n"
+    content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/nodes/' ~ inventory_hostname ~ '.crt') }}\n"
   - path: /etc/primacy/tls/node.key
-    private_key: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/nodes/' ~ failover_agent_node ~ '.key') }}"
+    private_key: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/nodes/' ~ inventory_hostname ~ '.key') }}"
     mode: "0600"
 # The system identifier that the token allows this node to adopt, or empty.
 failover_agent__adopts: >-
-  {{ failover_agent_bootstrap_token.split(' ')[1] if failover_agent_bootstrap_token is match('adopt ') else '' }}
+  {{ primacy_bootstrap_token.split(' ')[1] if primacy_bootstrap_token is match('adopt ') else '' }}
 failover_agent__healthy: >-
   {{ failover_agent__waited_old.result.status if failover_agent__waited.rc == 2 else failover_agent__waited.stdout | from_json }}
 # A standby cluster is asynchronous, and remembers the mode for its next term as the writer.
@@ -129,11 +133,11 @@ failover_agent__mode_now: >-
 failover_agent__mode_of_clients: >-
   {{ (failover_agent__mode_previous.stdout | from_json).mode if primacy_builds_next_generation else failover_agent__mode_now }}
 failover_agent__mode_wanted: >-
-  {{ failover_agent_mode or ('strict' if failover_agent__mode_of_clients == 'strict' else 'quorum') }}
+  {{ failover_agent__declared_mode or ('strict' if failover_agent__mode_of_clients == 'strict' else 'quorum') }}
 
 failover_agent__server:
-  bin_dir: "{{ failover_agent_postgres_version | primacy.primacy.bin_dir }}"
-  port: "{{ failover_agent_postgres_port }}"
+  bin_dir: "{{ postgresql_version | primacy.primacy.bin_dir }}"
+  port: "{{ postgresql_port }}"
 # As roles/primacy/tasks/compare_node.yml found them. A node that --limit excludes is taken to have data.
 failover_agent__nodes_with_data: >-
   {%- set found = [] -%}

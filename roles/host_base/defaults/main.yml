@@ -1,6 +1,4 @@
 ---
-host_base_hostname: "{{ inventory_hostname }}"
-host_base_hosts: "{{ primacy_hosts | default([]) }}"
 host_base_packages: [ca-certificates, procps, iproute2]
 # The Amazon Time Sync Service (EC2 User Guide, "Set the time reference on your EC2 instance").
 # Empty: the clock is managed elsewhere, and chrony is not installed.

@@ -3,8 +3,6 @@ argument_specs:
   main:
     short_description: Operating system settings
     options:
-      host_base_hostname: {type: str, description: "The host's name."}
-      host_base_hosts: {type: list, elements: dict, description: "All hosts of the cluster with name and address."}
       host_base_packages: {type: list, elements: str, description: "Packages to install on every host."}
       host_base_time_servers: {type: list, elements: str, description: "NTP servers in addition to the distribution's. Empty: no chrony."}
       host_base_journal_max: {type: str, description: "Maximum disk space for the systemd journal."}

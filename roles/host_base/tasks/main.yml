@@ -8,6 +8,9 @@
 #   primacy_ssh_public_keys in the SSH user's authorized_keys
 #   chrony, if time servers are configured
 #   /etc/apt/*/primacy-pgdg.*, with primacy_pgdg
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Refuse another distribution
   ansible.builtin.import_tasks: distribution.yml
 

@@ -3,7 +3,7 @@ host_base__sysctl_file: /etc/sysctl.d/60-primacy.conf
 # Masking apt's timers does not end an unattended upgrade that one of them has already started.
 host_base__apt_lock_s: 900
 host_base__files:
-  - {path: /etc/hostname, content: "{{ host_base_hostname }}\n"}
+  - {path: /etc/hostname, content: "{{ inventory_hostname }}\n"}
   - {path: /etc/hosts, content: "{{ lookup('ansible.builtin.template', 'hosts.j2') }}"}
   - {path: /etc/cloud/cloud.cfg.d, state: directory}
   # Otherwise cloud-init overwrites both files at every boot.

@@ -1,10 +1,5 @@
 ---
-pacemaker_cluster: "{{ primacy_cluster }}"
 pacemaker_members: "{{ primacy_members | rejectattr('replica', 'defined') }}"
-pacemaker_profile: "{{ primacy_profile }}"
-pacemaker_secrets_dir: "{{ primacy_secrets_dir }}"
-# For fence_aws, the fallback when the agent cannot fence.
-pacemaker_region: "{{ primacy_region }}"
 pacemaker_ec2_url: "{{ primacy_endpoint_urls.ec2 | default('') }}"
 # The quorum device of a two-node cluster.
 pacemaker_quorum_address: >-

@@ -27,7 +27,7 @@
 - name: Record the stack on the controller
   ansible.builtin.copy:
     content: "pacemaker\n"
-    dest: "{{ pacemaker_secrets_dir }}/stack"
+    dest: "{{ primacy_secrets_dir }}/stack"
     mode: "0600"
   delegate_to: localhost
   become: false

@@ -20,7 +20,7 @@
   no_log: true
   register: pacemaker__delivered
   # Check mode generates no key, so there may be none to install.
-  when: not ansible_check_mode or (pacemaker_secrets_dir ~ '/corosync-key') is file
+  when: not ansible_check_mode or (primacy_secrets_dir ~ '/corosync-key') is file
 
 - name: Install Pacemaker and Corosync
   ansible.builtin.apt:

@@ -43,7 +43,7 @@
 
 - name: Delete the stack record on the controller
   ansible.builtin.file:
-    path: "{{ pacemaker_secrets_dir }}/stack"
+    path: "{{ primacy_secrets_dir }}/stack"
     state: absent
   delegate_to: localhost
   become: false

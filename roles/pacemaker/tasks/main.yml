@@ -8,6 +8,9 @@
 #   Primacy's part of the Pacemaker configuration
 #
 # Never changes the primary: Pacemaker stays in maintenance mode until decide.yml.
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Check the requirements for Pacemaker
   ansible.builtin.import_tasks: refuse.yml
 

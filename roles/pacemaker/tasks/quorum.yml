@@ -11,7 +11,7 @@
 
 - name: Create the quorum device's CA and the client certificate
   ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'voter.sh') }}", voter.sh, "{{ pacemaker_cluster }}"]
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'voter.sh') }}", voter.sh, "{{ primacy_cluster }}"]
   register: pacemaker__voter
   changed_when: "'Signing' in pacemaker__voter.stderr"
   no_log: true

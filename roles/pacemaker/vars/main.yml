@@ -3,7 +3,7 @@
 pacemaker__timings: >-
   {{ {'fast': {'token_ms': 1000, 'vote_ms': 3000, 'silence_s': 20},
   'balanced': {'token_ms': 2000, 'vote_ms': 5000, 'silence_s': 30},
-  'patient': {'token_ms': 5000, 'vote_ms': 12000, 'silence_s': 60}}[pacemaker_profile] }}
+  'patient': {'token_ms': 5000, 'vote_ms': 12000, 'silence_s': 60}}[primacy_profile] }}
 pacemaker__names: "{{ pacemaker_members | map(attribute='name') }}"
 pacemaker__instances: "{{ pacemaker__names | zip(pacemaker_members | map(attribute='instance_id')) | map('join', ':') }}"
 pacemaker__has_third_vote: "{{ pacemaker_members | length == 2 }}"
@@ -31,7 +31,7 @@ pacemaker__files:
     mode: "0755"
 pacemaker__key:
   path: /etc/corosync/authkey
-  content: "{{ lookup('ansible.builtin.file', pacemaker_secrets_dir ~ '/corosync-key') }}"
+  content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/corosync-key') }}"
   mode: "0400"
 pacemaker__corosync: "{{ lookup('ansible.builtin.template', 'corosync.conf.j2') }}"
 # The first node on which Pacemaker is running.

@@ -17,7 +17,7 @@
         partner__step: leave
         partner__more:
           name: "{{ primacy_writer_name }}"
-          client_cidrs: "{{ postgresql_client_cidrs }}"
+          client_cidrs: "{{ primacy_client_cidrs }}"
 
     - name: Withdraw the nodes' permissions in the other regions
       amazon.aws.iam_policy:

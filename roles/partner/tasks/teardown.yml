@@ -5,7 +5,7 @@
     partner__step: teardown
     partner__more:
       client_cidrs: []
-      vpc_id: "{{ teardown_named_vpc_id or teardown_vpcs.vpcs | map(attribute='id') | first | default('') }}"
+      vpc_id: "{{ primacy_vpc_id or teardown_vpcs.vpcs | map(attribute='id') | first | default('') }}"
 
 - name: Store the deletion of pair.json
   ansible.builtin.include_role:

@@ -14,4 +14,4 @@
     pgbouncer__reload: [systemctl, reload, primacy-pgbouncer.service]
     pgbouncer__restart:
       [sh, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../pool_watch/files/restart.sh') }}",
-       restart.sh, pgbouncer, "{{ pgbouncer_port }}"]
+       restart.sh, pgbouncer, "{{ primacy_pool_port }}"]

@@ -3,14 +3,9 @@ argument_specs:
   main:
     short_description: PgBouncer
     options:
-      pgbouncer_port: {type: int, description: "The port for client connections."}
-      pgbouncer_secrets_dir: {type: path, description: "The secrets directory on the controller, with the CA and the certificates."}
       pgbouncer_writer: {type: str, description: "Address of the primary."}
       pgbouncer_reader: {type: str, description: "Address of a standby. Empty: none."}
-      pgbouncer_postgres_port: {type: int, description: "PostgreSQL's port at these addresses."}
-      pgbouncer_client_cidrs: {type: list, elements: str, description: "Networks that clients may connect from."}
       pgbouncer_poolers: {type: int, description: "Number of PgBouncer hosts for these addresses."}
-      pgbouncer_connections: {type: int, description: "Maximum connections from all poolers together to one server."}
       pgbouncer_databases:
         type: list
         elements: str

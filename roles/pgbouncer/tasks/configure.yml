@@ -13,7 +13,7 @@
   no_log: true
   register: pgbouncer__delivered
   # Check mode issues no certificates, so there may be none to install.
-  when: not ansible_check_mode or (pgbouncer_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
+  when: not ansible_check_mode or (primacy_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
   notify: Reload or restart PgBouncer
 
 - name: Enable and start PgBouncer

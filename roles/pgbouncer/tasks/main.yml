@@ -5,6 +5,9 @@
 #   the role and the schema primacy_pgbouncer in the database postgres, for auth_query
 #   primacy-pgbouncer.service      listens on port 9999
 #   primacy-pool-watch.service     closes connections to a server that has lost its virtual IP (role pool_watch)
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Mask the distribution's unit
   file_set:
     entries:

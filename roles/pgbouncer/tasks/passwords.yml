@@ -24,7 +24,7 @@
     name: pgbouncer_auth
     arguments:
       socket: /run/postgresql
-      port: "{{ pgbouncer_postgres_port }}"
+      port: "{{ postgresql_port }}"
       password: "{{ pgbouncer__password }}"
       dry: "{{ ansible_check_mode }}"
   loop: "{{ groups['db'] | intersect(groups['apply_reached'] | default(groups['up'] | default(groups['db']))) | sort }}"

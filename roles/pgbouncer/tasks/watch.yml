@@ -4,8 +4,6 @@
   ansible.builtin.include_role:
     name: pool_watch
   vars:
-    pool_watch_pooler: pgbouncer
-    pool_watch_clients_port: "{{ pgbouncer_port }}"
-    pool_watch_writer: "{{ pgbouncer_writer }}"
-    pool_watch_readers: "{{ [pgbouncer_reader] | select | list }}"
-    pool_watch_port: "{{ pgbouncer_postgres_port }}"
+    pool_watch__pooler: pgbouncer
+    pool_watch__writer: "{{ pgbouncer_writer }}"
+    pool_watch__readers: "{{ [pgbouncer_reader] | select | list }}"

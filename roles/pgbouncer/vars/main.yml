@@ -5,11 +5,11 @@ pgbouncer__run: /run/primacy-pgbouncer
 pgbouncer__reader_databases: "{{ pgbouncer_databases | select('match', '^[A-Za-z0-9_.-]+$') if pgbouncer_reader else [] }}"
 # One pool per database, and a second one through the reader; both may connect to the same server.
 pgbouncer__pool_size: >-
-  {{ pgbouncer_connections
+  {{ primacy_pool_connections
   | primacy.primacy.pool_children(pgbouncer_poolers, pgbouncer_databases | length * (2 if pgbouncer_reader else 1)) }}
 # Debian 12 has 1.18, which would run auth_query in each client's database. It gets a copy of the secrets instead.
 pgbouncer__has_auth_dbname: "{{ pgbouncer__version.stdout_lines[0] | default('1.20', true) is version('1.20', '>=') }}"
-pgbouncer__password_file: "{{ pgbouncer_secrets_dir }}/passwords/pgbouncer-auth"
+pgbouncer__password_file: "{{ primacy_secrets_dir }}/passwords/pgbouncer-auth"
 # The lookup creates the file on first use, which check mode must not.
 pgbouncer__password: >-
   {{ '' if ansible_check_mode and pgbouncer__password_file is not file
@@ -43,16 +43,16 @@ pgbouncer__files:
     mode: "0640"
   - path: "{{ pgbouncer__folder }}/metadata.nft"
     content: "{{ lookup('ansible.builtin.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
-      template_vars={'pool_watch_pooler': 'pgbouncer'}) }}"
+      template_vars={'pool_watch__pooler': 'pgbouncer'}) }}"
   - path: /etc/systemd/system/primacy-pgbouncer.service
     content: "{{ lookup('ansible.builtin.template', 'primacy-pgbouncer.service.j2') }}"
 pgbouncer__certificates:
   - path: "{{ pgbouncer__folder }}/ca.crt"
-    content: "{{ lookup('ansible.builtin.file', pgbouncer_secrets_dir ~ '/ca.crt') }}\n"
+    content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"
   - path: "{{ pgbouncer__folder }}/node.crt"
-    content: "{{ lookup('ansible.builtin.file', pgbouncer_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') }}\n"
+    content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') }}\n"
   - path: "{{ pgbouncer__folder }}/node.key"
-    private_key: "{{ lookup('ansible.builtin.file', pgbouncer_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}"
+    private_key: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}"
     owner: pgbouncer
     group: pgbouncer
     mode: "0600"

@@ -1,6 +1,4 @@
 ---
-pgpool_port: "{{ primacy_pool_port }}"
-pgpool_secrets_dir: "{{ primacy_secrets_dir }}"
 # The writer and reader virtual IPs. The agents decide which nodes they route to.
 pgpool_writer: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | map(attribute='vip') | first }}"
 pgpool_readers: "{{ primacy_endpoints | selectattr('name', 'equalto', 'reader') | list }}"
@@ -10,15 +8,11 @@ pgpool_split_roles: null
 # The writer's share of the reads.
 pgpool_writer_weight: "{{ 0 if pgpool_readers else 1 }}"
 # The CA that signed the servers' certificates.
-pgpool_server_ca: "{{ pgpool_secrets_dir }}/ca.crt"
-pgpool_postgres_port: "{{ postgresql_port }}"
-# Networks that clients may connect from, as in pg_hba.conf.
-pgpool_client_cidrs: "{{ postgresql_client_cidrs }}"
+pgpool_server_ca: "{{ primacy_secrets_dir }}/ca.crt"
 pgpool_poolers: "{{ primacy_pool_hosts | length }}"
-pgpool_connections: "{{ primacy_pool_connections }}"
 pgpool_max_pool: 1
 pgpool_num_init_children: >-
-  {{ pgpool_connections | primacy.primacy.pool_children(pgpool_poolers, 1 + pgpool__used_readers | length, pgpool_max_pool) }}
+  {{ primacy_pool_connections | primacy.primacy.pool_children(pgpool_poolers, 1 + pgpool__used_readers | length, pgpool_max_pool) }}
 pgpool_waiting_clients: 1000
 pgpool_cached_for_s: 0
 pgpool_never_cached: []

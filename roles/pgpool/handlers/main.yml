@@ -13,4 +13,4 @@
     pgpool__reload: [systemctl, reload, primacy-pgpool.service]
     pgpool__restart:
       [sh, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../pool_watch/files/restart.sh') }}",
-       restart.sh, pgpool, "{{ pgpool_port }}"]
+       restart.sh, pgpool, "{{ primacy_pool_port }}"]

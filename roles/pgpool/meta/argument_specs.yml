@@ -3,8 +3,6 @@ argument_specs:
   main:
     short_description: pgpool-II
     options:
-      pgpool_port: {type: int, description: "The port for client connections."}
-      pgpool_secrets_dir: {type: path, description: "The secrets directory on the controller, with the CA and the certificates."}
       pgpool_writer:
         type: str
         description:
@@ -30,10 +28,7 @@ argument_specs:
           - *restart
       pgpool_writer_weight: {type: int, description: "The writer's share of the reads, relative to the readers' weights."}
       pgpool_server_ca: {type: path, description: "CA file for the database servers' certificates."}
-      pgpool_postgres_port: {type: int, description: "PostgreSQL's port at these addresses."}
-      pgpool_client_cidrs: {type: list, elements: str, description: "Networks that clients may connect from."}
       pgpool_poolers: {type: int, description: "Number of pgpool hosts for these addresses."}
-      pgpool_connections: {type: int, description: "Maximum connections from all poolers together to one server."}
       pgpool_max_pool:
         type: int
         description:

@@ -13,7 +13,7 @@
     entries: "{{ pgpool__certificates }}"
   no_log: true
   # Check mode issues no certificates, so there may be none to install.
-  when: not ansible_check_mode or (pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
+  when: not ansible_check_mode or (primacy_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
   register: pgpool__delivered
   notify: Reload or restart pgpool
   vars: {plan__effect: pooler}

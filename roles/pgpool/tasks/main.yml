@@ -6,6 +6,9 @@
 #   primacy-pool-watch.service     closes connections to a server that has lost its virtual IP (role pool_watch)
 #
 # If Debian does not provide pgpool-II 4.6, the role only reports that, except in pgpool_rds.yml.
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Look up the available pgpool-II version
   ansible.builtin.command:
     argv: [sh, -c, "apt-cache policy pgpool2 | sed -n 's/^ *Candidate: //p'"]

@@ -5,8 +5,6 @@
     name: pool_watch
     tasks_from: "{{ pgpool__watch_tasks }}"
   vars:
-    pool_watch_pooler: pgpool
-    pool_watch_clients_port: "{{ pgpool_port }}"
-    pool_watch_writer: "{{ pgpool_writer }}"
-    pool_watch_readers: "{{ pgpool__readers }}"
-    pool_watch_port: "{{ pgpool_postgres_port }}"
+    pool_watch__pooler: pgpool
+    pool_watch__writer: "{{ pgpool_writer }}"
+    pool_watch__readers: "{{ pgpool__readers }}"

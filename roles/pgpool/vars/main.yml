@@ -17,7 +17,7 @@ pgpool__files:
   - {path: "{{ pgpool__folder }}/pcp.conf", content: "", group: pgpool, mode: "0640"}
   - path: "{{ pgpool__folder }}/metadata.nft"
     content: "{{ lookup('ansible.builtin.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
-      template_vars={'pool_watch_pooler': 'pgpool'}) }}"
+      template_vars={'pool_watch__pooler': 'pgpool'}) }}"
   - path: /etc/systemd/system/primacy-pgpool.service
     content: "{{ lookup('ansible.builtin.template', 'primacy-pgpool.service.j2') }}"
 # For the container only. It receives its certificate and key at startup.
@@ -32,9 +32,9 @@ pgpool__certificates:
   - path: "{{ pgpool__folder }}/ca.crt"
     content: "{{ lookup('ansible.builtin.file', pgpool_server_ca) }}\n"
   - path: "{{ pgpool__folder }}/node.crt"
-    content: "{{ lookup('ansible.builtin.file', pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') }}\n"
+    content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') }}\n"
   - path: "{{ pgpool__folder }}/node.key"
-    private_key: "{{ lookup('ansible.builtin.file', pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}"
+    private_key: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}"
     owner: pgpool
     group: pgpool
     mode: "0600"

@@ -3,6 +3,9 @@
 #   /usr/local/lib/primacy/pool_watch.*, /usr/local/bin/failover-pool-watch
 #   primacy-pool-watch.service
 #   /etc/primacy/pool-watch.password     only if PgBouncer's clients are to wait during a switchover
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Write the pool watch's password
   file_set:
     entries: "{{ pool_watch__passwords }}"

@@ -6,8 +6,8 @@
       - -c
       - "{{ lookup('ansible.builtin.file', 'verify.sh') }}"
       - verify.sh
-      - "{{ pool_watch_pooler }}"
-      - "{{ pool_watch_clients_port }}"
+      - "{{ pool_watch__pooler }}"
+      - "{{ primacy_pool_port }}"
   register: pool_watch__live
   changed_when: false
   failed_when: false
@@ -21,5 +21,5 @@
     fail_msg: >-
       PoolerNotAsAsked: on {{ inventory_hostname }}:
       {{ (pool_watch__live.stdout_lines | default([]) + pool_watch__live.stderr_lines | default([])) | join('; ') }}.
-      HINT: check `journalctl -u primacy-{{ pool_watch_pooler }}` on that host. If another program holds the port, stop it, and run
-      `systemctl restart primacy-{{ pool_watch_pooler }}`. Then repeat the command.
+      HINT: check `journalctl -u primacy-{{ pool_watch__pooler }}` on that host. If another program holds the port, stop it, and run
+      `systemctl restart primacy-{{ pool_watch__pooler }}`. Then repeat the command.

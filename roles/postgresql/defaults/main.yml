@@ -1,13 +1,7 @@
 ---
 # The settings that other roles read too, such as the version and the port, have their defaults in the role primacy.
-postgresql_address: "{{ primacy_private_ip }}"
-postgresql_members: "{{ primacy_members }}"
-postgresql_pooler_addresses: "{{ primacy_pooler_addresses }}"
-postgresql_pool_watch_roles: "{{ primacy_pool_watch_roles }}"
-postgresql_secrets_dir: "{{ primacy_secrets_dir }}"
-postgresql_data_volume_id: "{{ primacy_data_volume_id }}"
 # On Nitro, the device name contains the volume ID without its hyphen (EC2 User Guide, "Map EBS volumes to NVMe device names").
-postgresql_data_device: "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_{{ postgresql_data_volume_id | replace('-', '') }}"
+postgresql_data_device: "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_{{ primacy_data_volume_id | replace('-', '') }}"
 postgresql_shared_buffers: 128MB
 postgresql_effective_cache_size: 512MB
 postgresql_max_wal_size: 2GB
@@ -21,7 +15,6 @@ postgresql_replay_delay_min: 0
 # Shell commands with %p (path) and %f (file name), such as `test ! -f /archive/%f && cp %p /archive/%f`. Empty: no archive.
 postgresql_archive_command: ""
 postgresql_restore_command: ""
-postgresql_backup_commands: "{{ primacy_backup_commands }}"
 # Applied on every node: additional settings by name, and additional pg_hba.conf entries.
 postgresql_settings: {}
 postgresql_hba_entries: []

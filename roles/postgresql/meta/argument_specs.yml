@@ -11,13 +11,6 @@ argument_specs:
             PostgreSQL's major version, 13 to 19, if Debian's package sources provide it. Before 17,
             logical slots do not survive a failover and `ALTER SYSTEM` is not disabled.
           - "`primacy upgrade` raises it."
-      postgresql_address: {type: str, description: "This node's address in the VPC."}
-      postgresql_members: {type: list, elements: dict, description: "All database nodes with name and address."}
-      postgresql_client_cidrs: {type: list, elements: str, description: "Networks that clients may connect from."}
-      postgresql_pooler_addresses: {type: list, elements: str, description: "Addresses that poolers connect from."}
-      postgresql_pool_watch_roles: {type: list, elements: dict, description: "The pool watch's role, in the format of postgresql_roles."}
-      postgresql_secrets_dir: {type: path, description: "The secrets directory on the controller, with the CA and the certificates."}
-      postgresql_data_volume_id: {type: str, description: "ID of the EBS data volume."}
       postgresql_data_device: {type: path, description: "The data volume's device file."}
       postgresql_data_mount: {type: path, description: ["Mount point of the data volume.", "Only for a new cluster."]}
       postgresql_data_dir: {type: path, description: ["The data directory, which the agent creates.", "Only for a new cluster."]}
@@ -64,7 +57,6 @@ argument_specs:
         type: str
         description: >-
           Shell command that copies the archived WAL file %f to %p. It is never used beyond the point where the cluster left a timeline.
-      postgresql_backup_commands: {type: dict, description: "The archive and restore commands that primacy_backup sets."}
       postgresql_settings:
         type: dict
         description:
@@ -124,7 +116,6 @@ argument_specs:
   objects:
     short_description: Roles, databases and extensions
     options:
-      postgresql_secrets_dir: {type: path, description: "The secrets directory on the controller, with the passwords."}
       postgresql_roles:
         type: list
         elements: dict

@@ -19,7 +19,7 @@
       when: (postgresql_kerberos_principal or postgresql_ldap_ca_file or postgresql__sync_password) is truthy
       vars:
         postgresql__problems: >-
-          {{ postgresql_secrets_dir
+          {{ primacy_secrets_dir
           | primacy.primacy.directory_file_problems(postgresql_kerberos_principal, postgresql_ldap_ca_file, postgresql__sync_password) }}
 
     - name: Install the LDAP client library
@@ -45,12 +45,12 @@
           - path: /etc/primacy/ldap-ca.crt
             state: "{{ 'file' if postgresql_ldap_ca_file else 'absent' }}"
             content: >
-              {{ lookup('ansible.builtin.file', [postgresql_secrets_dir, postgresql_ldap_ca_file] | path_join)
+              {{ lookup('ansible.builtin.file', [primacy_secrets_dir, postgresql_ldap_ca_file] | path_join)
               if postgresql_ldap_ca_file else '' }}
           - path: /etc/primacy/ldap-sync.password
             state: "{{ 'file' if postgresql__sync_password else 'absent' }}"
             content: >-
-              {{ lookup('ansible.builtin.file', [postgresql_secrets_dir, postgresql__sync_password] | path_join, rstrip=false)
+              {{ lookup('ansible.builtin.file', [primacy_secrets_dir, postgresql__sync_password] | path_join, rstrip=false)
               if postgresql__sync_password else '' }}
             group: postgres
             mode: "0640"
@@ -76,7 +76,7 @@
 # PostgreSQL reads it at each login.
 - name: Install the keytab
   ansible.builtin.copy:
-    src: "{{ postgresql_secrets_dir }}/postgres.keytab"
+    src: "{{ primacy_secrets_dir }}/postgres.keytab"
     dest: /etc/primacy/postgres.keytab
     owner: root
     group: postgres

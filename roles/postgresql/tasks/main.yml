@@ -11,6 +11,9 @@
 #   primacy-postgresql.service           not enabled, starts only with the agent's permission
 #
 # Never starts, stops or restarts PostgreSQL, and never formats a volume that contains data.
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Install PostgreSQL without starting it
   ansible.builtin.import_tasks: packages.yml
 

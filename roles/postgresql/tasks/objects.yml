@@ -5,14 +5,14 @@
     that: postgresql__missing_passwords | length == 0
     quiet: true
     fail_msg: >-
-      RoleRefused: postgresql_roles names a password_file that is missing from {{ postgresql_secrets_dir }}/passwords:
+      RoleRefused: postgresql_roles names a password_file that is missing from {{ primacy_secrets_dir }}/passwords:
       {{ postgresql__missing_passwords | join(', ') }}. HINT: run `primacy apply` to generate it.
   when: not ansible_check_mode # in which provision.yml has generated none
   vars:
     postgresql__missing_passwords: >-
       {%- set missing = [] -%}
       {%- for role in postgresql__all_roles | primacy.primacy.roles_declared if role.password_file is not none
-      and (postgresql_secrets_dir ~ '/passwords/' ~ role.password_file) is not file -%}
+      and (primacy_secrets_dir ~ '/passwords/' ~ role.password_file) is not file -%}
       {{- missing.append(role.password_file ~ ' of ' ~ role.name) -}}
       {%- endfor -%}
       {{ missing }}
@@ -25,7 +25,7 @@
     passwords: >-
       {%- set passwords = {} -%}
       {%- for role in postgresql__all_roles | primacy.primacy.roles_declared if role.password_file is not none -%}
-      {%- set file = postgresql_secrets_dir ~ '/passwords/' ~ role.password_file -%}
+      {%- set file = primacy_secrets_dir ~ '/passwords/' ~ role.password_file -%}
       {{- passwords.update({role.name: lookup('ansible.builtin.file', file) if file is file else 'yet to be generated'}) -}}
       {%- endfor -%}
       {{ passwords }}

@@ -1,10 +1,10 @@
 ---
 - name: Refuse a node without a data volume
   ansible.builtin.assert:
-    that: postgresql_data_volume_id is match('^vol-')
+    that: primacy_data_volume_id is match('^vol-')
     quiet: true
     fail_msg: >-
-      DataVolumeMissing: the data volume of {{ inventory_hostname }} is '{{ postgresql_data_volume_id }}', expected vol-…. HINT: run
+      DataVolumeMissing: the data volume of {{ inventory_hostname }} is '{{ primacy_data_volume_id }}', expected vol-…. HINT: run
       `primacy apply` again; the volume must be attached as /dev/sdf.
 
 - name: Refuse settings that Primacy manages

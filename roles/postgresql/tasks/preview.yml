@@ -23,5 +23,5 @@
       version: "{{ postgresql_version | int }}"
       roles: "{{ primacy_declared_roles | primacy.primacy.roles_declared }}"
       has_hba_entries: "{{ postgresql_hba_entries is truthy }}"
-      poolers: "{{ postgresql_pooler_addresses }}"
+      poolers: "{{ primacy_pooler_addresses }}"
       load: "{{ postgresql__sizing.load }}"

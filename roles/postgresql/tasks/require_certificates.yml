@@ -65,7 +65,7 @@
           - psql
           - -XAtw
           - >-
-            host={{ postgresql__addresses[(postgresql__addresses.index(postgresql_address) + 1) % postgresql__addresses | length] }}
+            host={{ postgresql__addresses[(postgresql__addresses.index(primacy_private_ip) + 1) % postgresql__addresses | length] }}
             port={{ failover_agent_replication_port }} user=replicator replication=yes connect_timeout=5
             sslmode=verify-ca sslrootcert=/etc/primacy/tls/ca.crt
             sslcert=/etc/primacy/tls/replication.crt sslkey=/etc/primacy/tls/replication.key
@@ -77,4 +77,4 @@
       delay: 1
       when: postgresql__addresses | length > 1
       vars:
-        postgresql__addresses: "{{ postgresql_members | map(attribute='address') | list }}"
+        postgresql__addresses: "{{ primacy_members | map(attribute='address') | list }}"

@@ -4,8 +4,8 @@ postgresql__library_file: "{{ postgresql__bin_dir | dirname }}/lib/plugins/prima
 postgresql__config_dir: /etc/primacy/postgresql
 # The agent's wrapper: program, socket, WAL file, wrapped command.
 postgresql__wal_program: "/usr/local/bin/failover-{} /run/postgresql/.failover-agent %f {}"
-postgresql__archive_command: "{{ postgresql_backup_commands.archive | default(postgresql_archive_command | trim) }}"
-postgresql__restore_command: "{{ postgresql_backup_commands.restore | default(postgresql_restore_command | trim) }}"
+postgresql__archive_command: "{{ primacy_backup_commands.archive | default(postgresql_archive_command | trim) }}"
+postgresql__restore_command: "{{ primacy_backup_commands.restore | default(postgresql_restore_command | trim) }}"
 # Settings that safety or the agent depends on.
 postgresql__own_settings:
   - allow_alter_system
@@ -58,14 +58,14 @@ postgresql__partner_method: >-
   {{ 'cert map=primacy_partner' if postgresql__requires_certificates and postgresql__partner.offers_certificates else 'scram-sha-256' }}
 # pg_hba.conf includes these, so they are written before it.
 postgresql__bind_files: "{{ postgresql_hba_entries | primacy.primacy.ldap_bind_files }}"
-postgresql__all_roles: "{{ primacy_declared_roles + postgresql_pool_watch_roles }}"
+postgresql__all_roles: "{{ primacy_declared_roles + primacy_pool_watch_roles }}"
 postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales + postgresql__source_locales }}"
 # Those of the data that a physical migration brought. A node that is built after its end needs them too.
 postgresql__source_locales: >-
-  {{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/adopted-locales').split()
-  if (postgresql_secrets_dir ~ '/adopted-locales') is file else [] }}
+  {{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopted-locales').split()
+  if (primacy_secrets_dir ~ '/adopted-locales') is file else [] }}
 # The settings of an adopted server, or of a physical migration's source.
-postgresql__adopted_file: "{{ postgresql_secrets_dir }}/adopted.conf"
+postgresql__adopted_file: "{{ primacy_secrets_dir }}/adopted.conf"
 postgresql__adopted: "{{ lookup('ansible.builtin.file', postgresql__adopted_file) if postgresql__adopted_file is file else '' }}"
 postgresql__dedicated: [max_connections, shared_buffers, effective_cache_size, max_wal_size, min_wal_size, wal_keep_size]
 # The settings whose dedicated variable the inventory sets.

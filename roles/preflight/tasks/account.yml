@@ -8,7 +8,7 @@
     - name: Look up the instance type's memory
       primacy.primacy.controller:
         program: images
-        request: {region: "{{ preflight_region }}", types: ["{{ preflight_instance_types.db }}"]}
+        request: {region: "{{ primacy_region }}", types: ["{{ preflight__instance_types.db }}"]}
       register: preflight_types
       check_mode: false
 
@@ -19,8 +19,8 @@
         fail_msg: "{{ preflight_buffers_problem }}"
       vars:
         preflight_buffers_problem: >-
-          {{ preflight_buffers | primacy.primacy.buffers_problem(preflight_instance_types.db,
-          preflight_types.result[preflight_instance_types.db].size) }}
+          {{ preflight_buffers | primacy.primacy.buffers_problem(preflight__instance_types.db,
+          preflight_types.result[preflight__instance_types.db].size) }}
 
 # One process runs all checks, because each amazon.aws module takes a second to load the SDK.
 - name: Inspect the controller and the AWS account
@@ -32,14 +32,14 @@
   vars:
     primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
     preflight_request:
-      region: "{{ preflight_region }}"
-      cluster: "{{ preflight_cluster }}"
-      table: "{{ preflight_table }}"
-      machines: "{{ preflight_machines }}"
-      types: "{{ preflight_instance_types }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster }}"
+      table: "{{ primacy_store_table }}"
+      machines: "{{ preflight__machines }}"
+      types: "{{ preflight__instance_types }}"
       image:
-        owner: "{{ preflight_image_owner }}"
-        name: "{{ preflight_image_name }}"
+        owner: "{{ provision_image_owner }}"
+        name: "{{ provision_image_name }}"
         id: "{{ primacy_image_id | default('', true) }}"
         root_gib: "{{ provision_root_volume_gib | int }}"
       iam_prefix: "{{ primacy_iam_prefix | string }}"
@@ -47,21 +47,21 @@
       iam_boundary: "{{ primacy_iam_boundary | default('', true) }}"
       iam_policies: "{{ primacy_iam_policies | default([], true) }}"
       security_group_ids: "{{ primacy_security_group_ids | default([], true) }}"
-      kms_key: "{{ preflight_kms_key }}"
-      backup: "{{ {'bucket': preflight_backup_bucket} if preflight_backup | bool else {} }}"
+      kms_key: "{{ primacy_kms_key }}"
+      backup: "{{ {'bucket': primacy_backup_bucket} if primacy_backup | bool else {} }}"
       network:
-        vpc_id: "{{ preflight_vpc_id }}"
-        cidr: "{{ preflight_vpc_cidr }}"
-        azs: "{{ preflight_azs }}"
-        private: "{{ preflight_private_subnet_ids }}"
-        public: "{{ preflight_public_subnet_ids }}"
+        vpc_id: "{{ primacy_vpc_id }}"
+        cidr: "{{ primacy_vpc_cidr }}"
+        azs: "{{ primacy_azs }}"
+        private: "{{ primacy_private_subnet_ids }}"
+        public: "{{ primacy_public_subnet_ids }}"
         private_cidrs: "{{ primacy_private_cidrs }}"
         public_cidrs: "{{ primacy_public_cidrs }}"
-        shared: "{{ preflight_shared_route_table_ids }}"
-        endpoints: "{{ preflight_endpoints }}"
-        way_out: "{{ preflight_way_out }}"
+        shared: "{{ primacy_shared_route_table_ids }}"
+        endpoints: "{{ primacy_generation_endpoints }}"
+        way_out: "{{ primacy_egress }}"
       needs: "{{ provision_network_needs | default({}) }}"
-      fencing: "{{ preflight_fencing.method | default('none') }}"
+      fencing: "{{ preflight__fencing.method | default('none') }}"
       reader_balancer: "{{ primacy_has_reader_balancer | default(false) and not primacy_reader_balancer_names }}" # is to be created
       writer_balancer: "{{ primacy_has_writer_balancer | default(false) and not primacy_writer_balancer_names }}"
       cloudwatch: "{{ primacy_has_cloudwatch | default(false) }}"

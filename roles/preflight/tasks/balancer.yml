@@ -1,7 +1,7 @@
 ---
 - name: Check that no endpoint has the load balancer's service name
   ansible.builtin.assert:
-    that: preflight_endpoints | selectattr('name', 'equalto', preflight__service) | length == 0
+    that: primacy_generation_endpoints | selectattr('name', 'equalto', preflight__service) | length == 0
     quiet: true
     fail_msg: >-
       EndpointTwice: primacy_endpoints has the name '{{ preflight__service }}', which a load balancer has in pg_service.conf. HINT:

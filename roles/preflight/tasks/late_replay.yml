@@ -7,7 +7,7 @@
     fail_msg: >-
       ReplayDelayImpossible: postgresql_replay_delay_min of {{ item.key }} is '{{ item.value }}'; expected whole minutes from 0 (no delay)
       to 35791. HINT: use a plain number such as 30.
-  loop: "{{ preflight_replay_delays | dict2items }}"
+  loop: "{{ preflight__replay_delays | dict2items }}"
   loop_control: {label: "{{ item.key }}"}
 
 - name: Check that two promotable nodes remain
@@ -19,5 +19,5 @@
       promoted. That leaves {{ preflight_others | join(', ') | default('no node', true) }}, expected at least two nodes. HINT: set it for
       a single node, in host_vars/{{ preflight_late | last | default('') }}.yml, and set primacy_node_count to 3 or more.
   vars:
-    preflight_late: "{{ preflight_replay_delays | dict2items | rejectattr('value', 'in', [0, '0']) | map(attribute='key') | sort }}"
-    preflight_others: "{{ preflight_replay_delays.keys() | difference(preflight_late + preflight_never_primary) | sort }}"
+    preflight_late: "{{ preflight__replay_delays | dict2items | rejectattr('value', 'in', [0, '0']) | map(attribute='key') | sort }}"
+    preflight_others: "{{ preflight__replay_delays.keys() | difference(preflight_late + preflight__never_primary) | sort }}"

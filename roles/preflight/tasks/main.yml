@@ -1,5 +1,8 @@
 ---
 # Changes nothing. Each failure names the error, the actual and the expected value, and a remedy.
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Check the basic settings
   ansible.builtin.import_tasks: choices.yml
 
@@ -25,7 +28,7 @@
 
 - name: Check the backup configuration
   ansible.builtin.include_tasks: backup.yml
-  when: preflight_backup | bool
+  when: primacy_backup | bool
 
 - name: Check the delayed standbys
   ansible.builtin.import_tasks: late_replay.yml
@@ -43,7 +46,7 @@
   ansible.builtin.include_role:
     name: provision
     tasks_from: policy_size
-  when: preflight_machines | length > 0
+  when: preflight__machines | length > 0
 
 - name: Check the AWS account
   ansible.builtin.include_tasks: account.yml

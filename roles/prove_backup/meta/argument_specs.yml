@@ -4,11 +4,8 @@ argument_specs:
     short_description: Restore tests
     options: &options
       prove_backup_to: {type: str, description: "Target time, such as 2026-12-24 16:05:00 (UTC by default). Empty: a random time."}
-      prove_backup_cluster: {type: str, description: "The cluster whose backups are tested."}
-      prove_backup_region: {type: str, description: "The cluster's region."}
       prove_backup_instance_type: {type: str, description: "Type of the test instance."}
       prove_backup_volume_gib: {type: int, description: "Size of the test instance's volume, in GiB."}
-      prove_backup_kms_key: {type: str, description: "KMS key of that volume, as in primacy_kms_key."}
       prove_backup_read_limit_min: {type: int, description: "Time limit for reading the restored data, in minutes."}
       prove_backup_limit_h:
         type: int

@@ -2,7 +2,7 @@
 # Runs on the controller.
 - name: Look up this run's test instance
   amazon.aws.ec2_instance_info:
-    region: "{{ prove_backup_region }}"
+    region: "{{ primacy_region }}"
     filters: "{{ prove_backup__filters | combine({'tag:primacy:proof-run': prove_backup__began | string}) }}"
   register: prove_backup__made
   until: prove_backup__made is succeeded
@@ -13,7 +13,7 @@
   primacy.primacy.controller:
     program: terminate_instances
     request:
-      region: "{{ prove_backup_region }}"
+      region: "{{ primacy_region }}"
       instance_ids: "{{ prove_backup__made.instances | map(attribute='instance_id') }}"
   register: prove_backup__ended
   until: prove_backup__ended is succeeded

@@ -13,10 +13,10 @@
     name: backup
     tasks_from: reader
   vars:
-    backup_cluster: "{{ prove_backup__extract.stanza }}"
-    backup_bucket: "{{ hostvars['localhost'].restore__preview.result.answer.bucket }}"
-    backup_region: "{{ hostvars['localhost'].restore__preview.result.answer.region }}"
-    backup_kms_key: ""
+    backup__stanza: "{{ prove_backup__extract.stanza }}"
+    backup__bucket: "{{ hostvars['localhost'].restore__preview.result.answer.bucket }}"
+    backup__region: "{{ hostvars['localhost'].restore__preview.result.answer.region }}"
+    backup__kms_key: ""
     backup_reader_config: "{{ postgresql_data_mount }}/pgbackrest.conf"
 
 - name: Install the agent's release, which contains the restore program

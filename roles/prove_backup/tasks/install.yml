@@ -13,12 +13,13 @@
   ansible.builtin.include_role:
     name: host_base
 
+# The data is on the root volume.
 - name: Install PostgreSQL
   ansible.builtin.include_role:
     name: postgresql
     tasks_from: packages
   vars:
-    postgresql_data_volume_id: vol-none # the data is on the root volume
+    primacy_data_volume_id: vol-none # noqa: var-naming[no-role-prefix]
 
 - name: Install the locales of the declared databases
   ansible.builtin.include_role:

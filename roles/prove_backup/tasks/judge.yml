@@ -22,11 +22,11 @@
   ansible.builtin.assert:
     that: prove_backup__verdict.wrong == ''
     fail_msg: >-
-      ProofFailed: {{ prove_backup_cluster }} could not be restored to {{ prove_backup__target.moment }}: {{ prove_backup__verdict.wrong }}.
+      ProofFailed: {{ primacy_cluster }} could not be restored to {{ prove_backup__target.moment }}: {{ prove_backup__verdict.wrong }}.
       HINT: run `primacy backup status`. If the repository has lost data, take a full backup now:
       `primacy backup create NAME`.
     success_msg: >-
-      {{ prove_backup_cluster }} was restored to {{ prove_backup__target.moment }} in {{ (prove_backup__verdict.took_s / 60) | round(1) }}
+      {{ primacy_cluster }} was restored to {{ prove_backup__target.moment }} in {{ (prove_backup__verdict.took_s / 60) | round(1) }}
       min, and {{ prove_backup__verdict.compared }} restore markers match. {{ 'Not read within the time limit: ' ~ prove_backup__copy.unread
       | join(', ') if prove_backup__copy.unread | default([]) else '' }}
   run_once: true

@@ -6,7 +6,7 @@
 
 - name: Look for other test instances
   amazon.aws.ec2_instance_info:
-    region: "{{ prove_backup_region }}"
+    region: "{{ primacy_region }}"
     filters: "{{ prove_backup__filters }}"
   register: prove_backup__before
 
@@ -15,9 +15,9 @@
     that: prove_backup__running | length == 0
     quiet: true
     fail_msg: >-
-      ProofRuns: a restore test of {{ prove_backup_cluster }} has been running on {{ prove_backup__running | map(attribute='instance_id')
+      ProofRuns: a restore test of {{ primacy_cluster }} has been running on {{ prove_backup__running | map(attribute='instance_id')
       | join(', ') }} since {{ prove_backup__running | map(attribute='launch_time') | join(', ') }}. Nothing was created. HINT: wait until
-      it has finished. If that run was killed: aws ec2 terminate-instances --region {{ prove_backup_region }} --instance-ids
+      it has finished. If that run was killed: aws ec2 terminate-instances --region {{ primacy_region }} --instance-ids
       {{ prove_backup__running | map(attribute='instance_id') | join(' ') }}
   vars:
     prove_backup__running: "{{ prove_backup__before.instances | selectattr('state.name', 'in', ['pending', 'running']) }}"
@@ -26,7 +26,7 @@
   primacy.primacy.controller:
     program: terminate_instances
     request:
-      region: "{{ prove_backup_region }}"
+      region: "{{ primacy_region }}"
       instance_ids: "{{ prove_backup__before.instances | map(attribute='instance_id') }}"
   when: prove_backup__before.instances | length > 0
 
@@ -47,7 +47,7 @@
     # A run that started at the same time also saw no other instance.
     - name: Look for other test instances again
       amazon.aws.ec2_instance_info:
-        region: "{{ prove_backup_region }}"
+        region: "{{ primacy_region }}"
         filters: "{{ prove_backup__filters }}"
       register: prove_backup__after
   rescue:
@@ -67,4 +67,4 @@
 
     - name: Report the concurrent restore test
       ansible.builtin.fail:
-        msg: "ProofRuns: another restore test of {{ prove_backup_cluster }} is running. HINT: wait until it has finished."
+        msg: "ProofRuns: another restore test of {{ primacy_cluster }} is running. HINT: wait until it has finished."

@@ -3,14 +3,14 @@ prove_backup__holder: "{{ (prove_backup__status.stdout | from_json).holder }}"
 prove_backup__node: "{{ hostvars[prove_backup__extract.node | default(groups['db'] | intersect(groups['up']) | sort | first)] }}"
 prove_backup__target: "{{ prove_backup__node.prove_backup__begun.stdout | from_json }}"
 # The instance is a restore test's, or that of `primacy extract`. Only two restore tests exclude each other.
-prove_backup__name: "{{ prove_backup_cluster }}-{{ 'extract' if prove_backup__extract is defined else 'proof' }}"
+prove_backup__name: "{{ primacy_cluster }}-{{ 'extract' if prove_backup__extract is defined else 'proof' }}"
 prove_backup__filters:
   tag:Name: "{{ prove_backup__name }}"
-  tag:primacy:proof: "{{ prove_backup_cluster }}"
+  tag:primacy:proof: "{{ primacy_cluster }}"
   instance-state-name: [pending, running, stopping, stopped]
 # Restore parameters, shared by the controller and the test instance.
-prove_backup__restore: {cluster: "{{ prove_backup_cluster }}", to: "{{ prove_backup__target.moment }}"}
-prove_backup__key: "{{ 'alias/primacy-' ~ prove_backup_cluster if prove_backup_kms_key == 'create' else prove_backup_kms_key }}"
+prove_backup__restore: {cluster: "{{ primacy_cluster }}", to: "{{ prove_backup__target.moment }}"}
+prove_backup__key: "{{ 'alias/primacy-' ~ primacy_cluster if primacy_kms_key == 'create' else primacy_kms_key }}"
 # Empty after a failure, whose reason comes from the controller or from the test instance.
 prove_backup__copy: "{{ (hostvars['proof'] | default({})).prove_backup__copy | default({}) }}"
 prove_backup__result:
@@ -24,7 +24,7 @@ prove_backup__result:
   read_s: "{{ prove_backup__copy.read_s | default(0) }}"
 # The request to src/primacy/controller/launch.py. With the tag primacy:cluster, the instance would be in the inventory.
 prove_backup__launch:
-  region: "{{ prove_backup_region }}"
+  region: "{{ primacy_region }}"
   image:
     owner: "{{ provision_image_owner | string }}"
     name: "{{ provision_image_name }}"
@@ -33,12 +33,12 @@ prove_backup__launch:
   key_name: "{{ prove_backup__prefix }}"
   vpc_id: "{{ prove_backup__node.ec2_vpc_id }}"
   subnet_id: "{{ prove_backup__node.ec2_subnet_id }}"
-  group: "{{ prove_backup_cluster }}-app"
+  group: "{{ primacy_cluster }}-app"
   group_ids: "{{ primacy_security_group_ids | default([], true) }}"
   profile: "{{ prove_backup__prefix }}-db"
   tags: >-
-    {{ primacy_custom_tags | combine({'Name': prove_backup__name, 'primacy:region': prove_backup_region,
-    'primacy:proof': prove_backup_cluster | string, 'primacy:proof-run': prove_backup__began | string}) }}
+    {{ primacy_custom_tags | combine({'Name': prove_backup__name, 'primacy:region': primacy_region,
+    'primacy:proof': primacy_cluster | string, 'primacy:proof-run': prove_backup__began | string}) }}
   # An extraction also stores its archive there.
   root_gib: >-
     {{ [prove_backup_volume_gib | int * (2 if prove_backup__extract is defined else 1)

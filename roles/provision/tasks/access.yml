@@ -4,7 +4,7 @@
   ansible.builtin.assert:
     that: groups['aws_ec2'] | default([]) | length > 0
     quiet: true
-    fail_msg: "NoMachines: found no instances of the cluster '{{ provision_cluster }}'. HINT: `primacy apply` builds the cluster."
+    fail_msg: "NoMachines: found no instances of the cluster '{{ primacy_cluster }}'. HINT: `primacy apply` builds the cluster."
 
 - name: Record the instances' VPC
   ansible.builtin.set_fact:
@@ -24,7 +24,7 @@
   when: provision_connect_endpoint | bool
   vars:
     primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
-    provision_subnet_ids: "{{ provision_subnets | primacy.primacy.existing_subnets(provision_before.subnets, provision_cluster) }}"
+    provision_subnet_ids: "{{ provision_subnets | primacy.primacy.existing_subnets(provision_before.subnets, primacy_cluster) }}"
 
 - name: Finish the Instance Connect Endpoint
   ansible.builtin.include_tasks: await_connect_endpoint.yml

@@ -4,7 +4,7 @@
     program: connect_endpoint
     step: state
     request:
-      region: "{{ provision_region }}"
+      region: "{{ primacy_region }}"
       id: "{{ provision_awaited }}"
   register: provision_connect_state
   failed_when: false

@@ -1,22 +1,22 @@
 ---
 - name: Find the AWS account
   ansible.builtin.include_tasks: account.yml
-  when: provision_caller is not defined and provision_backup_bucket == 'create'
+  when: provision_caller is not defined and primacy_backup_bucket == 'create'
 
 # Uses a script, because amazon.aws has no module for bucket lifecycle rules.
 - name: Create the backup bucket
   primacy.primacy.controller:
     program: backup_bucket
     request:
-      region: "{{ provision_region }}"
-      cluster: "{{ provision_cluster | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
       bucket: "{{ provision_backup_bucket_name }}"
-      kms_key: "{{ provision_backup_kms_key }}"
+      kms_key: "{{ primacy_backup_kms_key }}"
       version_days: "{{ primacy_backup_version_days | int }}"
       check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false
-  when: provision_backup_bucket == 'create'
+  when: primacy_backup_bucket == 'create'
 
 - name: Allow the nodes to read and write backups, but not to delete them permanently
   amazon.aws.iam_policy:
@@ -28,4 +28,4 @@
 
 - name: Enable or disable the copy in a second region or account
   ansible.builtin.include_tasks: backup_copy.yml
-  when: provision_backup_bucket == 'create'
+  when: primacy_backup_bucket == 'create'

@@ -3,8 +3,8 @@
   primacy.primacy.controller:
     program: backup_copy
     request:
-      region: "{{ provision_region }}"
-      cluster: "{{ provision_cluster | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
       bucket: "{{ provision_backup_bucket_name }}"
       copy: "{{ provision_backup_copy }}"
       check: "{{ ansible_check_mode }}"
@@ -14,13 +14,13 @@
   check_mode: false
   vars:
     provision_backup_copy:
-      region: "{{ provision_backup_copy_region or (provision_region if primacy_backup_copy_bucket else '') }}"
+      region: "{{ primacy_backup_copy_region or (primacy_region if primacy_backup_copy_bucket else '') }}"
       bucket: "{{ primacy_backup_copy_bucket }}"
       account: "{{ primacy_backup_copy_account | string }}"
       retention_days: "{{ primacy_backup_retention_days | int | string }}"
       version_days: "{{ primacy_backup_version_days | int | string }}"
-      kms_key: "{{ provision_backup_copy_kms_key }}"
-      source_kms_key: "{{ provision_backup_kms_key }}"
+      kms_key: "{{ primacy_backup_copy_kms_key }}"
+      source_kms_key: "{{ primacy_backup_kms_key }}"
       iam_prefix: "{{ primacy_iam_prefix }}"
       iam_path: "{{ primacy_iam_path }}"
       iam_boundary: "{{ primacy_iam_boundary }}"

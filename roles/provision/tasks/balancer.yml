@@ -6,9 +6,9 @@
     program: reader_balancer
     step: "{{ provision__balancer[0] }}"
     request:
-      region: "{{ provision_region }}"
-      cluster: "{{ provision_cluster | string }}"
-      secrets_dir: "{{ provision_secrets_dir | expanduser | realpath }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
+      secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"
       side: "{{ provision__side }}"
       args: "{{ provision__balancer[1:] | map('string') | list }}"
       check: "{{ ansible_check_mode }}"

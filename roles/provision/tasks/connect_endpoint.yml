@@ -5,8 +5,8 @@
     program: connect_endpoint
     step: create
     request:
-      region: "{{ provision_region }}"
-      cluster: "{{ provision_cluster | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
       vpc_id: "{{ provision_vpc.vpc.id }}"
       subnets: "{{ provision_connect_subnets | select('in', provision_subnet_ids) | map('extract', provision_subnet_ids) | list }}"
       avoided: "{{ primacy_avoided_azs }}"

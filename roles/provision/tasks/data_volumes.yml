@@ -8,6 +8,6 @@
   check_mode: false
   vars:
     provision_request: >-
-      {{ {'region': provision_region, 'cluster': provision_cluster | string, 'size_gib': provision_data_volume_gib | int,
+      {{ {'region': primacy_region, 'cluster': primacy_cluster | string, 'size_gib': primacy_data_volume_gib | int,
       'autoscaling': primacy_data_volume_max_gib | int > 0, 'check_mode': ansible_check_mode}
       | combine(provision_data_volume_speed) }}

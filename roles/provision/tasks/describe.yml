@@ -3,12 +3,12 @@
 - name: Record the values that decide which resources the cluster has # noqa: var-naming[no-role-prefix]
   ansible.builtin.set_fact:
     plan_cluster:
-      name: "{{ provision_cluster | string }}"
-      region: "{{ provision_region }}"
+      name: "{{ primacy_cluster | string }}"
+      region: "{{ primacy_region }}"
       has_instances: "{{ provision_before.instances | default([]) | length > 0 }}"
       is_built: "{{ groups['db'] | default([]) | length > 0 and primacy_identifier_file is file }}"
       unprotected: "{{ primacy__summary.unprotected }}"
-      vpc_cidr: "{{ '' if provision_vpc_id else provision_vpc_cidr }}"
+      vpc_cidr: "{{ '' if primacy_vpc_id else primacy_vpc_cidr }}"
       subnets: "{{ provision_subnets }}"
       groups: "{{ provision_security_groups | map(attribute='name') | list }}"
       has_connect_endpoint: "{{ provision_connect_endpoint | bool }}"
@@ -18,9 +18,9 @@
       node_azs: "{{ provision_node_azs | unique | list }}"
       balancers: "{{ primacy_balancers }}"
       machines: "{{ provision_machines }}"
-      types: "{{ provision_instance_types }}"
+      types: "{{ provision__instance_types }}"
       root_gib: "{{ provision_root_volume_gib | int }}"
-      data_volume: "{{ provision_data_volume_speed | combine({'gib': provision_data_volume_gib | int}) }}"
+      data_volume: "{{ provision_data_volume_speed | combine({'gib': primacy_data_volume_gib | int}) }}"
       prefix: "{{ primacy_iam_prefix | string }}"
       iam_roles: "{{ provision_iam_roles | selectattr('is_needed') | map(attribute='name') | list }}"
       profile: "{{ primacy_profile }}"

@@ -3,7 +3,7 @@
 - name: Create the internet gateway
   amazon.aws.ec2_vpc_igw:
     vpc_id: "{{ provision_vpc.vpc.id }}"
-    tags: "{{ provision_tags | combine({'Name': provision_cluster}) }}"
+    tags: "{{ provision_tags | combine({'Name': primacy_cluster}) }}"
     purge_tags: false
   register: provision_made_igw
   when: provision_before.gateway_ids | length == 0

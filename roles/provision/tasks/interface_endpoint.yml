@@ -16,7 +16,7 @@
     provision_wanted:
       services: "{{ provision_interface_services }}"
       subnets: >-
-        {{ provision_azs | select('in', provision_node_azs) | map('regex_replace', '^', 'private-')
+        {{ primacy_azs | select('in', provision_node_azs) | map('regex_replace', '^', 'private-')
         | map('extract', provision_subnet_ids) | list }}
       group: "{{ provision_group_ids.api }}"
       issuers: "{{ iam_login__issuers.result | list if provision_has_issuer_zones else [] }}"

@@ -9,8 +9,8 @@
   primacy.primacy.controller:
     program: volume_key
     request:
-      region: "{{ provision_region }}"
-      cluster: "{{ provision_cluster | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
       policy: "{{ lookup('ansible.builtin.template', 'key-policy.json.j2') | from_json | to_json }}"
       check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"

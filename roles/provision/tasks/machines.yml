@@ -9,22 +9,22 @@
   check_mode: false
   vars:
     provision_request:
-      cluster: "{{ provision_cluster | string }}"
-      region: "{{ provision_region }}"
+      cluster: "{{ primacy_cluster | string }}"
+      region: "{{ primacy_region }}"
       vpc_id: "{{ provision_vpc.vpc.id }}"
       prefix: "{{ primacy_iam_prefix | string }}"
-      public_key: "{{ lookup('ansible.builtin.file', provision_secrets_dir ~ '/ssh/id_ed25519.pub') }}"
+      public_key: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ssh/id_ed25519.pub') }}"
       image:
         owner: "{{ provision_image_owner | string }}"
         name: "{{ provision_image_name }}"
         id: "{{ primacy_image_id | default('', true) }}"
       machines: "{{ provision_machines }}"
-      types: "{{ provision_instance_types }}"
+      types: "{{ provision__instance_types }}"
       groups: "{{ provision_group_ids }}"
       subnets: "{{ provision_subnet_ids }}"
       root_gib: "{{ provision_root_volume_gib | int }}"
       data_volume:
-        VolumeSize: "{{ [provision_data_volume_gib | int, partner_found.volume_gib | default(0) | int] | max }}"
+        VolumeSize: "{{ [primacy_data_volume_gib | int, partner_found.volume_gib | default(0) | int] | max }}"
         Iops: "{{ provision_data_volume_speed.iops | default(0) }}"
         Throughput: "{{ provision_data_volume_speed.throughput | default(0) }}"
       kms_key: "{{ provision_key_arn }}"
@@ -42,7 +42,7 @@
 - name: Wait until no instance is pending and every node has its data volume
   amazon.aws.ec2_instance_info:
     filters:
-      tag:primacy:cluster: "{{ provision_cluster }}"
+      tag:primacy:cluster: "{{ primacy_cluster }}"
       vpc-id: "{{ provision_vpc.vpc.id }}"
       instance-state-name: [pending, running, stopping, stopped]
   register: provision_standing

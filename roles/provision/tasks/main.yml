@@ -1,19 +1,22 @@
 ---
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Check primacy_kms_key
   ansible.builtin.assert:
-    that: provision_kms_key in ['', 'create'] or provision_kms_key is match('arn:[a-z-]+:kms:' ~ provision_region ~ ':[0-9]+:key/')
+    that: primacy_kms_key in ['', 'create'] or primacy_kms_key is match('arn:[a-z-]+:kms:' ~ primacy_region ~ ':[0-9]+:key/')
     quiet: true
     fail_msg: >-
-      KmsKeyUnknown: primacy_kms_key is '{{ provision_kms_key }}'; expected an empty value, 'create', or the ARN of a key in
-      {{ provision_region }}. HINT: aws kms list-aliases --region {{ provision_region }} lists the keys.
+      KmsKeyUnknown: primacy_kms_key is '{{ primacy_kms_key }}'; expected an empty value, 'create', or the ARN of a key in
+      {{ primacy_region }}. HINT: aws kms list-aliases --region {{ primacy_region }} lists the keys.
 
 - name: Refuse a bucket with the backups of an earlier cluster
   ansible.builtin.include_tasks: stanza.yml
-  when: provision_backup | bool
+  when: primacy_backup | bool
 
 - name: Refuse a bucket of another account that cannot take the backups' copy
   ansible.builtin.include_tasks: backup_copy.yml
-  when: provision_backup | bool and primacy_backup_copy_bucket != ''
+  when: primacy_backup | bool and primacy_backup_copy_bucket != ''
   vars: {provision__only_checks_copy: true}
 
 - name: Create the network and its security groups
@@ -44,11 +47,11 @@
 
 - name: Create the KMS key for the volumes
   ansible.builtin.include_tasks: key.yml
-  when: provision_kms_key == 'create'
+  when: primacy_kms_key == 'create'
 
 - name: Set up the backup storage
   ansible.builtin.include_tasks: backup.yml
-  when: provision_backup | bool
+  when: primacy_backup | bool
 
 - name: Create the lease table
   ansible.builtin.include_tasks: store.yml
@@ -62,7 +65,7 @@
   loop_control: {loop_var: provision__side}
   vars:
     provision__balancer: >-
-      {{ ['create', provision_vpc.vpc.id, postgresql_port, provision_check_port]
+      {{ ['create', provision_vpc.vpc.id, postgresql_port, primacy_check_port]
       + provision_subnets | rejectattr('public') | map(attribute='name') | map('extract', provision_subnet_ids) | list }}
 
 - name: Create the NAT gateways
@@ -71,7 +74,7 @@
 
 - name: Create the interface endpoint for EC2
   ansible.builtin.include_tasks: interface_endpoint.yml
-  when: provision_way_out == 'endpoints'
+  when: primacy_egress == 'endpoints'
 
 - name: Create the route tables
   ansible.builtin.include_tasks: routes.yml

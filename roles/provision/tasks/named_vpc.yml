@@ -1,7 +1,7 @@
 ---
 - name: Look up the existing VPC
   amazon.aws.ec2_vpc_net_info:
-    vpc_ids: ["{{ provision_vpc_id }}"]
+    vpc_ids: ["{{ primacy_vpc_id }}"]
   register: provision_named_vpcs
 
 - name: Record the VPC

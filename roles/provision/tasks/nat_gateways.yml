@@ -2,22 +2,22 @@
 # Addresses are allocated and tagged first, so that the next run or a teardown finds them after an interruption.
 - name: Look up the cluster's Elastic IP addresses
   amazon.aws.ec2_eip_info:
-    filters: {tag:primacy:cluster: "{{ provision_cluster }}"}
+    filters: {tag:primacy:cluster: "{{ primacy_cluster }}"}
   register: provision_addresses
 
 - name: Allocate the missing Elastic IP addresses
   amazon.aws.ec2_eip:
     in_vpc: true
-    tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-nat-' ~ item}) }}"
+    tags: "{{ provision_tags | combine({'Name': primacy_cluster ~ '-nat-' ~ item}) }}"
   loop: "{{ provision_gateway_azs }}"
-  when: provision_cluster ~ '-nat-' ~ item not in provision_addresses.addresses | map(attribute='tags.Name', default='')
+  when: primacy_cluster ~ '-nat-' ~ item not in provision_addresses.addresses | map(attribute='tags.Name', default='')
   register: provision_new_addresses
 
 - name: Create a NAT gateway for each address that has none
   amazon.aws.ec2_vpc_nat_gateway:
     subnet_id: "{{ provision_subnet_ids['public-' ~ item] }}"
-    allocation_id: "{{ provision_allocations[provision_cluster ~ '-nat-' ~ item] }}"
-    tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-nat-' ~ item}) }}"
+    allocation_id: "{{ provision_allocations[primacy_cluster ~ '-nat-' ~ item] }}"
+    tags: "{{ provision_tags | combine({'Name': primacy_cluster ~ '-nat-' ~ item}) }}"
     purge_tags: false
     wait: true
   loop: "{{ provision_gateway_azs }}"

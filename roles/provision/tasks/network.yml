@@ -1,6 +1,6 @@
 ---
 - name: Create the VPC, or look up the existing one
-  ansible.builtin.include_tasks: "{{ 'named_vpc.yml' if provision_vpc_id else 'vpc.yml' }}"
+  ansible.builtin.include_tasks: "{{ 'named_vpc.yml' if primacy_vpc_id else 'vpc.yml' }}"
 
 - name: Find what the VPC contains
   ansible.builtin.include_tasks: before.yml
@@ -9,7 +9,7 @@
 - name: Report what check mode cannot show in detail
   ansible.builtin.debug:
     msg: >-
-      The cluster '{{ provision_cluster }}' has no instances yet. A real run would create
+      The cluster '{{ primacy_cluster }}' has no instances yet. A real run would create
       {{ provision_machines | map(attribute='name') | join(', ') }}, along with the network, the IAM role and the lease table.
   when: &unseen ansible_check_mode and (provision_vpc.vpc is not defined or provision_before.instances | length == 0)
 
@@ -28,7 +28,7 @@
     cidr: "{{ item.cidr }}"
     az: "{{ item.az }}"
     map_public: "{{ item.public }}"
-    tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-' ~ item.name}) }}"
+    tags: "{{ provision_tags | combine({'Name': primacy_cluster ~ '-' ~ item.name}) }}"
     purge_tags: false
   loop: "{{ provision_own_subnets | rejectattr('name', 'in', provision_settled_subnets) }}"
   loop_control: {label: "{{ item.name }}"}

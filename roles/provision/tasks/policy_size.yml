@@ -12,7 +12,7 @@
     provision__excess: "{{ provision__policies | primacy.primacy.policy_sizes | primacy.primacy.policy_excess }}"
     provision__policies: "{{ provision_node_policies | combine(provision__later_policies) }}"
     provision__later_policies:
-      backup: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json if provision_backup | bool else {} }}"
+      backup: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json if primacy_backup | bool else {} }}"
       volume-keys: "{{ provision_key_policy if provision_needs_key_policy else {} }}"
       restore: "{{ provision__reads | primacy.primacy.with_expiry if provision__is_copy | bool else provision__reads }}"
     provision__reads: "{{ lookup('ansible.builtin.template', provision__restore_template, template_vars=provision__restore) | from_json }}"
@@ -22,11 +22,11 @@
     provision__is_copy: "{{ provision__is_strict | bool and primacy_copy_of is truthy }}"
 
     # The templates' variables.
-    provision__longest: "{{ provision_region | primacy.primacy.longest_values(provision__tables, primacy_writer_name, primacy_partner) }}"
-    provision__tables: "{{ provision_private_subnet_ids | length + provision_shared_route_table_ids | length }}"
+    provision__longest: "{{ primacy_region | primacy.primacy.longest_values(provision__tables, primacy_writer_name, primacy_partner) }}"
+    provision__tables: "{{ primacy_private_subnet_ids | length + primacy_shared_route_table_ids | length }}"
     provision__restore:
       restore_kms_key: "{{ provision__longest.kms_key }}"
-      restore__plan: {bucket: "{{ provision__longest.bucket }}", region: "{{ provision_region }}", as_of_s: "{{ provision__is_strict }}"}
+      restore__plan: {bucket: "{{ provision__longest.bucket }}", region: "{{ primacy_region }}", as_of_s: "{{ provision__is_strict }}"}
     provision_caller: {account: "{{ provision__longest.account }}"}
     provision_volume_keys: "{{ provision__longest.volume_keys }}"
     provision_named_table_ids: "{{ provision__longest.route_table_ids }}"

@@ -3,7 +3,7 @@
   primacy.primacy.controller:
     program: read_volumes
     request:
-      region: "{{ provision_region }}"
+      region: "{{ primacy_region }}"
       instance_ids: "{{ provision_standing.instances | map(attribute='instance_id') }}"
   register: provision_volumes
   check_mode: false

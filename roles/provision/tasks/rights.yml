@@ -15,8 +15,8 @@
   check_mode: false
   vars:
     provision_request:
-      cluster: "{{ provision_cluster | string }}"
-      region: "{{ provision_region }}"
+      cluster: "{{ primacy_cluster | string }}"
+      region: "{{ primacy_region }}"
       trust: "{{ lookup('ansible.builtin.file', 'assume-role.json') | from_json }}"
       roles: "{{ provision_iam_roles | selectattr('is_needed') | items2dict(key_name='name', value_name='role') }}"
       unneeded: "{{ provision_iam_roles | rejectattr('is_needed') | map(attribute='name') | list }}"

@@ -6,9 +6,9 @@
 
 - name: Look up the cluster's NAT gateways, if a zone is avoided
   amazon.aws.ec2_vpc_nat_gateway_info:
-    filters: {tag:primacy:cluster: "{{ provision_cluster }}"}
+    filters: {tag:primacy:cluster: "{{ primacy_cluster }}"}
   register: provision_own_gateways
-  when: primacy_avoided_azs | length > 0 and provision_way_out == 'nat-gateway'
+  when: primacy_avoided_azs | length > 0 and primacy_egress == 'nat-gateway'
 
 # A default route is written only if it is missing or dead. The agents own the routes to the virtual IPs, and any default route through
 # another zone's NAT instance, so those are kept.
@@ -34,7 +34,7 @@
   changed_when: ansible_check_mode and provision_table_jobs is changed # otherwise wait.yml reports it
   register: provision_table_jobs
   vars:
-    provision_table_name: "{{ provision_cluster }}-{{ item.name }}"
+    provision_table_name: "{{ primacy_cluster }}-{{ item.name }}"
     provision_table_id: "{{ provision_own_tables[provision_table_name] | default('') }}"
 
 - name: Wait for the route tables

@@ -10,7 +10,7 @@
     program: plan_restore
     step: existing_systems
     request:
-      region: "{{ provision_region }}"
+      region: "{{ primacy_region }}"
       bucket: "{{ provision_backup_bucket_name }}"
       cluster: "{{ provision_stanza_name }}"
   register: provision_stanza
@@ -41,4 +41,4 @@
     provision__source: {cluster: "{{ restore_cluster | default('') }}", generation: "{{ restore_generation | default(0) | int }}"}
     provision_own: >-
       {{ provision__recorded | primacy.primacy.own_system_identifiers(provision__source | combine(provision_restored),
-      {'bucket': provision_backup_bucket_name, 'cluster': provision_cluster}) }}
+      {'bucket': provision_backup_bucket_name, 'cluster': primacy_cluster}) }}

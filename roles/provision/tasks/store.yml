@@ -4,9 +4,9 @@
   primacy.primacy.controller:
     program: lease_table
     request:
-      region: "{{ provision_region }}"
-      cluster: "{{ provision_cluster | string }}"
-      table: "{{ provision_store_table | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
+      table: "{{ primacy_store_table | string }}"
       template: "{{ lookup('ansible.builtin.file', 'store.yml') }}"
       check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"

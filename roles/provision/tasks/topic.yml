@@ -5,8 +5,8 @@
     program: sns_topic
     step: "{{ provision__topic_step }}"
     request:
-      region: "{{ provision_region }}"
-      cluster: "{{ provision_cluster | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
       endpoints: "{{ primacy_sns_subscriptions if provision__topic_step == 'create' else [] }}"
       check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"

@@ -41,7 +41,7 @@
     fail_msg: >-
       MetadataNotGuarded: IMDSv1 or a hop limit above 1 is allowed on {{ provision_loose | join(', ') }}. HINT: aws ec2
       modify-instance-metadata-options --http-tokens required --http-put-response-hop-limit 1 --instance-id ID
-      --region {{ provision_region }}
+      --region {{ primacy_region }}
   when: not ansible_check_mode
   vars:
     provision_loose: >-

@@ -2,8 +2,8 @@
 # The module takes any VPC of this name and CIDR block. The role ownership has refused a foreign one.
 - name: Create the VPC
   amazon.aws.ec2_vpc_net:
-    name: "{{ provision_cluster }}"
-    cidr_block: "{{ provision_vpc_cidr }}"
+    name: "{{ primacy_cluster }}"
+    cidr_block: "{{ primacy_vpc_cidr }}"
     tags: "{{ provision_tags }}"
     purge_tags: false
   register: provision_vpc

@@ -1,8 +1,4 @@
 ---
-remove_cluster: "{{ primacy_cluster }}"
-remove_region: "{{ primacy_region }}"
-remove_store_table: "{{ primacy_store_table }}"
-remove_secrets_dir: "{{ primacy_secrets_dir }}"
 # The cluster's name, as confirmation.
 remove_confirm: ""
 # Standbys to remove from a cluster that keeps running. Empty: the whole cluster.
@@ -17,6 +13,3 @@ remove_backup: keep
 # The archive and restore commands, without the agent's wrapper.
 remove_archive_command: "{{ primacy_backup_commands.archive | default(postgresql_archive_command | default('')) }}"
 remove_restore_command: "{{ primacy_backup_commands.restore | default(postgresql_restore_command | default('')) }}"
-remove_data_dir: "{{ postgresql_data_dir }}"
-remove_port: "{{ postgresql_port }}"
-remove_replication_port: "{{ failover_agent_replication_port }}"

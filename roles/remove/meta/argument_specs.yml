@@ -3,10 +3,6 @@ argument_specs:
   look:
     short_description: Removing Primacy from a cluster
     options: &options
-      remove_cluster: {type: str, description: "The cluster's name."}
-      remove_region: {type: str, description: "The region of the lease table."}
-      remove_store_table: {type: str, description: "The DynamoDB table that holds the lease."}
-      remove_secrets_dir: {type: path, description: "The secrets directory on the controller."}
       remove_confirm: {type: str, description: "The cluster's name, as confirmation. Without it the playbook prompts."}
       remove_hosts:
         type: list
@@ -33,9 +29,6 @@ argument_specs:
       remove_vips: {type: list, elements: str, description: "The virtual IPs."}
       remove_archive_command: {type: str, description: "archive_command after the removal."}
       remove_restore_command: {type: str, description: "restore_command after the removal."}
-      remove_data_dir: {type: path, description: "PostgreSQL's data directory."}
-      remove_port: {type: int, description: "The port for client connections."}
-      remove_replication_port: {type: int, description: "The replication port that standbys used with the gate."}
   standby:
     short_description: Removal from a standby
     options: *options

@@ -6,7 +6,7 @@
     quiet: true
     fail_msg: >-
       WrongDataDirectory: the server on {{ inventory_hostname }} uses {{ remove__node.data_dir }}, but the inventory gives
-      {{ remove_data_dir }}. Nothing was changed. HINT: set postgresql_version, postgresql_data_mount and postgresql_data_dir as that
+      {{ postgresql_data_dir }}. Nothing was changed. HINT: set postgresql_version, postgresql_data_mount and postgresql_data_dir as that
       node has them.
 
 - name: Check that a server which is to keep running has data
@@ -14,6 +14,6 @@
     that: remove__node.has_data
     quiet: true
     fail_msg: >-
-      DataDirectoryEmpty: {{ remove_data_dir }} on {{ inventory_hostname }} holds no PostgreSQL data. Nothing was changed. HINT: check
+      DataDirectoryEmpty: {{ postgresql_data_dir }} on {{ inventory_hostname }} holds no PostgreSQL data. Nothing was changed. HINT: check
       that the data volume is mounted. For a standby, wait until `primacy status` shows it streaming, or add -e remove_standbys=stop.
   when: inventory_hostname == remove__primary or remove_standbys == 'stream'

@@ -1,7 +1,7 @@
 ---
 - name: Inspect the agent and PostgreSQL
   ansible.builtin.script:
-    cmd: inspect.sh {{ remove_port }} {{ remove_data_dir | quote }}
+    cmd: inspect.sh {{ postgresql_port }} {{ postgresql_data_dir | quote }}
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: remove__inspection
   changed_when: false
@@ -11,8 +11,8 @@
   primacy.primacy.controller:
     program: retire_lease
     request:
-      region: "{{ remove_region }}"
-      table: "{{ remove_store_table | string }}"
+      region: "{{ primacy_region }}"
+      table: "{{ primacy_store_table | string }}"
       cluster: "{{ remove__partition | string }}"
   run_once: true
   register: remove__store

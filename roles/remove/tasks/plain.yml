@@ -10,14 +10,14 @@
       vips: "{{ remove_vips }}"
       archive: "{{ {'archive_command': remove__archive_command, 'restore_command': remove_restore_command} }}"
       backup: "{{ remove__backup }}"
-      data_dir: "{{ remove_data_dir }}"
-      port: "{{ remove_port | int }}"
-      replication_port: "{{ remove_replication_port | int }}"
+      data_dir: "{{ postgresql_data_dir }}"
+      port: "{{ postgresql_port | int }}"
+      replication_port: "{{ failover_agent_replication_port | int }}"
 
 # Plain standbys use no slot. A server that is stopped keeps its slots until max_slot_wal_keep_size invalidates them.
 - name: Drop the agents' replication slots, which would retain WAL
   ansible.builtin.command:
-    argv: [runuser, -u, postgres, --, psql, -h, /run/postgresql, -p, "{{ remove_port }}", -d, postgres, -XAt]
+    argv: [runuser, -u, postgres, --, psql, -h, /run/postgresql, -p, "{{ postgresql_port }}", -d, postgres, -XAt]
     stdin: >-
       SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots
       WHERE slot_type = 'physical' AND NOT active AND starts_with(slot_name, 'primacy_')

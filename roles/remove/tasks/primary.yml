@@ -25,8 +25,8 @@
   primacy.primacy.controller:
     program: retire_lease
     request:
-      region: "{{ remove_region }}"
-      table: "{{ remove_store_table | string }}"
+      region: "{{ primacy_region }}"
+      table: "{{ primacy_store_table | string }}"
       cluster: "{{ remove__partition | string }}"
       node: "{{ inventory_hostname }}"
 
@@ -37,7 +37,7 @@
 
 - name: Wait until the server accepts writes
   ansible.builtin.script:
-    cmd: inspect.sh {{ remove_port }}
+    cmd: inspect.sh {{ postgresql_port }}
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: remove__after
   changed_when: false

@@ -1,11 +1,11 @@
 ---
 - name: Check the confirmation
   ansible.builtin.assert:
-    that: remove_confirm == remove_cluster
+    that: remove_confirm == primacy_cluster
     quiet: true
     fail_msg: >-
-      NotConfirmed: remove_confirm is '{{ remove_confirm }}', but the cluster's name is '{{ remove_cluster }}'. Nothing was changed.
-      HINT: type the name, or pass -e remove_confirm={{ remove_cluster }}.
+      NotConfirmed: remove_confirm is '{{ remove_confirm }}', but the cluster's name is '{{ primacy_cluster }}'. Nothing was changed.
+      HINT: type the name, or pass -e remove_confirm={{ primacy_cluster }}.
 
 - name: Check that remove_hosts lists running nodes of this cluster
   ansible.builtin.assert:
@@ -52,11 +52,11 @@
 
 # By what is installed, because the inventory may have changed since site.yml. Once the removal is recorded, site.yml can change nothing.
 - name: Look for what depends on the agents
-  when: remove_hosts | length == 0 and remove__with_agent | length > 0 and (remove_secrets_dir ~ '/removed') is not file
+  when: remove_hosts | length == 0 and remove__with_agent | length > 0 and (primacy_secrets_dir ~ '/removed') is not file
   block:
     - name: Check that the writer has no load balancer
       ansible.builtin.assert:
-        that: (remove_secrets_dir ~ '/writer-balancer') is not file
+        that: (primacy_secrets_dir ~ '/writer-balancer') is not file
         quiet: true
         fail_msg: >-
           BalancerRemains: without agents the writer's load balancer would send sessions to the standbys too, and `primacy apply` could no
@@ -85,12 +85,12 @@
         msg: >-
           BalancerRemains: without agents the readers' load balancer sends sessions to every node, and is still billed. HINT: move its
           clients to another endpoint, and delete it in EC2's console.
-      when: (remove_secrets_dir ~ '/reader-balancer') is file
+      when: (primacy_secrets_dir ~ '/reader-balancer') is file
 
 - name: Record the removal on the controller
   ansible.builtin.copy:
     content: "The playbook remove.yml took Primacy away; {{ remove__primary }} was the primary.\n"
-    dest: "{{ remove_secrets_dir }}/removed"
+    dest: "{{ primacy_secrets_dir }}/removed"
     mode: "0600"
   delegate_to: localhost
   become: false

@@ -15,10 +15,10 @@
 
 - name: Delete the instance's cluster tags to end its membership
   amazon.aws.ec2_tag:
-    region: "{{ remove_region }}"
+    region: "{{ primacy_region }}"
     resource: "{{ primacy_instance.id }}"
     state: absent
-    tags: {'primacy:cluster': "{{ remove_cluster }}", 'primacy:role': db}
+    tags: {'primacy:cluster': "{{ primacy_cluster }}", 'primacy:role': db}
   delegate_to: localhost
   become: false
   when: remove_hosts | length > 0

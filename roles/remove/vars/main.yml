@@ -1,5 +1,5 @@
 ---
-remove__partition: "{{ remove_cluster }}{{ '' if primacy_generation | default(1) == 1 else '#' ~ primacy_generation }}"
+remove__partition: "{{ primacy_cluster }}{{ '' if primacy_generation | default(1) == 1 else '#' ~ primacy_generation }}"
 remove__stanza: "{{ remove__partition | replace('#', '-g') }}"
 remove__hosts: "{{ remove_hosts | primacy.primacy.names }}"
 remove__removed: "{{ remove__store.result.removed }}"
@@ -17,6 +17,6 @@ remove__with_agent: "{{ remove__seen | dict2items | selectattr('value.agent') | 
 remove__archives: "{{ remove_hosts | length == 0 and remove_backup == 'keep' }}"
 remove__archive_command: "{{ remove_archive_command if remove__archives else '' }}"
 remove__backup: >-
-  {{ {'stanza': remove__stanza, 'port': remove_port | int, 'window': primacy_backup_window,
+  {{ {'stanza': remove__stanza, 'port': postgresql_port | int, 'window': primacy_backup_window,
   'options': {} | primacy.primacy.session_options}
   if remove__archives and primacy_backup | bool else {} }}

@@ -15,5 +15,3 @@ restore_masking: {}
 restore_bucket: ""
 restore_as_of: ""
 restore_kms_key: "{{ primacy_backup_kms_key }}"
-restore_data_dir: "{{ postgresql_data_dir }}"
-restore_postgres_version: "{{ postgresql_version }}"

@@ -23,8 +23,6 @@ argument_specs:
         {type: raw, description: "Read the bucket as it was at this time, before backups were deleted or overwritten. Empty: as it is."}
       restore_kms_key:
         {type: str, description: "ARN of the KMS key of these backups. Default: `primacy_backup_kms_key`. Empty: S3-managed keys."}
-      restore_data_dir: {type: path, description: "The data directory to restore into."}
-      restore_postgres_version: {type: int, description: "PostgreSQL's major version, which must match the backups."}
   data:
     short_description: Data restore without a cluster
     options: *options

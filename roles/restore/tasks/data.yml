@@ -6,17 +6,17 @@
   file_set:
     entries:
       - {path: "{{ restore__dir }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
-      - {path: "{{ restore_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
+      - {path: "{{ postgresql_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
 
 - name: Install pgBackRest and configure the repository
   ansible.builtin.include_role:
     name: backup
     tasks_from: reader
   vars:
-    backup_cluster: "{{ restore__stanza }}"
-    backup_bucket: "{{ restore__plan.bucket }}"
-    backup_region: "{{ restore__plan.region }}"
-    backup_kms_key: ""
+    backup__stanza: "{{ restore__stanza }}"
+    backup__bucket: "{{ restore__plan.bucket }}"
+    backup__region: "{{ restore__plan.region }}"
+    backup__kms_key: ""
     backup_reader_config: "{{ restore__request.config }}"
 
 - name: Install the agent's release, which contains the restore program

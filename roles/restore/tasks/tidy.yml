@@ -3,4 +3,4 @@
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
-  loop: ["{{ restore__dir }}", "{{ restore_data_dir }}.restoring"]
+  loop: ["{{ restore__dir }}", "{{ postgresql_data_dir }}.restoring"]

@@ -1,4 +1,7 @@
 ---
+# `primacy extract` passes the version of the generation that it reads.
+restore__version: "{{ postgresql_version }}"
+
 restore__dir: /var/lib/primacy-restore
 restore__generation: "{{ restore__plan.generation | default(restore_generation) }}"
 restore__stanza: "{{ restore_cluster }}{{ '-g' ~ restore__generation if restore__generation | int > 1 else '' }}"
@@ -11,7 +14,7 @@ restore__question:
     else [restore__default_bucket] + ([restore__default_bucket ~ '-copy'] if restore__default_bucket | length < 59 else []) }}
   cluster: "{{ restore_cluster }}"
   generation: "{{ restore_generation | int }}"
-  major_version: "{{ restore_postgres_version | string }}"
+  major_version: "{{ restore__version | string }}"
   base_backup: "{{ restore_base_backup }}"
   as_of: "{{ restore_as_of | default('', true) | string }}"
   typed:
@@ -24,8 +27,8 @@ restore__question:
 restore__plan: "{{ hostvars['localhost'].restore__preview.result.answer }}"
 restore__found: "{{ hostvars[groups['db'] | sort | first].restore__result.answer | default({}) }}"
 restore__request:
-  bin_dir: "{{ restore_postgres_version | primacy.primacy.bin_dir }}"
-  data_dir: "{{ restore_data_dir }}"
+  bin_dir: "{{ restore__version | primacy.primacy.bin_dir }}"
+  data_dir: "{{ postgresql_data_dir }}"
   config: "{{ restore__dir }}/pgbackrest.conf"
   cluster: "{{ restore__stanza }}"
   target: "{{ restore__plan.target }}"

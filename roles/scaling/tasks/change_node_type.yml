@@ -10,7 +10,7 @@
 - name: Fit the settings to the new type, if they follow the instance
   primacy.primacy.host_program:
     name: resize_settings
-    arguments: "{{ scaling_architectures.result[scaling_instance_types.db].size }}"
+    arguments: "{{ scaling_architectures.result[primacy_instance_types.db].size }}"
 
 - name: Change the instance type
   ansible.builtin.include_tasks: change_type.yml

@@ -8,21 +8,21 @@
     - name: Stop the instance
       primacy.primacy.controller:
         program: stop_instance
-        request: {region: "{{ scaling_region }}", instance_id: "{{ primacy_instance.id }}"}
-      when: ec2_instance_type != scaling_instance_types[primacy_role]
+        request: {region: "{{ primacy_region }}", instance_id: "{{ primacy_instance.id }}"}
+      when: ec2_instance_type != primacy_instance_types[primacy_role]
 
     - name: Change the instance's type, and start it
       amazon.aws.ec2_instance:
-        region: "{{ scaling_region }}"
+        region: "{{ primacy_region }}"
         instance_ids: ["{{ primacy_instance.id }}"]
-        instance_type: "{{ scaling_instance_types[primacy_role] }}"
+        instance_type: "{{ primacy_instance_types[primacy_role] }}"
         state: running
         wait: true
   rescue:
     # EC2 reports a lack of capacity in this zone only when the instance starts.
     - name: Start the instance with its previous type
       amazon.aws.ec2_instance:
-        region: "{{ scaling_region }}"
+        region: "{{ primacy_region }}"
         instance_ids: ["{{ primacy_instance.id }}"]
         instance_type: "{{ ec2_instance_type }}"
         state: running
@@ -31,7 +31,7 @@
     - name: Report that the instance type is unavailable
       ansible.builtin.fail:
         msg: >-
-          InstanceTypeRefused: {{ inventory_hostname }} cannot be changed to {{ scaling_instance_types[primacy_role] }}:
+          InstanceTypeRefused: {{ inventory_hostname }} cannot be changed to {{ primacy_instance_types[primacy_role] }}:
           {{ ansible_failed_result.msg | default('') }} It was restarted as {{ ec2_instance_type }}, and no further instance was changed.
           HINT: choose another type in primacy_instance_types, or try again later.
 

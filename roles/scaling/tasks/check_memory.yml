@@ -14,4 +14,4 @@
   vars:
     scaling_problem: >-
       {{ scaling_conf.content | b64decode
-      | primacy.primacy.conf_problem(scaling_instance_types.db, scaling_architectures.result[scaling_instance_types.db].size) }}
+      | primacy.primacy.conf_problem(primacy_instance_types.db, scaling_architectures.result[primacy_instance_types.db].size) }}

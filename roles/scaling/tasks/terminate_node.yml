@@ -2,7 +2,7 @@
 # Runs for a node that has left the cluster or is stopped.
 - name: Lift the protection that primacy_deletion_protection has set
   amazon.aws.ec2_instance:
-    region: "{{ scaling_region }}"
+    region: "{{ primacy_region }}"
     instance_ids: ["{{ primacy_instance.id }}"]
     termination_protection: false
     state: present
@@ -14,7 +14,7 @@
   primacy.primacy.controller:
     program: terminate_instances
     request:
-      region: "{{ scaling_region }}"
+      region: "{{ primacy_region }}"
       instance_ids: ["{{ primacy_instance.id }}"]
       check: "{{ ansible_check_mode }}"
   check_mode: false
@@ -25,7 +25,7 @@
   ansible.builtin.debug:
     msg: >-
       {{ inventory_hostname }} {{ scaling__was }} terminated; its data volume {{ primacy_data_volume_id | default('', true) }}
-      {{ scaling__was }} kept. HINT: when you no longer need it, run aws ec2 delete-volume --region {{ scaling_region }} --volume-id
+      {{ scaling__was }} kept. HINT: when you no longer need it, run aws ec2 delete-volume --region {{ primacy_region }} --volume-id
       {{ primacy_data_volume_id | default('ID', true) }}.
   vars:
     scaling__was: "{{ 'would be' if ansible_check_mode else 'was' }}"

@@ -5,7 +5,7 @@ storage__program: /opt/failover-agent/current/venv/bin/primacy-node
 storage__device_unit: "{{ postgresql_data_device | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.device"
 # What provision.yml found, if it is part of this run.
 storage__provisioned: "{{ hostvars['localhost'].provision_data_volumes.result | default({}) }}"
-storage__size_gib: "{{ storage__provisioned.sizes_gib[postgresql_data_volume_id] | default(0) }}"
+storage__size_gib: "{{ storage__provisioned.sizes_gib[primacy_data_volume_id] | default(0) }}"
 storage__did_not_grow: "{{ storage__grown.msg is defined and not ansible_check_mode }}" # which gives a new volume no file system
 storage__grows_at_boot: "{{ storage__is_on or storage__did_not_grow }}"
 storage__settings: >-

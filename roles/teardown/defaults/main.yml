@@ -1,13 +1,8 @@
 ---
-teardown_cluster: "{{ primacy_cluster }}"
-# An existing VPC that the cluster was built in. It is kept, with everything that others created in it.
-teardown_named_vpc_id: "{{ primacy_vpc_id }}"
 teardown_named_ids: >-
   {{ primacy_private_subnet_ids + primacy_public_subnet_ids
   + primacy_shared_route_table_ids }}
 teardown_virtual_ips: "{{ primacy_endpoints | map(attribute='vip') | list }}"
-teardown_region: "{{ primacy_region }}"
-teardown_store_table: "{{ primacy_store_table }}"
 # Only a bucket that was created with the cluster may be deleted with it.
 teardown_backup: "{{ primacy_backup | bool and primacy_backup_bucket == 'create' }}"
 teardown_final_snapshot: "{{ primacy_backup | bool }}"

@@ -3,12 +3,8 @@ argument_specs:
   main:
     short_description: Teardown
     options:
-      teardown_cluster: {type: str, description: "The cluster's name."}
-      teardown_named_vpc_id: {type: str, description: "An existing VPC that the cluster was built in. It is kept."}
       teardown_named_ids: {type: list, elements: str, description: "Existing subnets and route tables, which are kept."}
       teardown_virtual_ips: {type: list, elements: str, description: "Virtual IPs whose routes the agents created."}
-      teardown_region: {type: str, description: "The AWS region."}
-      teardown_store_table: {type: str, description: "The DynamoDB table that holds the lease."}
       teardown_confirm: {type: str, description: "The cluster's name, as confirmation. Without it the playbook prompts."}
       teardown_data_volumes: {type: list, elements: str, description: "IDs of the data volumes to delete. All others are kept."}
       teardown_cut_egress: {type: bool, description: "Terminate the NAT instances even if other hosts have their egress through them."}

@@ -3,8 +3,8 @@
   primacy.primacy.controller:
     program: backup_removal
     request:
-      region: "{{ teardown_region }}"
-      cluster: "{{ teardown_cluster | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
       iam_prefix: "{{ primacy_iam_prefix | string }}"
   environment: "{{ primacy_tag_environment }}"
   register: teardown_bucket

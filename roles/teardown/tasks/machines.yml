@@ -8,7 +8,7 @@
 - name: Look up the instances
   amazon.aws.ec2_instance_info:
     filters:
-      tag:primacy:cluster: "{{ teardown_cluster }}"
+      tag:primacy:cluster: "{{ primacy_cluster }}"
       instance-state-name: [pending, running, stopping, stopped, shutting-down]
   register: teardown_machines
 
@@ -16,7 +16,7 @@
   primacy.primacy.controller:
     program: terminate_instances
     request:
-      region: "{{ teardown_region }}"
+      region: "{{ primacy_region }}"
       instance_ids: "{{ teardown_instance_ids }}"
       waits: false
       check: "{{ ansible_check_mode }}"
@@ -65,7 +65,7 @@
 - name: Look up the remaining data volumes
   amazon.aws.ec2_vol_info:
     filters:
-      tag:primacy:cluster: "{{ teardown_cluster }}"
+      tag:primacy:cluster: "{{ primacy_cluster }}"
       tag:primacy:role: [db, db_next] # a volume keeps the tags of its launch
       status: [creating, available, in-use]
   register: teardown_left

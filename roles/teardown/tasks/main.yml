@@ -1,5 +1,8 @@
 ---
 # Deletes, in this order: alarms, instances, named data volumes, network, IAM role, lease.
+- name: Check the variables
+  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+
 - name: Check the confirmation and the named volumes
   ansible.builtin.include_tasks: refuse.yml
 
@@ -34,14 +37,14 @@
 
 - name: Delete the routes through the cluster's NAT instances from retained route tables
   ansible.builtin.include_tasks: routes.yml
-  when: teardown_named_vpc_id != ''
+  when: primacy_vpc_id != ''
 
 - name: Remove the instances
   ansible.builtin.include_tasks: machines.yml
 
 - name: Delete the virtual IP routes from retained route tables, now that no agent can recreate them
   ansible.builtin.include_tasks: routes.yml
-  when: teardown_named_vpc_id != ''
+  when: primacy_vpc_id != ''
 
 - name: Remove the peering and the witness
   ansible.builtin.include_role:
@@ -62,7 +65,7 @@
 
 - name: Remove the network
   ansible.builtin.include_tasks: network.yml
-  loop: "{{ teardown_vpcs.vpcs | map(attribute='id') | union([teardown_named_vpc_id] | select) }}"
+  loop: "{{ teardown_vpcs.vpcs | map(attribute='id') | union([primacy_vpc_id] | select) }}"
   loop_control: {loop_var: teardown_vpc_id}
 
 - name: Remove the IAM roles and the key pair

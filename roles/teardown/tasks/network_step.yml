@@ -10,10 +10,10 @@
   check_mode: false
   vars:
     teardown__request:
-      cluster: "{{ teardown_cluster | string }}"
-      region: "{{ teardown_region }}"
+      cluster: "{{ primacy_cluster | string }}"
+      region: "{{ primacy_region }}"
       vpc_id: "{{ item }}"
-      named: "{{ [teardown_named_vpc_id] + teardown_named_ids }}"
+      named: "{{ [primacy_vpc_id] + teardown_named_ids }}"
       private: "{{ primacy_private_subnet_ids }}"
       virtual_ips: "{{ teardown_virtual_ips }}"
       check: "{{ ansible_check_mode }}"

@@ -1,26 +1,26 @@
 ---
 - name: Check the confirmation
   ansible.builtin.assert:
-    that: teardown_confirm == teardown_cluster
+    that: teardown_confirm == primacy_cluster
     quiet: true
     fail_msg: >-
-      NotConfirmed: teardown_confirm is '{{ teardown_confirm }}', but the cluster's name is '{{ teardown_cluster }}'. Nothing was changed.
-      HINT: type the name, or pass -e teardown_confirm={{ teardown_cluster }}.
+      NotConfirmed: teardown_confirm is '{{ teardown_confirm }}', but the cluster's name is '{{ primacy_cluster }}'. Nothing was changed.
+      HINT: type the name, or pass -e teardown_confirm={{ primacy_cluster }}.
 
 - name: Check that deletion protection is off
   ansible.builtin.assert:
     that: not primacy_deletion_protection | bool
     quiet: true
     fail_msg: >-
-      DeletionProtected: primacy_deletion_protection is true for '{{ teardown_cluster }}'. Nothing was changed. HINT: set it to false, run
+      DeletionProtected: primacy_deletion_protection is true for '{{ primacy_cluster }}'. Nothing was changed. HINT: set it to false, run
       `primacy apply`, and then repeat the command.
 
 - name: Look up the instances' termination protection and IAM prefix
   primacy.primacy.controller:
     program: protection
     request:
-      region: "{{ teardown_region }}"
-      cluster: "{{ teardown_cluster | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
       iam_prefix: "{{ primacy_iam_prefix | string }}"
   register: teardown_obstacles
   check_mode: false
@@ -43,7 +43,7 @@
     quiet: true
     fail_msg: >-
       NoLastSnapshot: all nodes are stopped ({{ teardown_nodes | join(', ') }}), and only a primary can take the final backup of
-      '{{ teardown_cluster }}'. Nothing was changed. HINT: start them in EC2 and repeat the command. To delete the cluster without a
+      '{{ primacy_cluster }}'. Nothing was changed. HINT: start them in EC2 and repeat the command. To delete the cluster without a
       final backup: -e teardown_final_snapshot=false
   vars:
     teardown_nodes: "{{ groups['db'] | default([]) }}"
@@ -58,22 +58,22 @@
 - name: Check that the named volumes are data volumes of this cluster
   ansible.builtin.assert:
     that:
-      - item.tags['primacy:cluster'] | default('') == teardown_cluster
+      - item.tags['primacy:cluster'] | default('') == primacy_cluster
       - item.tags['primacy:role'] | default('') in ['db', 'db_next']
     quiet: true
     fail_msg: >-
       NotADataVolume: teardown_data_volumes contains {{ item.id }}, which is tagged with the cluster
       '{{ item.tags['primacy:cluster'] | default('') }}' and the role '{{ item.tags['primacy:role'] | default('') }}'; expected
-      '{{ teardown_cluster }}' and 'db'. Nothing was changed. HINT: a node's data volume is attached as /dev/sdf.
+      '{{ primacy_cluster }}' and 'db'. Nothing was changed. HINT: a node's data volume is attached as /dev/sdf.
   loop: "{{ teardown_named.volumes | default([]) }}"
   loop_control: {label: "{{ item.id }}"}
 
 # Only the agents know which network ACL the subnet had before.
 - name: Look up the fencing network ACLs in the existing VPC
   amazon.aws.ec2_vpc_nacl_info:
-    filters: {vpc-id: "{{ teardown_named_vpc_id }}", tag:primacy:cluster: "{{ teardown_cluster }}"}
+    filters: {vpc-id: "{{ primacy_vpc_id }}", tag:primacy:cluster: "{{ primacy_cluster }}"}
   register: teardown_fences
-  when: teardown_named_vpc_id != ''
+  when: primacy_vpc_id != ''
 
 - name: Check that no retained subnet is still isolated
   ansible.builtin.assert:
@@ -89,7 +89,7 @@
 - name: Look up the VPC
   amazon.aws.ec2_vpc_net_info:
     filters:
-      tag:primacy:cluster: "{{ teardown_cluster }}"
+      tag:primacy:cluster: "{{ primacy_cluster }}"
   register: teardown_vpcs
 
 - name: Check who else depends on the cluster's egress

@@ -16,7 +16,7 @@
   primacy.primacy.controller:
     program: delete_iam_roles
     request:
-      region: "{{ teardown_region }}"
+      region: "{{ primacy_region }}"
       names: >-
         {{ teardown_ours | selectattr('kind', 'equalto', 'IAM role') | map(attribute='name') | select('search', '-(db|mon|host)$')
         | reverse | list }}
@@ -31,7 +31,7 @@
 
 - name: Report the roles, profiles and key pairs of the same names that are kept
   ansible.builtin.debug:
-    msg: "The {{ item.kind }} {{ item.name }} was kept: it does not belong to {{ teardown_cluster }} in {{ teardown_region }}."
+    msg: "The {{ item.kind }} {{ item.name }} was kept: it does not belong to {{ primacy_cluster }} in {{ primacy_region }}."
   loop: >-
     {{ teardown_found | rejectattr('standing', 'equalto', 'ours')
     | selectattr('kind', 'in', ['IAM role', 'instance profile', 'key pair']) }}

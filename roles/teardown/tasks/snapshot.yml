@@ -16,7 +16,7 @@
     quiet: true
     fail_msg: >-
       NoLastSnapshot: among {{ ansible_play_hosts_all | join(', ') }}, no node says that it serves as the primary, and only the primary
-      can take the final backup of '{{ teardown_cluster }}'. {{ 'SSH does not reach ' ~ teardown_unreachable | join(', ') ~ '. ' if
+      can take the final backup of '{{ primacy_cluster }}'. {{ 'SSH does not reach ' ~ teardown_unreachable | join(', ') ~ '. ' if
       teardown_unreachable else '' }}Nothing was changed. HINT: run `primacy status` to see why. To delete the cluster without
       a final backup: -e teardown_final_snapshot=false
   run_once: true
@@ -84,7 +84,7 @@
     msg: >-
       The named backup {{ teardown_result.name }} remains in the bucket. To restore the cluster, run
       primacy restore --into inventory/NAME
-      --from {{ teardown_cluster }} --to-backup {{ teardown_result.name }}{{
+      --from {{ primacy_cluster }} --to-backup {{ teardown_result.name }}{{
       ' -e restore_generation=' ~ teardown_generation if teardown_generation | int > 1 or primacy_other_hosts else '' }}
   vars:
     teardown_generation: "{{ ec2_tags['primacy:generation'] | default(1) }}"

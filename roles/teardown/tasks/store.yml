@@ -3,13 +3,13 @@
   primacy.primacy.controller:
     program: forget_cluster
     request:
-      region: "{{ teardown_region }}"
-      cluster: "{{ teardown_cluster | string }}"
-      table: "{{ teardown_store_table | string }}"
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
+      table: "{{ primacy_store_table | string }}"
   register: teardown_forgotten
   when: teardown_left.volumes | length == 0 and not ansible_check_mode
 
 - name: Report why the lease table is kept
   ansible.builtin.debug:
-    msg: The table {{ teardown_store_table }} was kept, because {{ teardown_forgotten.result.why }}.
+    msg: The table {{ primacy_store_table }} was kept, because {{ teardown_forgotten.result.why }}.
   when: teardown_forgotten is not skipped and teardown_forgotten.result.table == 'kept'

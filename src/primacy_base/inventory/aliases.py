@@ -14,7 +14,7 @@ from . import Refused
 
 SETTINGS = {"primacy_egress": "primacy_way_out", "primacy_ha_stack": "ha_stack"}
 KEYS = {"on_timeout": "when_unanswered", "target": "leads_to"}
-WITH_KEYS = ("primacy_fencing", "failover_agent_fencing", "primacy_endpoints", "failover_agent_endpoints")
+WITH_KEYS = ("primacy_fencing", "primacy_endpoints")
 
 
 def both_names(names: Iterable[str]) -> list[str]:

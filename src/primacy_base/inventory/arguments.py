@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from . import unread
+from . import second_names, unread
 from .changes import CHANGES, Kind
 from .definitions import Product
 from .features import is_true
@@ -44,7 +44,7 @@ def findings(
     run: Run, settings: Collection[str], in_templates: Collection[str], product: Product
 ) -> Iterator[Finding]:
     """Yield a finding for each variable of -e that this run does not read, or that is internal."""
-    accepted = {*in_templates, *_REQUIRED, *unread.OF_HOSTS, *unread.OF_INSTANCES}
+    accepted = {*in_templates, *_REQUIRED, *unread.OF_HOSTS, *unread.OF_INSTANCES, *second_names.settings()}
     for name in run.variables:
         if run.prefix and name.startswith(run.prefix):
             yield from _discarded(name, run)

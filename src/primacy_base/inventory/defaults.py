@@ -22,6 +22,8 @@ def literals() -> Mapping[str, Any]:
     """Return the defaults that do not depend on other variables."""
     text = Path(__file__).with_suffix(".yml").read_text()
     defaults = yaml.load(text, Loader=_LOADER)  # noqa: S506  # a safe one
+    for name, old in aliases.SETTINGS.items():
+        defaults[name] = defaults[name].removeprefix(f"{{{{ {old} | default('").removesuffix("') }}")
     return aliases.released({name: value for name, value in defaults.items() if "{{" not in str(value)})
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
-from . import arguments, definitions, overrides, unread, written
+from . import arguments, definitions, overrides, second_names, unread, written
 from .findings import Finding, Weight
 
 
@@ -18,6 +18,7 @@ class Inventory:
     sources: Sequence[str]
     groups: Mapping[str, Collection[str]]
     names: Collection[str]  # the hosts' variables, facts included
+    names_in_cluster: Collection[str]  # those of the controller and of the cluster's own hosts
     mappings: Sequence[Mapping[str, Any]]  # of each host: the values of the variables in unread.KEYS
     # Returns the controller's values of these variables: None if unset, and nothing if unknown.
     evaluate: Callable[[Iterable[str]], Mapping[str, Any]]
@@ -34,13 +35,8 @@ class Inventory:
         return [one for text in self.options for one in written.of_option(text)]
 
 
-def findings(
-    inventory: Inventory, specs: Mapping[str, Any], passed_on: Mapping[str, str], product: definitions.Product
-) -> list[Finding]:
-    """Return each finding once.
-
-    `specs` has every variable that users can set. `passed_on` maps roles' variables to their settings.
-    """
+def findings(inventory: Inventory, specs: Mapping[str, Any], product: definitions.Product) -> list[Finding]:
+    """Return each finding once. `specs` has every variable that users can set."""
     values = [*inventory.options, *(one.value for one in (*inventory.assignments, *inventory.of_options))]
     in_templates = {name for one in values for name in definitions.words_in_templates(one)}
     names = unread.Names(specs, in_templates, product)
@@ -48,7 +44,8 @@ def findings(
     found = list(arguments.findings(inventory.run, specs, in_templates, product))
     if inventory.is_strict:  # also in teardown.yml, which the files' mistakes do not stop
         found = [replace(one, weight=Weight.DANGER) if one.weight is Weight.MISTAKE else one for one in found]
-    found += _of_files(inventory, specs, passed_on, product)
+    found += _of_second_names(inventory)
+    found += _of_files(inventory, specs, product)
     found += names.of_assignments(inventory.assignments, is_strict=inventory.is_strict)
     # Only its host shows whether a variable of an instance is a misspelt setting.
     judged = {
@@ -66,8 +63,14 @@ def findings(
     return list(dict.fromkeys(found))
 
 
+def _of_second_names(inventory: Inventory) -> Iterator[Finding]:
+    """The files also show those of hosts and groups that are yet to be created."""
+    ours = [one for one in inventory.assignments if overrides.is_ours(one, inventory.groups)]
+    return second_names.findings({*inventory.names_in_cluster, *(one.name for one in ours)}, ours)
+
+
 def _of_files(
-    inventory: Inventory, specs: Mapping[str, Any], passed_on: Mapping[str, str], product: definitions.Product
+    inventory: Inventory, specs: Mapping[str, Any], product: definitions.Product
 ) -> Iterator[Finding]:
     settable = specs.keys() - {*product.derived, *unread.OF_HOSTS, *unread.OF_INSTANCES}
     settings = [one for one in inventory.assignments if one.name in settable]
@@ -91,7 +94,6 @@ def _of_files(
     yield from overrides.of_absent_nodes(settings, inventory.groups, node_count)
     yield from unread.indented(settings)
     yield from overrides.shadowed_by_parameters(settings)
-    yield from overrides.of_one_role(settings, passed_on)
     yield from overrides.incomplete([*settings, *of_options], collections)
 
 

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any
 
 from . import defaults
-from .changes import CHANGES
 from .findings import Finding, Weight
 from .written import Assignment, UnreadFile
 
@@ -106,7 +105,7 @@ def misplaced(written: Sequence[Assignment], groups: Mapping[str, Collection[str
                 f"Nothing reads the file {one.source}, because there is no {kind} {one.entity}. HINT: a"
                 f" host's settings belong in host_vars, and {_IN_ALL}"
             )
-        elif _is_ours(one, groups):
+        elif is_ours(one, groups):
             yield from _narrowed(one, for_all.get(one.name))
 
 
@@ -201,23 +200,6 @@ def shadowed_by_parameters(written: Sequence[Assignment]) -> Iterator[Finding]:
             )
 
 
-def of_one_role(written: Sequence[Assignment], passed_on: Mapping[str, str]) -> Iterator[Finding]:
-    """Yield each variable of a role that replaces a setting there, and nowhere else."""
-    for_all = {one.name: one for one in written if _is_for_all(one)}
-    for name in sorted(for_all.keys() & passed_on.keys() - CHANGES.keys()):
-        own = for_all[name]
-        setting = passed_on[name]
-        rival = for_all.get(setting)
-        if setting == f"primacy_{name}":
-            yield Finding(f"{own.place}: only one role reads {name}. HINT: did you mean {setting}?")
-        elif rival and setting not in str(own.value) and not _includes(own.value, rival.value):
-            yield Finding(
-                f"{rival.place}: {setting} has no effect on the role that reads {name}, which {own.place}"
-                f" sets. HINT: keep only {setting}.",
-                Weight.DOUBT,
-            )
-
-
 def incomplete(written: Iterable[Assignment], collections: Collection[str]) -> Iterator[Finding]:
     """Yield the keys that YAML discards. A blank list or mapping, named in `collections`, is simply empty."""
     for one in written:
@@ -271,7 +253,7 @@ def _exists(one: Assignment, groups: Mapping[str, Collection[str]]) -> bool:
     return one.entity in groups or bool(GROUPS.fullmatch(one.entity))
 
 
-def _is_ours(one: Assignment, groups: Mapping[str, Collection[str]]) -> bool:
+def is_ours(one: Assignment, groups: Mapping[str, Collection[str]]) -> bool:
     """False for the hosts and groups of an inventory that serves other purposes too."""
     hosts = [one.entity] if one.is_of_host else groups.get(one.entity, ())
     is_planned = (HOSTS if one.is_of_host else GROUPS).fullmatch(one.entity)

@@ -17,9 +17,9 @@ _NETWORK = """
 """
 # They describe the first cluster's network or origin. The new one has its own, or none.
 OF_PLACE = (
-    *(f"{prefix}_{name}" for name in _NETWORK.split() for prefix in ("primacy", "provision")),
+    *(f"primacy_{name}" for name in _NETWORK.split()),
     *("postgresql_adopt_host", "postgresql_adopt_data_dir", "postgresql_adopt_stop", "restore_cluster"),
-    *("provision_cluster", "provision_region", "primacy_iam_prefix"),
+    "primacy_iam_prefix",
 )
 # They name resources that the new cluster cannot use or must not share. The user may want to replace them.
 OF_RESOURCES = (

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from . import defaults, overrides
+from . import defaults, overrides, second_names
 from .changes import CHANGES
 from .definitions import Product
 from .findings import Finding, Weight
@@ -49,12 +49,9 @@ _FENCING = "method on_timeout when_unanswered timeout_s undo acl_id"
 _TIMINGS = "ttl_s beat_s suspect_after_s poll_s request_timeout_s margin_s pulse_s pulse_suspect_after_s"
 KEYS = {
     "primacy_instance_types": "db app nat quorum mon pool",
-    "provision_instance_types": "db app nat quorum mon pool",
     "primacy_endpoint_urls": _URLS,
-    "failover_agent_endpoint_urls": _URLS,
     "pgpool_readers": "host weight name vip port target leads_to nodes",
     "primacy_fencing": _FENCING,
-    "failover_agent_fencing": _FENCING,
     "failover_agent_timings": _TIMINGS,
     "monitor_thresholds": _words("thresholds.txt"),
     "postgresql_settings": _words("parameters.txt"),
@@ -102,12 +99,14 @@ class Names:
 
     def of_hosts(self, names: Iterable[str]) -> Iterator[Finding]:
         """Judge the variables that no readable file has. They may be facts, so they never stop a run."""
-        for name in sorted(set(names) - {*self.defined, *OF_HOSTS}):
+        for name in sorted(set(names) - {*self.defined, *OF_HOSTS, *second_names.settings()}):
             if self._is_ours(name) and name not in self.product.facts and (text := self._unknown(name)):
                 yield Finding(text, Weight.DOUBT)
 
     def _of_assignment(self, one: Assignment, *, is_strict: bool) -> Finding | None:
         name = one.name
+        if name in second_names.settings():  # they have their own finding
+            return None
         if one.entity == "all" and self.product.derived.get(name, one.value) != one.value:
             return Finding(_internal(name, self.defined, self.product))
         if name in self.defined or name in OF_HOSTS or (name in OF_INSTANCES and one.entity != "all"):

@@ -69,12 +69,7 @@ _KINDS: dict[str, tuple[type | tuple[type, ...], str]] = {
 
 def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, ...] = ()) -> list[str]:
     """Return one message per problem, with its variable, value and remedy."""
-    found = [
-        problem
-        for name, value in values.items()
-        if name in specs
-        for problem in _wrong(name, value, specs[name])
-    ]
+    found = wrong_values(values, specs)
     backups = is_true(defaults.setting(values, "primacy_backup"))
     found += [
         _refusal(name, "", "is empty", "give it a value, or remove the line for the default")
@@ -88,6 +83,16 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
 
     refusals = _inconsistent(aliases.released(values), own_settings)
     return [aliases.as_written(refusal, values) for refusal in refusals]
+
+
+def wrong_values(values: Mapping[str, Any], specs: Specs) -> list[str]:
+    """Return one message per value that its own specification rules out."""
+    return [
+        problem
+        for name, value in values.items()
+        if name in specs
+        for problem in _wrong(name, value, specs[name])
+    ]
 
 
 def _inconsistent(values: Mapping[str, Any], own_settings: tuple[str, ...]) -> list[str]:
@@ -205,8 +210,6 @@ def _wrong_keys(name: str, value: Any) -> Iterator[str]:
 def _wrong_networks(name: str, value: Any) -> Iterator[str]:
     """Accept what both a security group and pg_hba.conf accept, which includes host bits."""
     for network in map(str, value) if name.endswith(NETWORKS) else ():
-        if name.startswith(("pgpool_", "pgbouncer_")) and not network[:1].isdigit():
-            continue  # no security group has it, so it may be a host name or `all`
         try:
             suggested = str(ipaddress.ip_network(network.strip(), strict=False))
         except ValueError:

@@ -118,7 +118,7 @@ def converge(place: Path, **inventory: Any) -> subprocess.CompletedProcess[str]:
     """The role's own tasks on this machine, which write to a folder of the test."""
     wish = {
         **GIVEN,
-        "postgresql_secrets_dir": str(place),
+        "primacy_secrets_dir": str(place),
         "postgresql_version": VERSION,
         "postgresql__bin_dir": str(newest_bin_dir()),
         "postgresql__config_dir": str(place / "postgresql"),

@@ -94,8 +94,8 @@ def server() -> Iterator[Server]:
 
 
 def pgpool(server: Server, port: int) -> tuple[object, ...]:
-    variables = {"pgpool_writer": PRIMARY, "pgpool_readers": [], "pgpool_postgres_port": server.port}
-    variables |= {"pgpool_port": port, "pgpool_connections": 4, "pgpool__run": str(server.place)}
+    variables = {"pgpool_writer": PRIMARY, "pgpool_readers": [], "postgresql_port": server.port}
+    variables |= {"primacy_pool_port": port, "primacy_pool_connections": 4, "pgpool__run": str(server.place)}
     local = f"listen_addresses = '{PRIMARY}'\nssl = off\nenable_pool_hba = off\npool_passwd = 'passwords'\n"
     verbose = (
         "log_min_messages = log\nlog_statement = on\nlog_per_node_statement = on\nlog_client_messages = on"

@@ -76,9 +76,9 @@ class Servers:
         inventory: dict[str, Any] = {
             "pgpool_writer": PRIMARY,
             "pgpool_readers": [{"host": STANDBY}],
-            "pgpool_postgres_port": self.port,
-            "pgpool_port": port,
-            "pgpool_connections": 4,
+            "postgresql_port": self.port,
+            "primacy_pool_port": port,
+            "primacy_pool_connections": 4,
             "pgpool__run": str(self.place),
         }
         local = f"listen_addresses = '{PRIMARY}'\nssl = off\nenable_pool_hba = off\n"

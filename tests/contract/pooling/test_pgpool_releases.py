@@ -19,9 +19,9 @@ CONF = "etc/primacy/pgpool/pgpool.conf"
 RDS: dict[str, Any] = {
     "pgpool_writer": "writer.example",
     "pgpool_readers": [{"host": "one.example", "weight": 3}, {"host": "two.example"}],
-    "pgpool_postgres_port": 5432,
-    "pgpool_port": 9999,
-    "pgpool_connections": 100,
+    "postgresql_port": 5432,
+    "primacy_pool_port": 9999,
+    "primacy_pool_connections": 100,
     "pgpool_poolers": 1,
     "ansible_managed": "Ansible managed",
 }

@@ -146,7 +146,7 @@ def test_teardown_refuses_another_name_than_its_instances_have(region: Region) -
     done, said = ended(start(region, PLAYBOOKS / "teardown.yml", *given, db={"db1": instance()}))
 
     assert not done
-    assert "ChangeRefused: teardown_cluster" in said
+    assert "InputIgnored: No role reads the variable teardown_cluster" in said
     assert not (region.place / "contacted").exists()
 
 
@@ -322,7 +322,7 @@ def test_a_first_build_is_locked_before_it_creates_anything_but_the_table(region
     region.lab.client("dynamodb").delete_table(TableName="primacy")
     before = len(calls(region))
 
-    given = ("-e", "preflight_asks_the_account=false", "-e", "provision_kms_key=none")
+    given = ("-e", "preflight_asks_the_account=false", "-e", "primacy_kms_key=none")
     done, said = ended(start(region, PLAYBOOKS / "provision.yml", *given))
 
     assert not done

@@ -47,7 +47,7 @@ def test_teardown_is_refused_while_a_neighbour_is_behind_the_nat_instances(regio
         region.play("teardown", "egress", **found)
 
     first.terminate()
-    region.play("teardown", "egress", "routes", "network", **found, teardown_named_vpc_id=first.vpc)
+    region.play("teardown", "egress", "routes", "network", **found, primacy_vpc_id=first.vpc)
     assert [table.id for table in Vpc(ec2, first.vpc).all(TABLE) if table.creator] == [first.table]
 
 

@@ -66,7 +66,7 @@ def test_a_failover_loses_no_commit_and_the_new_primary_is_backed_up(cluster: Cl
 
 
 def test_a_removal_with_another_data_directory_stops_no_agent(cluster: Cluster, tmp_path: Path) -> None:
-    wrong = ("-e", json.dumps({"remove_data_dir": "/srv/postgresql/17/main"}))
+    wrong = ("-e", json.dumps({"postgresql_data_dir": "/srv/postgresql/17/main"}))
 
     with pytest.raises(BuildFailed, match="WrongDataDirectory"):
         cluster.play("remove.yml", ARGUMENTS, print, tmp_path / "refused.log", *CONFIRMED, *wrong)

@@ -65,7 +65,7 @@ def test_turning_it_off_removes_the_source_and_a_missing_version_names_the_setti
     assert our_files(cluster)
 
     assert apply(cluster, *OFF).returncode == 0
-    wanted = ("-e", "postgresql_version=18", "-e", "postgresql_data_volume_id=vol-none")
+    wanted = ("-e", "postgresql_version=18", "-e", "primacy_data_volume_id=vol-none")
     missing = apply(cluster, *OFF, *wanted, role="name=postgresql tasks_from=packages")
 
     assert our_files(cluster) == []

@@ -125,7 +125,7 @@ def _archive(place: Path) -> Path:
 def _render(place: Path) -> list[dict[str, str]]:
     """Return the roles' files. The play lies beside the role's templates, where its lookups search."""
     rendered = place / "rendered.json"
-    given = GIVEN | INVENTORY | {"guest_rendered": str(rendered), "postgresql_secrets_dir": str(place)}
+    given = GIVEN | INVENTORY | {"guest_rendered": str(rendered), "primacy_secrets_dir": str(place)}
     given |= {"guest_roles": str(ROLES), "ansible_python_interpreter": sys.executable}
     (place / "given.json").write_text(json.dumps(given))
     (place / "templates").symlink_to(ROLES / "postgresql/templates")

@@ -191,7 +191,7 @@ def test_doctor_names_each_permission_that_is_removed(region: Region, sid: str, 
         method = "isolate"
     lab = region.lab
     subnets = [found["SubnetId"] for found in region.ec2.describe_subnets()["Subnets"]]
-    named = {"provision_named_table_ids": [lab.table], "provision_private_subnet_ids": subnets}
+    named = {"provision_named_table_ids": [lab.table], "primacy_private_subnet_ids": subnets}
     is_next = sid == "StopALostNodeOfTheNextGeneration"
     more = named if sid in INSTEAD_OF else {"primacy_builds_next_generation": is_next}
     whole = statements(CLUSTER, TABLE, method, region.key, more)

@@ -35,19 +35,19 @@ RELEASED: dict[str, Any] = {
 PLAY = """
 - hosts: all
   gather_facts: false
-  vars_files: [ROOT/roles/failover_agent/vars/main.yml]
+  vars_files: [ROOT/roles/failover_agent/vars/main.yml, ROOT/roles/preflight/vars/main.yml]
   tasks:
     - primacy_save_value:
         path: "{{ inventory_dir }}/{{ inventory_hostname }}.read"
         value: "{{ read | to_json }}"
       vars:
         read:
-          egress: ["{{ provision_way_out }}", "{{ failover_agent_way_out }}"]
-          stack: ["{{ provision_ha_stack }}", "{{ primacy_has_pacemaker }}"]
-          fencing: ["{{ preflight_fencing }}", "{{ failover_agent__agent_config.fencing }}"]
+          egress: "{{ primacy_egress }}"
+          stack: ["{{ primacy_ha_stack }}", "{{ primacy_has_pacemaker }}"]
+          fencing: ["{{ preflight__fencing }}", "{{ failover_agent__agent_config.fencing }}"]
           agent: "{{ failover_agent__endpoints }}"
           services: "{{ app_host_endpoints }}"
-          pool: ["{{ primacy_pool_connections }}", "{{ preflight_max_connections }}"]
+          pool: ["{{ primacy_pool_connections }}", "{{ primacy_max_connections }}"]
 """
 
 
@@ -141,7 +141,7 @@ def test_the_roles_and_the_agent_get_the_same_from_either_spelling(read_by_roles
     plain = read_by_roles["plain"]
 
     assert plain == read_by_roles["released"]
-    assert (plain["egress"], plain["stack"]) == (["nat-gateway"] * 2, ["pacemaker", True])
+    assert (plain["egress"], plain["stack"]) == ("nat-gateway", ["pacemaker", True])
     assert plain["fencing"] == [RELEASED["primacy_fencing"]] * 2
     assert plain["agent"] == [WRITER, READER | {"leads_to": "reader"}]
 

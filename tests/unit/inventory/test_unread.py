@@ -146,9 +146,9 @@ def test_every_endpoint_url_that_a_role_reads_is_a_known_key() -> None:
 
 @pytest.mark.parametrize("typed", ["sync", "Synchronous", "semi_sync", "sync-commit", "remote_apply", True])
 def test_a_synonym_of_synchronous_gets_both_synchronous_modes_as_a_hint(typed: object) -> None:
-    for name in ("primacy_mode", "failover_agent_mode"):
-        (problem,) = problems(name, typed)
-        assert problem.endswith(f"{name}: quorum or strict.")
+    (problem,) = problems("primacy_mode", typed)
+
+    assert problem.endswith("primacy_mode: quorum or strict.")
 
 
 def test_no_negation_of_a_choice_is_corrected_to_that_choice() -> None:
@@ -189,7 +189,7 @@ def test_no_negation_of_a_choice_is_corrected_to_that_choice() -> None:
         ("primacy_endpoints", "[{name: writer, vip: 172.16.52.1, prot: 1}]", "port"),
         ("failover_agent_liveness", "{stuck_after: 5}", "stuck_after_s"),
         ("primacy_client_cidrs", "[10.1.0.0/33]", "10.1.0.0/16"),
-        ("postgresql_client_cidrs", "[10.1.2.3]", "10.1.2.3/32"),
+        ("primacy_client_cidrs", "[10.1.2.3]", "10.1.2.3/32"),
         ("nat_instance_inside_cidrs", "[10.1.0/16]", "10.1.0.0/16"),
         ("postgresql_shared_buffers", "25%", "GB"),
         ("postgresql_port", "543210", "65535"),
@@ -205,7 +205,6 @@ def test_a_value_that_would_fail_later_is_refused_at_the_start(name: str, value:
     ("name", "value"),
     [
         ("primacy_client_cidrs", ["10.1.2.3/16", "0.0.0.0/0"]),
-        ("pgpool_client_cidrs", ["all"]),
         ("postgresql_shared_buffers", "2 gib"),
         ("postgresql_max_slot_wal_keep_size", -1),
         ("postgresql_extensions", [{"name": "pg_trgm", "database": "app", "version": "1.6"}]),

@@ -21,7 +21,7 @@ def restart(node, before, after=None, pause=PAUSED_BY_US):
         return pause if call.args == "failoverctl pause --json" else {"rc": 0, "stdout": "due: agent.yml"}
 
     modules = {"command": command, "shell": {"rc": 0}, "wait_restarted": {"result": after or before}}
-    variables = {"failover_agent_node": node, "failover_agent__copies": {"result": {}}}
+    variables = {"inventory_hostname": node, "failover_agent__copies": {"result": {}}}
     return Play({"db": [node]}, variables, modules).run_role("failover_agent", "restart", hosts="db")
 
 

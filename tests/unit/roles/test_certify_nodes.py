@@ -100,7 +100,7 @@ def test_without_the_authoritys_key_nothing_is_issued(folder: Path, remade: bool
 def test_the_role_does_not_replace_a_lost_key_of_the_authority(folder: Path) -> None:
     (folder / "ca.key").unlink()
     tasks = [{"ansible.builtin.import_tasks": str(ROLES / "cluster_secrets/tasks/authority.yml")}]
-    play = {"hosts": "localhost", "gather_facts": False, "vars": {"cluster_secrets_dir": str(folder)}}
+    play = {"hosts": "localhost", "gather_facts": False, "vars": {"primacy_secrets_dir": str(folder)}}
     (folder / "play.yml").write_text(json.dumps([play | {"tasks": tasks}]))
 
     done = subprocess.run(

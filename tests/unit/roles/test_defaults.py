@@ -156,19 +156,15 @@ def test_a_play_that_reads_a_shared_default_has_a_role() -> None:
 
 
 DATA_DIRS = {
-    "adopt": "adopt_place",
-    "backup": "backup_data_dir",
-    "failover_agent": "failover_agent_data_dir",
-    "postgresql": "postgresql_data_dir",
-    "remove": "remove_data_dir",
-    "restore": "restore_data_dir",
+    **dict.fromkeys(("backup", "failover_agent", "postgresql", "remove"), "postgresql_data_dir"),
+    "adopt": "adopt__path",
+    "restore": "restore__request.data_dir",
     "upgrade": "upgrade__data_dir",
 }
 HOSTS: dict[str, dict[str, Any]] = {
     "plain": {},
     "mount": {"postgresql_data_mount": "/data", "postgresql_version": 16},
     "directory": {"postgresql_data_mount": "/data", "postgresql_data_dir": "/data/pg"},
-    "role": {"failover_agent_data_mount": "/agent", "remove_data_dir": "/old"},
 }
 
 
@@ -204,5 +200,4 @@ def test_each_role_alone_in_a_play_finds_the_inventorys_data_directory(tmp_path:
         "plain": standard,
         "mount": dict.fromkeys(DATA_DIRS, "/data/16/main"),
         "directory": dict.fromkeys(DATA_DIRS, "/data/pg"),
-        "role": standard | {"failover_agent": "/agent/17/main", "remove": "/old"},
     }

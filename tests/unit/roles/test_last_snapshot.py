@@ -19,7 +19,7 @@ PLAY = f"""
   any_errors_fatal: true
   roles: [{ROLE.parent}/primacy]
   vars_files: [{ROLE}/vars/main.yml]
-  vars: {{teardown_cluster: shop, teardown_snapshot_within_s: 60, primacy_other_hosts: []}}
+  vars: {{primacy_cluster: shop, teardown_snapshot_within_s: 60, primacy_other_hosts: []}}
   environment:
     PATH: "{{{{ place }}}}/{{{{ inventory_hostname }}}}:{{{{ lookup('ansible.builtin.env', 'PATH') }}}}"
   tasks:

@@ -15,7 +15,7 @@ def config(*names: str, new: str = "", quorum_host: str = "10.0.9.4") -> dict[st
     environment = Environment(trim_blocks=True)  # noqa: S701  # no HTML
     environment.filters["regex_search"] = lambda name, _: name.removeprefix("db")
     text = environment.from_string((ROLES / "pacemaker/templates/corosync.conf.j2").read_text()).render(
-        pacemaker_cluster="orders",
+        primacy_cluster="orders",
         pacemaker_members=[{"name": n, "address": f"10.0.{n[2]}.{99 if n == new else 4}"} for n in names],
         pacemaker_quorum_address=quorum_host,
         pacemaker__has_third_vote=len(names) == 2,

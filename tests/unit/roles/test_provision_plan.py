@@ -27,10 +27,10 @@ PLAY = """
       loop: "{{ cases }}"
       loop_control: {loop_var: case}
       vars:
-        provision_azs: "{{ case.zones }}"
-        provision_way_out: nat-instances
-        provision_ha_stack: "{{ stack }}"
-        provision_node_count: "{{ case.nodes }}"
+        primacy_azs: "{{ case.zones }}"
+        primacy_egress: nat-instances
+        primacy_ha_stack: "{{ stack }}"
+        primacy_node_count: "{{ case.nodes }}"
         provision_before: {instances: "{{ case.there }}"}
 """
 

@@ -34,9 +34,8 @@ def test_an_inventory_without_a_mode_only_raises_it(nodes, running, expected):
     assert switched_to(applied(running, nodes)) == expected
 
 
-@pytest.mark.parametrize("name", ["primacy_mode", "failover_agent_mode"])
-def test_an_inventory_that_names_a_mode_lowers_it(name):
-    assert switched_to(applied("strict", **{name: "async"})) == "async"
+def test_an_inventory_that_names_a_mode_lowers_it():
+    assert switched_to(applied("strict", primacy_mode="async")) == "async"
 
 
 @pytest.mark.parametrize(("previous", "expected"), [("strict", "strict"), ("async", None)])

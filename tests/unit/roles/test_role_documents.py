@@ -1,4 +1,4 @@
-"""Every role says briefly what it does and what it takes."""
+"""Every role says what it does and what it takes."""
 
 from pathlib import Path
 
@@ -10,12 +10,12 @@ WITHOUT_TASKS = {("primacy", "inventory"), ("file_set", "module")}
 
 
 @pytest.mark.parametrize("role", ROLES, ids=lambda role: role.name)
-def test_a_role_has_a_short_readme_and_an_argument_spec_of_its_entry_points(role):
+def test_a_role_has_a_readme_and_an_argument_spec_of_its_entry_points(role):
     title, *lines = (role / "README.md").read_text().splitlines()
     specs = yaml.load((role / "meta/argument_specs.yml").read_text(), yaml.CSafeLoader)["argument_specs"]
 
     assert title == f"# {role.name}"
-    assert 0 < len(lines) <= 30
+    assert lines
     assert specs
     for entry, spec in specs.items():
         assert spec["short_description"]

@@ -160,8 +160,6 @@ def ordinary(region):
         ({"teardown_confirm": ""}, "NotConfirmed"),
         ({"teardown_confirm": "sho"}, "NotConfirmed"),
         ({"teardown_confirm": "shop-eu"}, "NotConfirmed"),
-        ({"teardown_confirm": "shop-eu", "teardown_cluster": "shop-eu"}, "ChangeRefused"),
-        ({"teardown_region": "eu-west-1"}, "ChangeRefused"),
         ({"primacy_deletion_protection": "true"}, "DeletionProtected"),
         (
             {"modules": {"protection": {"result": {"problems": ["DeletionProtected: db1"]}}}},

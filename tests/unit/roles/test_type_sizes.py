@@ -38,7 +38,7 @@ def test_pgbackrest_follows_the_nodes_type_and_own_buffers_must_fit_the_inventor
     (tmp_path / "play.yml").write_text(yaml.safe_dump([play | {"roles": ["primacy"]} for play in plays]))
     given = {
         "primacy_cluster": "blue",
-        "backup_bucket": "b",
+        "backup__bucket": "b",
         "backup_s3_endpoint": "",
         "primacy_generation": 1,
     }

@@ -8,7 +8,7 @@ ownership_network:
   shared: "{{ primacy_shared_route_table_ids }}"
   private_cidrs: "{{ primacy_private_cidrs }}"
   public_cidrs: "{{ primacy_public_cidrs }}"
-  way_out: "{{ primacy_way_out }}"
+  way_out: "{{ primacy_egress }}"
   isolates: "{{ (primacy_fencing | default({}, true)).method | default('none') == 'isolate' }}"
   connect_endpoint: "{{ provision_connect_endpoint | default(false) | bool }}"
   groups: "{{ provision_network_needs.groups | default([]) | map(attribute='name') | list }}"

@@ -9,7 +9,7 @@ primacy_own_tags: "{{ primacy_custom_tags | combine({'primacy:cluster': primacy_
 primacy_tag_environment: "{{ {'PRIMACY_TAGS': primacy_custom_tags | to_json} }}"
 primacy_avoided_azs: "{{ primacy_avoid_azs | default([], true) }}"
 primacy_has_pacemaker: >-
-  {{ (ha_stack if ha_stack is defined else primacy_ha_stack | default(primacy_defaults.primacy_ha_stack)) == 'pacemaker' }}
+  {{ (primacy_ha_stack if primacy_ha_stack is defined else ha_stack | default(primacy_defaults.primacy_ha_stack)) == 'pacemaker' }}
 # primacy_monitoring is a list, or text such as `prometheus, cloudwatch`.
 primacy_monitoring_systems: "{{ [primacy_monitoring | default([], true)] | flatten | join(' ') | lower | regex_findall('[a-z]+') }}"
 primacy_has_prometheus: "{{ 'prometheus' in primacy_monitoring_systems }}"

@@ -1,16 +1,15 @@
 ---
 # Defaults of settings. They are not in playbooks/group_vars, which would override an inventory's group_vars/all.
 # Python reads this file too, through the link src/primacy_base/inventory/defaults.yml.
-primacy_ha_stack: pgpool
-ha_stack: "{{ primacy_ha_stack }}" # the released name, which the roles read (src/primacy_base/inventory/aliases.py)
+# An inventory may have a setting under its old name (src/primacy_base/inventory/aliases.py).
+primacy_ha_stack: "{{ ha_stack | default('pgpool') }}"
+primacy_egress: "{{ primacy_way_out | default('nat-instances') }}"
 primacy_strict_inventory: true
 primacy_profile: balanced
 primacy_failsafe: true
 primacy_relay: true
 primacy_app_database: app
 primacy_app_user: app
-primacy_egress: nat-instances
-primacy_way_out: "{{ primacy_egress }}" # likewise
 primacy_kms_key: ""
 primacy_endpoint_urls: {}
 # Adoption of an existing server.
@@ -69,8 +68,8 @@ primacy_endpoints: >-
 # Pacemaker promotes no node until the failed one is confirmed to be off.
 primacy_fencing: >-
   {{ {'method': 'stop-instance', 'when_unanswered': 'wait', 'undo': 'automatic'}
-  if ha_stack == 'pacemaker' else {} }}
-primacy_pooler: "{{ 'pgpool' if ha_stack == 'pgpool' else 'none' }}"
+  if primacy_ha_stack == 'pacemaker' else {} }}
+primacy_pooler: "{{ 'pgpool' if primacy_ha_stack == 'pgpool' else 'none' }}"
 # The rest is left for agents, operators and direct clients. A lenient inventory ignores a lower limit in postgresql_settings,
 # because a new value restarts pgpool-II. A user's playbook may load this file without derived.yml.
 primacy_pool_connections: >-
@@ -128,7 +127,6 @@ postgresql_data_mount: /srv/postgresql
 postgresql_data_dir: "{{ postgresql_data_mount | primacy.primacy.data_dir(postgresql_version) }}"
 postgresql_max_connections: 200
 postgresql_wal_level: replica
-postgresql_client_cidrs: "{{ primacy_client_cidrs }}"
 postgresql_roles:
   - {name: "{{ primacy_app_user }}", password_file: app}
 postgresql_databases:

@@ -3,12 +3,12 @@ provision_iam_roles:
   - name: "{{ primacy_iam_prefix }}-db"
     is_needed: true
     role:
-      description: What a database node of {{ provision_cluster }} may do
+      description: What a database node of {{ primacy_cluster }} may do
       inline: "{{ provision_node_policies | combine({} if provision_needs_key_policy else {'volume-keys': {}}) }}"
   - name: "{{ primacy_iam_prefix }}-mon"
     is_needed: "{{ provision_has_prometheus }}"
     role:
-      description: What Alertmanager of {{ provision_cluster }} may do
+      description: What Alertmanager of {{ primacy_cluster }} may do
       inline:
         alertmanager: >-
           {{ {'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 'sns:Publish', 'Resource': primacy_topic_arn}]}
@@ -16,7 +16,7 @@ provision_iam_roles:
   - name: "{{ primacy_iam_prefix }}-host"
     is_needed: "{{ primacy_iam_policies is truthy }}"
     role:
-      description: What the NAT, application and quorum hosts of {{ provision_cluster }} may do
+      description: What the NAT, application and quorum hosts of {{ primacy_cluster }} may do
       inline: {}
 
 # The inline policies of the nodes' role; an empty one is deleted. `backup`, `volume-keys` and `restore` are put by later tasks.
@@ -30,9 +30,9 @@ provision__rotation_policy: >-
 provision__partner_policy: "{{ lookup('ansible.builtin.template', 'partner-policy.yml.j2') | from_yaml }}"
 
 # To start an instance, a node needs a grant on its volumes' key. Without primacy_kms_key, only the volumes tell which key that is.
-provision_needs_key_policy: "{{ provision_kms_key == '' and (provision_fencing_method == 'stop-instance' or provision_has_replicas) }}"
+provision_needs_key_policy: "{{ primacy_kms_key == '' and (provision_fencing_method == 'stop-instance' or provision_has_replicas) }}"
 provision_key_policy:
   Version: "2012-10-17"
   Statement: >-
-    {{ (lookup('ansible.builtin.template', 'node-policy.json.j2', template_vars={'provision_kms_key': 'any'}) | from_json).Statement
+    {{ (lookup('ansible.builtin.template', 'node-policy.json.j2', template_vars={'primacy_kms_key': 'any'}) | from_json).Statement
     | selectattr('Sid', 'equalto', 'StartItWithItsKey') | map('combine', {'Resource': provision_volume_keys}) | list }}

@@ -2,17 +2,17 @@
 # Every usable zone with a node gets a NAT instance or NAT gateway; the other zones use a neighbour's.
 provision_nat_azs: >-
   {{ (provision_usable_azs | select('in', provision_node_azs) | list or provision_usable_azs[:1])
-  if provision_way_out == 'nat-instances' else [] }}
+  if primacy_egress == 'nat-instances' else [] }}
 # No NAT gateway is created where an existing subnet already has a default route.
 provision_gateway_azs: >-
   {{ (provision_unrouted_azs | select('in', provision_node_azs) | list or provision_unrouted_azs[:1])
-  if provision_way_out == 'nat-gateway' else [] }}
+  if primacy_egress == 'nat-gateway' else [] }}
 provision_unrouted_azs: "{{ provision_usable_azs | reject('in', provision_led_azs | default([])) | list }}"
 
 provision_subnets: >-
-  {{ provision_azs | primacy.primacy.subnets(provision_nat_azs + provision_gateway_azs,
-  ids={'private': provision_private_subnet_ids | default([], true), 'public': provision_public_subnet_ids | default([], true)},
-  cidrs={'private': provision_private_cidrs | default([], true), 'public': provision_public_cidrs | default([], true)}) }}
+  {{ primacy_azs | primacy.primacy.subnets(provision_nat_azs + provision_gateway_azs,
+  ids={'private': primacy_private_subnet_ids | default([], true), 'public': primacy_public_subnet_ids | default([], true)},
+  cidrs={'private': primacy_private_cidrs | default([], true), 'public': primacy_public_cidrs | default([], true)}) }}
 # Existing subnets are used as they are.
 provision_named_subnets: "{{ provision_subnets | selectattr('id') }}"
 provision_own_subnets: "{{ provision_subnets | rejectattr('id') }}"
@@ -26,7 +26,7 @@ provision_connect_subnets: >-
   | rejectattr('az', 'in', primacy_avoided_azs) | map(attribute='name') | list }}
 
 provision_targets: >-
-  {{ provision_azs
+  {{ primacy_azs
   | primacy.primacy.route_targets(provision_gateways if provision_gateway_azs else {}, provision_nat_azs,
   provision_usable_nats) }}
 provision_tables: "{{ provision_own_subnets | primacy.primacy.route_tables(provision_targets, provision_igw | default({})) }}"
@@ -47,9 +47,9 @@ provision_unstranded_tables: >-
 provision_ways_out: >-
   {{ provision_unstranded_tables | primacy.primacy.tables_with_egress(provision_standing.instances,
   replaced=provision__launched.result.leaving | default([])
-  + (provision_nats | map(attribute='instance_id') | list if provision_way_out == 'nat-gateway' else [])) }}
+  + (provision_nats | map(attribute='instance_id') | list if primacy_egress == 'nat-gateway' else [])) }}
 # The IDs of the cluster's own route tables, by name.
-provision_own_tables: "{{ provision_tables_before.route_tables | primacy.primacy.ids_by_name('id', provision_cluster) }}"
+provision_own_tables: "{{ provision_tables_before.route_tables | primacy.primacy.ids_by_name('id', primacy_cluster) }}"
 # Subnets that already have a route table, which an operator may have changed.
 provision_subnets_with_table: >-
   {{ provision_tables_before.route_tables | map(attribute='associations') | flatten
@@ -71,24 +71,24 @@ provision_has_issuer_zones: "{{ 'sts-oidc' in provision_interface_services and '
 provision_network_needs:
   groups: "{{ provision_security_groups }}"
   group_ids: "{{ primacy_security_group_ids }}"
-  services: "{{ provision_interface_services if provision_way_out == 'endpoints' else [] }}"
+  services: "{{ provision_interface_services if primacy_egress == 'endpoints' else [] }}"
   urls: "{{ provision_endpoint_urls }}"
   writer_dns: "{{ primacy_writer_name }}"
 # The start of every request to src/primacy/controller/network.
 provision_network_request:
-  cluster: "{{ provision_cluster | string }}"
-  region: "{{ provision_region }}"
+  cluster: "{{ primacy_cluster | string }}"
+  region: "{{ primacy_region }}"
   vpc_id: "{{ provision_vpc.vpc.id }}"
   check: "{{ ansible_check_mode }}"
 
 # Excludes tables that only other subnets use: those get the routes to the virtual IPs and nothing else.
 provision_node_table_ids: >-
   {{ provision_route_table_ids
-  | difference(provision_shared_route_table_ids | difference(provision_used_table_ids | default([]))) }}
+  | difference(primacy_shared_route_table_ids | difference(provision_used_table_ids | default([]))) }}
 
 # The Elastic IP addresses, by the name of their NAT gateway.
 provision_allocations: >-
-  {{ provision_addresses.addresses | primacy.primacy.ids_by_name('allocation_id', provision_cluster)
-  | combine(dict(provision_allocated | map(attribute='item') | map('regex_replace', '^', provision_cluster ~ '-nat-')
+  {{ provision_addresses.addresses | primacy.primacy.ids_by_name('allocation_id', primacy_cluster)
+  | combine(dict(provision_allocated | map(attribute='item') | map('regex_replace', '^', primacy_cluster ~ '-nat-')
   | zip(provision_allocated | map(attribute='allocation_id', default='')))) }}
 provision_allocated: "{{ provision_new_addresses.results | reject('skipped') }}"
