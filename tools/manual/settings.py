@@ -125,9 +125,11 @@ def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
     if not options:
         return
     defaults = yaml.safe_load((ROLES / "primacy/defaults/main/settings.yml").read_text())
+    defaults |= {name: literals()[name] for name in aliases.SETTINGS}
     if role != "primacy":
         shared = {name: value for name, value in defaults.items() if name in options}
-        defaults = shared | yaml.safe_load((ROLES / role / "defaults/main.yml").read_text())
+        own = ROLES / role / "defaults/main.yml"
+        defaults = shared | (yaml.safe_load(own.read_text()) if own.exists() else {})
     for name, option in options.items():
         # Where a default of `primacy` follows from other settings, its argument spec says so in words.
         default = option.get("default") if role == "primacy" else _default(name, defaults)
@@ -154,7 +156,7 @@ def _change(role: str, name: str) -> str:
     """Return the effect of a change, for options that do not describe it."""
     if role in ONE_PLAYBOOK:
         return f"Read only by `{ONE_PLAYBOOK[role]}.yml`."
-    is_read = _is_read_by("failover_agent", aliases.SETTINGS.get(name, name))
+    is_read = _is_read_by("failover_agent", name)
     return AGENTS if role == "failover_agent" or is_read else NOTHING
 
 
