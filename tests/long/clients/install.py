@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import shutil
 import subprocess
@@ -24,10 +25,13 @@ def install() -> dict[str, list[str]]:
     assert not missing, f"the clients need more programs: apt-get install {' '.join(missing)}"
     digest = hashlib.sha256(b"".join(pin.read_bytes() for pin in PINS)).hexdigest()[:12]
     place = ROOT / ".cache/clients" / digest
-    if not (place / "complete").exists():
-        download(place)
     jar = place / "usr/share/java/postgresql.jar"
-    subprocess.run(["javac", "-cp", jar, "-d", place, *PROGRAMS.glob("*.java")], check=True)
+    place.parent.mkdir(parents=True, exist_ok=True)
+    with place.with_suffix(".lock").open("w") as lock:  # two test files may run side by side
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (place / "complete").exists():
+            download(place)
+        subprocess.run(["javac", "-cp", jar, "-d", place, *PROGRAMS.glob("*.java")], check=True)
     python = {
         path.stem.removesuffix("_client"): [f"{place}/venv/bin/python", "-B", str(path)]
         for path in sorted(PROGRAMS.glob("*_client.py"))

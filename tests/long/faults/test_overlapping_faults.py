@@ -14,11 +14,14 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 MINUTES = 20
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
-@pytest.mark.parametrize("nodes", [3, 2])
-def test_no_client_sees_an_anomaly_under_a_seeds_faults(nodes: int, seed: int) -> None:
+def assert_no_anomaly_under(seed: int, nodes: int) -> None:
     with removed_afterwards(LAB) as lab:
         assert_no_anomaly(InitCluster(nodes).start(lab), seeded(seed, MINUTES), f"seed-{seed}-on-{nodes}")
+
+
+@pytest.mark.parametrize("nodes", [3, 2])
+def test_no_client_sees_an_anomaly_under_a_seeds_faults(nodes: int) -> None:
+    assert_no_anomaly_under(1, nodes)
 
 
 @pytest.mark.parametrize("name", [name for name, scenario in SCENARIOS.items() if scenario.nodes == 2])

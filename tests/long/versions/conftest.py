@@ -14,13 +14,13 @@ from rehearsal.scenarios.steps import TestRun
 from tests.lab.labs import LAB, fresh_lab, written_to
 
 
-@pytest.fixture(scope="session", params=[*sorted(DEBIAN_OF), preview.POSTGRES])
+@pytest.fixture(scope="module", params=[*sorted(DEBIAN_OF), preview.POSTGRES])
 def spec(request: pytest.FixtureRequest) -> ClusterSpec:
     # Two nodes in async: what a dead primary had not sent yet is what pg_rewind is for.
     return ClusterSpec(nodes=2, mode="async", postgres=request.param)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def cluster(spec: ClusterSpec, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     log = tmp_path_factory.mktemp(f"postgres{spec.postgres}") / "site.log"
     with fresh_lab(f"{LAB}-versions", spec.postgres) as lab:

@@ -27,6 +27,7 @@ from .team import Team, ctl
 
 SETTLE_S = 240
 NS = 10**9
+LOST = "acknowledged commits are lost"
 WRITER_WAYS = ("direct", "reader", "pool", "balancer")
 STANDBY_WAYS = ("direct", "reader", "balancer")
 
@@ -79,7 +80,7 @@ def promised(team: Team) -> set[int]:
 
 def rows(team: Team) -> Iterator[str]:
     if lost := promised(team) - _orders(team):
-        yield f"{len(lost)} acknowledged commits are lost, from {min(lost) / NS} to {max(lost) / NS}"
+        yield f"{len(lost)} {LOST}, from {min(lost) / NS} to {max(lost) / NS}"
 
 
 def logins(team: Team) -> Iterator[str]:
