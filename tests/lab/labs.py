@@ -19,7 +19,7 @@ from rehearsal.errors import RehearsalError
 from rehearsal.lab import Lab
 from rehearsal.scenarios.steps import TestRun
 from tests.runner.features import LAB_PREFIX, LABS, LOGS
-from tests.runner.times import count_cpu_of, count_cpu_until_now
+from tests.runner.times import BUILDS, apart, count_cpu_of, count_cpu_until_now
 
 from . import clusters
 from .backups import back_up_what_is_due
@@ -71,9 +71,10 @@ def built(spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing, i
     """
     assert spec in clusters.ALL, "take a cluster from tests/lab/clusters.py, or add this one there"
     steps = "" if build is from_nothing else inspect.getsource(build)
-    with frozen.reserved(spec, variant=steps + inputs) as name:
+    kind = next(kind for kind, listed in clusters.KINDS.items() if listed == spec)
+    with apart(), frozen.reserved(spec, variant=steps + inputs) as name:  # which may wait for another's build
         if not frozen.is_usable(name):
-            with build(spec, lab_name) as cluster:
+            with apart(f"{BUILDS}/{kind}/{build.__name__}"), build(spec, lab_name) as cluster:
                 count_cpu_until_now(lab_name)
                 frozen.freeze(cluster, spec, name)
     assert frozen.is_usable(name), "the checkout changed while the cluster was built"

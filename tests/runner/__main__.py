@@ -7,12 +7,13 @@ import contextlib
 import functools
 import math
 import os
+import re
 import signal
 import sys
 from pathlib import Path
 from typing import NoReturn
 
-from . import checkout, fixed, machine, owners, plans, times
+from . import checkout, durations, fixed, machine, owners, plans, shards, times
 from .features import FEATURES, ROOT, SCENARIOS
 from .jobs import PYTEST, Job
 from .left_out import LeftOut
@@ -20,7 +21,7 @@ from .results import WHOLE, Results
 from .resume import FAILED, UNFINISHED, Keeper, Options, resume
 from .run import Run, new_logs
 
-PARTS = ("quick", "slow", "coverage", "changed", "full", "lab", "roles", "long", "features")
+PARTS = ("quick", "slow", "coverage", "changed", "full", "lab", "roles", "long", "features", "durations")
 PLANS = {
     "ci": plans.ci,
     "quick": plans.quick,
@@ -30,12 +31,17 @@ PLANS = {
 }
 BUDGETS_S = {"ci": fixed.BUDGET_S, "quick": fixed.QUICK_BUDGET_S}
 SHOWN_FILES = 3
+MOST_SHARDS = 64
 
 
 def main(words: list[str]) -> int:
     part = words.pop(0) if words and words[0] in (*PARTS, *FEATURES) else ""
     if part == "features":
         print(*(f"{feature.name:<14}{feature.about}" for feature in FEATURES.values()), sep="\n")
+        return 0
+    if part == "durations":
+        count = len(durations.update(Results()))
+        print(f"{durations.COMMITTED.relative_to(ROOT)} has the durations of {count} files and builds.")
         return 0
     if not part and words and not words[0].startswith("-") and not is_path(words[0]):
         refuse(f"{words[0]} is not a part, feature or path", f"choose from {', '.join((*PARTS, *FEATURES))}")
@@ -87,7 +93,7 @@ def resumable(part: str, words: list[str]) -> int:
     parser = argparse.ArgumentParser(
         f"./run test {part}{' [COMMIT]' * (part == 'changed')}",
         allow_abbrev=False,
-        epilog="With any other arguments, only pytest runs, and nothing is skipped or recorded.",
+        epilog="With any other arguments, only pytest runs, and no file is skipped or counts as passed.",
     )
     parser.add_argument(
         "--minutes", type=minutes, default=math.inf, help="stop after this time, such as 90 or 0.5"
@@ -100,8 +106,10 @@ def resumable(part: str, words: list[str]) -> int:
         counts.add_argument(
             "--since", default="", metavar="COMMIT", help="also skip what has passed on any tree since then"
         )
+        parser.add_argument("--shard", type=shard, metavar="N/M", help="only the Nth of M similar parts")
     parser.add_argument("--dry-run", action="store_true", help="only list the files that are left")
     given, words = parser.parse_known_args(words)
+    chosen_shard = vars(given).pop("shard", None)
     options = Options(**vars(given))
     has_commit = part == "changed" and words and not words[0].startswith("-")
     commit = words.pop(0) if has_commit else ""
@@ -109,6 +117,10 @@ def resumable(part: str, words: list[str]) -> int:
         parser.error(f"unknown: {' '.join(words)}. Arguments for pytest cannot go with these options")
     try:
         files = plans.everything() if part == "full" else changed_files(commit or checkout.last_pushed())
+        if chosen_shard:
+            number, count = chosen_shard
+            # Not this machine's own durations: every machine must arrive at the same division.
+            files = shards.divide(files, count, durations.committed())[number - 1]
         if not files:
             return 0
         if words:
@@ -152,6 +164,13 @@ def minutes(text: str) -> float:
     return number
 
 
+def shard(text: str) -> tuple[int, int]:
+    found = re.fullmatch("([0-9]+)/([0-9]+)", text)
+    if not found or not 1 <= int(found[1]) <= int(found[2]) <= MOST_SHARDS:
+        raise argparse.ArgumentTypeError(f"must be N/M with 1 <= N <= M <= {MOST_SHARDS}, not {text}")
+    return int(found[1]), int(found[2])
+
+
 def is_path(word: str) -> bool:
     return "tests" in Path(word).parts and (ROOT / word.split("::")[0]).exists()
 
@@ -168,7 +187,8 @@ def with_files(files: list[str], words: list[str]) -> list[str]:
 
 def only_pytest(words: list[str]) -> NoReturn:
     strict = ["--fail-unmet"] if machine.is_ci() else []
-    command = [*PYTEST, "-o", "testpaths=tests", *strict, *words]  # a bare `pytest` has only the unit tests
+    everywhere = ("-o", "testpaths=tests")  # a bare `pytest` has only the unit tests
+    command = [*PYTEST, "-p", durations.__name__, *everywhere, *strict, *words]
     sys.stdout.flush()
     os.execve(PYTEST[0], command, os.environ | {times.FILE: str(new_logs() / times.TIMES)})  # noqa: S606
 

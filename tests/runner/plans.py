@@ -39,6 +39,9 @@ LINTERS = {
     LINT_SCENARIOS: f"{ANSIBLE_LINT} molecule",
 }
 SIMULATION = ("tests/sim", "tests/model")
+WORKERS = 2  # for the tests on hosts
+# Only `./run test long` runs these. Each repeats a file of `full`, for more than an hour.
+REPETITIONS = ("tests/long/faults/test_further_seeds.py", "tests/long/year/test_year_of_a_pair.py")
 
 
 def pytest(tests: Sequence[str], *words: str, workers: int = 1, second_try: bool = True) -> tuple[Step, ...]:
@@ -72,7 +75,7 @@ def hosts(files: Sequence[str]) -> Job:
     long, would starve the playbooks and slow everything down.
     """
     build = pytest([file for file in files if file == fixed.BUILD])
-    tests = pytest([file for file in files if file != fixed.BUILD], workers=2)
+    tests = pytest([file for file in files if file != fixed.BUILD], workers=WORKERS)
     return Job("hosts", (*build, *tests), stage=2)
 
 
@@ -137,7 +140,8 @@ def files_of(features: Iterable[Feature]) -> list[str]:
 
 
 def everything() -> list[str]:
-    return list(dict.fromkeys([*LINTERS, *files_of(FEATURES.values())]))
+    long = [file for file in tests_in(["tests/long"]) if file not in REPETITIONS]
+    return list(dict.fromkeys([*LINTERS, *files_of(FEATURES.values()), *long]))
 
 
 def of_files(files: Sequence[str], needs_success: bool = False) -> list[Job]:

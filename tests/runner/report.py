@@ -16,9 +16,9 @@ def minutes(seconds: float) -> str:
     return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
 
 
-def roughly(seconds: float) -> str:
+def roughly(seconds: float, how: str = "about") -> str:
     hours, rest = divmod(max(round(seconds / 60), 1), 60)
-    return f"about {hours} h {rest} min" if hours else f"about {rest} min"
+    return f"{how} {hours} h {rest} min" if hours else f"{how} {rest} min"
 
 
 def failures(log: str) -> str:

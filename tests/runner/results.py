@@ -10,6 +10,7 @@ import sqlite3
 from pathlib import Path
 
 from . import machine
+from .times import Duration
 
 USER_CACHE = Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser()
 CACHE = USER_CACHE if machine.lacks(machine.ROOT_USER) else Path("/var/cache")
@@ -21,7 +22,7 @@ PASSED = ("passed", "skipped")  # the second: some of its tests could not run on
 WHOLE = "whole"  # instead of the name of a part, for a run of all tests of its files
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS outcomes (tree, file, outcome, at DEFAULT (unixepoch()), PRIMARY KEY (tree, file));
-CREATE TABLE IF NOT EXISTS durations (file, part, wall_s, PRIMARY KEY (file, part));
+CREATE TABLE IF NOT EXISTS measured (name, part, wall_s, cpu_s, PRIMARY KEY (name, part));
 DELETE FROM outcomes WHERE at < unixepoch('now', '-30 days');
 """
 
@@ -62,11 +63,12 @@ class Results:
             rows = [(tree, file) for file in files]
             self._database.executemany("DELETE FROM outcomes WHERE tree = ? AND file = ?", rows)
 
-    def durations(self, part: str = WHOLE) -> dict[str, float]:
-        """Return each file's last wall time: of all its tests, or of those that a part selects."""
-        return dict(self._database.execute("SELECT file, wall_s FROM durations WHERE part = ?", (part,)))
+    def durations(self, part: str = WHOLE) -> dict[str, Duration]:
+        """Return each file's last duration: of all its tests, or of those that a part selects."""
+        rows = self._database.execute("SELECT name, wall_s, cpu_s FROM measured WHERE part = ?", (part,))
+        return {name: Duration(*took) for name, *took in rows}
 
-    def record_durations(self, part: str, wall_s: dict[str, float]) -> None:
+    def record_durations(self, part: str, durations: dict[str, Duration]) -> None:
         with self._database:
-            rows = [(file, part, seconds) for file, seconds in wall_s.items()]
-            self._database.executemany("REPLACE INTO durations VALUES (?, ?, ?)", rows)
+            rows = [(name, part, *took) for name, took in durations.items()]
+            self._database.executemany("REPLACE INTO measured VALUES (?, ?, ?, ?)", rows)

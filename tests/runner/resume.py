@@ -8,7 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import checkout, progress, report
+from . import checkout, durations, report
+from .estimate import Estimate
 from .features import ROOT
 from .jobs import Job
 from .results import PASSED, Results
@@ -86,10 +87,12 @@ def resume(
         print(f"All {len(files)} files have passed {where}. {then}.")
         print(*report.not_passed(files, outcomes), sep="\n")  # those with skipped tests
         return 0
-    estimate = progress.Estimate(results.durations(), whole=True)
-    needs = report.roughly(estimate.of_jobs(((job, 0) for job in plan(left)), {}))
+    estimate = Estimate(durations.known(results))
+    needs = estimate.in_words(((job, 0) for job in plan(left)), {})
     print("", *report.not_passed(files, outcomes), sep="\n")
     print(f"Not passed {where}: {len(left)} of {len(files)} files, which take {needs}.")
+    for line in estimate.basis(left):
+        print(line)
     if any(outcomes.get(file) == "unsafe" for file in left):
         print("HINT: `unsafe` means two writers or a lost commit. Such a file is not run again on this tree.")
     elif not options.dry_run:

@@ -13,8 +13,9 @@ from pathlib import Path
 from ec2_lab.model import LabPaths
 from rehearsal.lab import Lab
 
-from . import progress, report, times
-from .features import LAB_PREFIX, LABS, LOGS, ROOT
+from . import durations, progress, report, times
+from .estimate import MOLECULE, Estimate
+from .features import LAB_PREFIX, LABS, LOGS, ROOT, SCENARIOS
 from .jobs import Job, Running
 from .results import PASSED, WHOLE, Results
 
@@ -33,7 +34,8 @@ def new_logs(logs: Path = LOGS) -> Path:
     except BlockingIOError:
         (logs := logs / f"run-{os.getpid()}").mkdir(exist_ok=True)
         os.environ["EC2_LAB_OF_TESTS"] = f"p{os.getpid() % 0x10000:04x}"  # labs of its own, too
-    (logs / times.TIMES).unlink(missing_ok=True)
+    for name in (times.TIMES, times.BEGINNINGS):
+        (logs / name).unlink(missing_ok=True)
     keep_earlier_failures(logs)
     return logs
 
@@ -63,7 +65,7 @@ class Run:
         self._logs, self._results, self._keep = new_logs(root / LOGS.relative_to(ROOT)), results, keep
         self._running = [Running(job, self._logs, root) for job in jobs]
         self._part = part
-        self._estimate = progress.Estimate(results.durations(part), whole=part in (WHOLE, "lab"))
+        self._known = durations.known(results, part)
         self.records: list[times.Record] = []
         self._kept: dict[str, str] = {}
         self._began, self._stop_at_s = time.monotonic(), math.inf
@@ -92,7 +94,7 @@ class Run:
             for one in self._running:
                 one.ended.wait()
             self._remove_labs()
-        self._results.record_durations(self._part, self._durations())
+        self._keep_durations()
         self._sum_up(budget_s)
         return not any(one.status for one in self._running)
 
@@ -120,7 +122,8 @@ class Run:
             if left and self._elapsed_s() - shown_at_s >= PROGRESS_EVERY_S:
                 shown_at_s = self._elapsed_s()
                 files = [file for one in self._running for step in one.job.steps for file in step.files]
-                done = f"{len(self.records)} tests, {len(self._outcomes())} of {len(files)} files done"
+                finished = self._outcomes().keys() | self._unselected()
+                done = f"{len(self.records)} tests, {len(finished)} of {len(files)} files done"
                 names = ", ".join(one.job.name for one in left if one.verdict == "running")
                 self._say(f"{done}; {self._time_left(left)} left; running: {names}")
 
@@ -147,18 +150,34 @@ class Run:
                     found |= {file: "failed" for file in files if found.get(file) != "unsafe"}
         return found
 
-    def _durations(self) -> dict[str, float]:
-        """Return the wall time of each file that passed. One whose tests were all deselected took none."""
-        found: dict[str, float] = {}
+    def _beginnings(self) -> dict[str, float | None]:
+        return times.read_beginnings(self._logs / times.BEGINNINGS)
+
+    def _unselected(self) -> set[str]:
+        return {file for file, began_at in self._beginnings().items() if began_at is None}
+
+    def _keep_durations(self) -> None:
+        if self._part != WHOLE:
+            unselected = dict.fromkeys(self._unselected(), times.NO_TIME)
+            self._results.record_durations(self._part, unselected | durations.of_files(self.records))
+        if self._part != "coverage":  # which slows the tests down
+            whole = self._durations_without_pytest() | durations.of_whole_files_and_builds(self.records)
+            self._results.record_durations(WHOLE, whole)
+
+    def _durations_without_pytest(self) -> dict[str, times.Duration]:
+        """Return those of the linters that passed, and that of Molecule if all its scenarios did."""
+        found = {}
         for step, wall_s in (passed for one in self._running for passed in one.passed):
-            found |= dict.fromkeys(step.files, wall_s if len(step.files) == 1 else 0.0)
-        states = progress.by_file(self.records)
-        return found | {file: state.wall_s for file, state in states.items() if state.outcome in PASSED}
+            if step.files and step.files[0].startswith("lint/"):
+                found[step.files[0]] = times.Duration(wall_s)
+            elif {*step.files} == {f"{MOLECULE}/{name}" for name in SCENARIOS}:
+                found[MOLECULE] = times.Duration(wall_s)
+        return found
 
     def _time_left(self, jobs: list[Running]) -> str:
-        return report.roughly(
-            self._estimate.of_jobs((o.rest() for o in jobs), progress.by_file(self.records))
-        )
+        """The files that have passed in this run count as measured, too."""
+        estimate = Estimate(self._known | durations.of_files(self.records))
+        return estimate.in_words((one.rest() for one in jobs), progress.now(self.records, self._beginnings()))
 
     def _remove_labs(self) -> None:
         """Remove labs left behind by a test process that died, or whose teardown pytest-xdist cut short."""

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from rehearsal.benchmarks.resets import POOL_VIP
 from rehearsal.clients.program import Program
 from rehearsal.waiting import wait_for
-from tests.lab import clusters
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import copy_of, written_to
 from tests.lab.pooling import patient_clients
@@ -19,7 +19,7 @@ from .playbook import NEW, OLD, SPEC, UPGRADE, Controller, everywhere, paths, ve
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
-POOLED = {"pgbouncer_pool_mode": "transaction", "primacy_vip_pool": clusters.POOLED.pool_vip}
+POOLED = {"pgbouncer_pool_mode": "transaction", "primacy_vip_pool": POOL_VIP}
 
 
 @pytest.fixture(scope="module")

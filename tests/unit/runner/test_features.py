@@ -61,12 +61,11 @@ def test_every_pattern_of_a_feature_finds_tests(feature):
     assert [path for path in feature.also.split() if not (ROOT / path).exists()] == []
 
 
-def test_full_runs_every_test_file_once_and_whole_except_the_long_ones():
+def test_full_runs_every_test_file_once_and_whole_except_the_repetitions():
     jobs = plans.of_files(plans.everything())
-    long = set(files_in(["tests/long"])) - set(files_in(["tests/long/agent_upgrade"]))
-    expected = {*files_in(["tests"]), *plans.LINTERS, *(f"molecule/{name}" for name in SCENARIOS)} - long
+    expected = {*files_in(["tests"]), *plans.LINTERS, *(f"molecule/{name}" for name in SCENARIOS)}
 
-    assert sorted(files_run_by(jobs)) == sorted(expected)
+    assert sorted([*files_run_by(jobs), *plans.REPETITIONS]) == sorted(expected)
     assert [step for job in jobs for step in job.steps if "-m" in step.command[len(PYTEST) :]] == []
 
 
