@@ -20,7 +20,6 @@ from failover_agent.adapters.aws.route_tables import Ec2RouteTables
 from failover_agent.adapters.http.bundles import HttpBundles
 from failover_agent.adapters.http.checks import STATUS_SOCKET, Checks
 from failover_agent.adapters.http.handlers import App
-from failover_agent.adapters.http.identity import AgentIdentities
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.addresses import DummyAddresses
@@ -85,7 +84,7 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
     lock = take_lock(config.run_dir)
     clock = SystemClock()
     peers = make_peers(config, clock)
-    of_replicas = make_outsiders(config, clock, peers.identities, replicas(config))
+    of_replicas = make_outsiders(config, clock, replicas(config))
     unit = unit or SystemdUnit(config.postgres.unit)
     heartbeats = make_heartbeats(config, clock, peers)
     ports = replace(make_ports(config, clock, peers, heartbeats, unit), replicas=of_replicas)
@@ -102,7 +101,6 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
         journal,
         heartbeats.key_for,
         agent.ask_for_pacemaker,
-        identities=peers.identities,
         passwords=functools.partial(passwords.for_peers, postgres_plan(config)),
         bundle=agent.upgrade_bundle,
         other_generation=[m.name for m in config.other_members],
@@ -188,7 +186,7 @@ def make_ports(
         store=store(config.generation),
         store_delay=store_delay,
         cluster_store=store(1) if config.generation > 1 else None,
-        other_generation=make_other_generation(config, clock, peers.identities, store),
+        other_generation=make_other_generation(config, clock, store),
         partner=make_source(config, credentials) or make_partner(config, far, credentials),
         partner_archive=PgBackRestPartner(postgres_plan(config)) if config.partner else None,
         gate=NftGate(gate_plan(config), clock),
@@ -232,12 +230,12 @@ def store_of(
 
 
 def make_other_generation(
-    config: Config, clock: SystemClock, identities: AgentIdentities, store: Callable[[int], DynamoLeaseStore]
+    config: Config, clock: SystemClock, store: Callable[[int], DynamoLeaseStore]
 ) -> OtherGeneration | None:
     if (other := config.other_generation) is None:
         return None
     members = tuple(member(m) for m in other.members if not m.replica)
-    peers = make_outsiders(config, clock, identities, members)  # never started
+    peers = make_outsiders(config, clock, members)  # never started
     return OtherGeneration(other.number, members, store(other.number), peers)
 
 
@@ -292,14 +290,11 @@ def make_peers(config: Config, clock: SystemClock) -> HttpPeers:
         clock=clock,
         ask_s=timing.ask_s,
         request_timeout_s=timing.request_timeout_s,
-        identities=AgentIdentities((m.name for m in config.members), JsonStateFiles(config.state_dir)),
         lists_clients=not config.me.replica,
     )
 
 
-def make_outsiders(
-    config: Config, clock: SystemClock, identities: AgentIdentities, nodes: tuple[Member, ...]
-) -> HttpPeers:
+def make_outsiders(config: Config, clock: SystemClock, nodes: tuple[Member, ...]) -> HttpPeers:
     """Reach nodes that never count, slowly and with threads that no vote or promise needs (S11)."""
     return HttpPeers(
         config.node,
@@ -309,7 +304,6 @@ def make_outsiders(
         clock=clock,
         ask_s=REPLICAS_ASK_S,
         request_timeout_s=config.timing().request_timeout_s,
-        identities=identities,
         lists_clients=False,
         retry_s=REPLICAS_ASK_S,
     )

@@ -48,7 +48,7 @@ class Authority:
         form, plain = serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         (self._place / "ca.key").write_bytes(self._key.private_bytes(_PEM, form, plain))
 
-    def certificate(self, name: str, address: str, unit: str = "", file: str = "") -> tuple[Path, Path]:
+    def certificate(self, name: str, address: str, unit: str = "agent", file: str = "") -> tuple[Path, Path]:
         """Certificate and key of one node; made anew at each call."""
         key = ec.generate_private_key(ec.SECP256R1())
         cert_file, key_file = self._place / f"{file or name}.crt", self._place / f"{file or name}.key"

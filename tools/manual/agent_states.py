@@ -30,7 +30,7 @@ The status is one node's view. If nodes disagree, the lease decides, not the maj
 
 STATUS_FOOT = """
 While a long job runs, the state shows its name and progress: `rewind 40 %`, `clone …`. Programs
-should read the name from the member's field `job` in `--json`, which agents up to 0.2.0 omit.
+should read the name from the member's field `job` in `--json`.
 """
 
 ALARMS_HEAD = """

@@ -1,8 +1,8 @@
 ---
-- name: Give PostgreSQL its own key before it loses access to the agent's
+- name: Install PostgreSQL's certificates, which are renewed with the agent's
   ansible.builtin.include_role:
     name: postgresql
-    tasks_from: own_key
+    tasks_from: certificates
   when: postgresql__certificates is not defined # the role postgresql has not run
 
 - name: Install the agent's passwords, certificate and key

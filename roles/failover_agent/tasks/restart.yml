@@ -1,6 +1,6 @@
 ---
-# A restart affects neither PostgreSQL (a separate unit), the gate (in the kernel) nor the lease (in DynamoDB), which the new process
-# resumes (L2). Fails if the node does not return to its previous state, so that no further agent is restarted.
+# A restart affects neither PostgreSQL (a separate unit), the gate (in the kernel) nor the lease (in DynamoDB), which the old process
+# extends (L8) and the new one resumes (L2). Fails if the node does not return to its previous state, so that no further agent is restarted.
 - name: Read the cluster's status before the restart
   ansible.builtin.command: failoverctl status --json
   register: failover_agent__before
@@ -15,7 +15,7 @@
   when: "'due:' in failover_agent__due.stdout"
   vars:
     failover_agent__read: "{{ rolling__status if rolling_role is defined else failover_agent__before }}"
-    failover_agent__was: "{{ failover_agent__read | primacy.primacy.before_restart(inventory_hostname, inventory_hostname) }}"
+    failover_agent__was: "{{ failover_agent__read | primacy.primacy.before_restart(inventory_hostname) }}"
   block:
     # A restart would abort the job, and a clone would start over.
     - name: Wait for a clone or rewind
@@ -30,22 +30,6 @@
         arguments: {node: "{{ inventory_hostname }}", timeout_s: 1200}
       when: failover_agent__was.job in ['clone', 'rewind', 'initdb']
 
-    # Only an older agent needs a pause. The timer comes first, so that it cannot outlast a run that is interrupted or loses the primary.
-    - name: Have a standby resume failover in five minutes # noqa: command-instead-of-module
-      ansible.builtin.shell: >-
-        systemctl stop primacy-resume.timer primacy-resume.service 2>/dev/null;
-        systemd-run --unit=primacy-resume --collect --on-active=5min --timer-property=RemainAfterElapse=no
-        --timer-property=AccuracySec=1s --property=Restart=on-failure --property=RestartSec=5s failoverctl resume
-      delegate_to: "{{ failover_agent__was.standby }}"
-      changed_when: true
-      when: failover_agent__was.pauses
-
-    - name: Pause failover for this restart
-      ansible.builtin.command: failoverctl pause --json
-      register: failover_agent__pause
-      changed_when: true
-      when: failover_agent__was.pauses
-
     - name: Restart failover-agent.service
       ansible.builtin.systemd_service:
         name: failover-agent.service
@@ -59,13 +43,14 @@
           node: "{{ inventory_hostname }}"
           state: "{{ failover_agent__was.state }}"
           epoch: "{{ failover_agent__was.epoch }}"
-          paused: "{{ failover_agent__was.pauses }}"
           timeout_s: 180
       register: failover_agent__after
 
     - name: Check that the lease has not moved
       ansible.builtin.assert:
-        that: failover_agent__was | primacy.primacy.has_kept_lease(failover_agent__now)
+        that:
+          - failover_agent__now.holder == failover_agent__was.holder
+          - failover_agent__now.epoch == failover_agent__was.epoch
         quiet: true
         fail_msg: >-
           LeaseMoved: before the agent on {{ inventory_hostname }} was restarted, {{ failover_agent__was.holder }} held the lease in
@@ -75,16 +60,3 @@
       when: failover_agent__was.holder != ''
       vars:
         failover_agent__now: "{{ failover_agent__after.result }}"
-  always:
-    # A pause that an operator began meanwhile stays. If this fails, the timer is still set.
-    - name: Resume failover and cancel the timer
-      ansible.builtin.shell: >-
-        {{ 'failoverctl resume &&' if failover_agent__pause | primacy.primacy.may_have_paused else '' }}
-        { systemctl stop primacy-resume.timer || true; }
-      delegate_to: "{{ failover_agent__was.standby }}"
-      register: failover_agent__resume
-      changed_when: true
-      until: failover_agent__resume.rc == 0
-      retries: 10
-      delay: 2
-      when: failover_agent__was.pauses and failover_agent__pause.rc is defined

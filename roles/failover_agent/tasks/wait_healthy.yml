@@ -9,15 +9,6 @@
   failed_when: false
   check_mode: false
 
-- name: Wait on a node whose release has no failoverctl wait
-  primacy.primacy.host_program:
-    name: wait_healthy
-    arguments: "{{ failover_agent__wait | combine({'timeout_s': failover_agent__wait.timeout_s | float}) }}"
-  register: failover_agent__waited_old
-  failed_when: false
-  check_mode: false
-  when: failover_agent__waited.rc == 2
-
 - name: Fail unless the cluster is healthy
   ansible.builtin.assert:
     that: failover_agent__problem == ''
@@ -26,4 +17,4 @@
       ClusterNotWhole: the cluster is not healthy, as seen from {{ inventory_hostname }}: {{ failover_agent__problem }}.
       HINT: run `primacy status`, then `primacy explain --node {{ inventory_hostname }}`. Then repeat the command.
   vars:
-    failover_agent__problem: "{{ failover_agent__waited | primacy.primacy.health_problem(failover_agent__waited_old) }}"
+    failover_agent__problem: "{{ failover_agent__waited | primacy.primacy.health_problem }}"

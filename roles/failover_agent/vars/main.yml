@@ -124,8 +124,7 @@ failover_agent__secrets:
 # The system identifier that the token allows this node to adopt, or empty.
 failover_agent__adopts: >-
   {{ primacy_bootstrap_token.split(' ')[1] if primacy_bootstrap_token is match('adopt ') else '' }}
-failover_agent__healthy: >-
-  {{ failover_agent__waited_old.result.status if failover_agent__waited.rc == 2 else failover_agent__waited.stdout | from_json }}
+failover_agent__healthy: "{{ failover_agent__waited.stdout | from_json }}"
 # A standby cluster is asynchronous, and remembers the mode for its next term as the writer.
 failover_agent__mode_now: >-
   {{ (failover_agent__mode_before.stdout | from_json).partner.mode if primacy_is_standby

@@ -148,7 +148,7 @@ class LeaseItem:
     lsn: int  # the holder's WAL position when it wrote this
     sync: SyncSet = SyncSet()
     may_claim: tuple[str, ...] = ()  # the nodes that may claim; in async mode, fewer than two means any (P2)
-    claim_needs: Literal["any"] = "any"  # required by agents of 0.1.0
+    claim_needs: Literal["any"] = "any"  # stored in every lease
     offered_to: str = ""  # the only node that may claim a released lease within one ttl; empty: any node
     schema_version: int = 1
     history: tuple[Fork, ...] = ()  # the last lines of `timeline`'s history; empty: unknown (older agent)
@@ -375,7 +375,7 @@ class ReportedPromotion(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
-    """A node's report to its peers. Fields that an older agent omits take their defaults."""
+    """A node's report to its peers. Saved decisions of earlier releases lack fields, or have None in them."""
 
     name: str
     az: str
@@ -411,7 +411,7 @@ class NodeReport:
     # the state of the node's own egress (W1)
     egress: EgressState = field(default="", metadata={"alias": "way_out"})
     suspects_after_s: float = 0.0  # it suspects a silent holder no sooner than this (F6); 0: not reported
-    # the virtual IPs that it has bound at the holder's request; None: older agent
+    # the virtual IPs that it has bound at the holder's request; None: not known yet
     bound_vips: tuple[str, ...] | None = field(default=None, metadata={"alias": "carries"})
     # the routing plans of the reader and pooler endpoints; set only by the holder
     routes: tuple[EndpointRoutes, ...] = field(default=(), metadata={"alias": "led"})
@@ -429,9 +429,9 @@ class NodeReport:
     hears_partner: bool = False  # its last request there was answered
     no_room: str = ""  # why its clone waits for space
     needs_bytes: int = 0  # the free space that this clone needs on its data volume
-    differs: str | None = None  # how its data differs (S12); empty: not known to; None: older agent
+    differs: str | None = None  # how its data differs (S12); empty: not known to
     promotion: ReportedPromotion | None = None  # only from a former primary
-    job: str | None = None  # the name of the job in `doing`; empty: none; None: older agent
+    job: str | None = None  # the name of the job in `doing`; empty: none
     work: Work | None = None  # its long work, for the status
     # the share of its recent heartbeats that each member has not answered; set only by the holder
     heartbeats_lost: tuple[tuple[str, float], ...] = ()
@@ -439,10 +439,10 @@ class NodeReport:
     staleness_s: float | None = None  # the age of the data that its readers see
     unreceived_s: float | None = None  # for how long the primary has had WAL that it has not received
     too_stale: bool = False  # beyond its limit for readers
-    # no claim of this node can have begun a later epoch (P6); None: older agent
+    # no claim of this node can have begun a later epoch (P6); None: not known
     claimed_epoch: int | None = None
-    missed_epoch: int | None = None  # the epoch whose primary it misses (S13); 0: none; None: older agent
-    # the logical slots that it has synchronized; None: an older agent, which streams under its bare name (C5)
+    missed_epoch: int | None = None  # the epoch whose primary it misses (S13); 0: none
+    # the logical slots that it has synchronized; None: 0.4.0, which streams under its bare name (C5)
     ready_slots: int | None = None
 
     @property

@@ -12,8 +12,6 @@ from dataclasses import dataclass, field
 from failover_agent.errors import AgentError
 
 PATH = "/orders"
-# Agents of release 0.1.0 accept each of these at its own path, with the same arguments.
-WITH_A_PATH = ("switchover", "failover", "mode", "pause", "unfence", "confirm-fenced")
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +37,6 @@ class OperatorRequest:
 
     def plain(self) -> dict[str, object]:
         return {"order": self.kind, **self.words}
-
-    def path_of_its_own(self) -> str:
-        return f"/{self.kind}" if self.kind in WITH_A_PATH else ""
 
 
 class Impossible(Exception):

@@ -68,7 +68,7 @@ class ModeRefused(AgentError):
 class PauseRefused(AgentError):
     """Failover could not be paused or resumed.
 
-    No node holds the lease, DynamoDB is unreachable, or an agent is too old to support pauses.
+    No node holds the lease, or DynamoDB is unreachable.
     """
 
     remedy = "Fix the cause that the message names, then run the command again."
@@ -104,7 +104,7 @@ class ReplicasRefused(AgentError):
 class StackRefused(AgentError):
     """Control of failover was not transferred between the agents and Pacemaker.
 
-    No node holds the lease, DynamoDB is unreachable, an agent is too old, or Pacemaker is not running.
+    No node holds the lease, DynamoDB is unreachable, or Pacemaker is not running.
     """
 
     remedy = "Fix the cause that the message names, then run the command again."

@@ -218,9 +218,8 @@ def _member(
     else:
         _add_server(row, report, report.server, primary)
 
-    if report.job is not None:
-        shows_progress = row["state"] == report.doing
-        row["job"] = report.job if shows_progress else ""
+    shows_progress = row["state"] == report.doing
+    row["job"] = report.job if shows_progress and report.job else ""
     return row
 
 

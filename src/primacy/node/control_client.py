@@ -82,8 +82,6 @@ class ControlClient:
         """Run a command, on this node or on the responsible one, and return the result. Raises AgentError."""
         order = OperatorRequest(kind, arguments)
         status, answer = self._request(PATH, ORDER_S, order.plain())
-        if status == HTTPStatus.NOT_FOUND and (own := order.path_of_its_own()):  # an agent of 0.1.0
-            status, answer = self._request(own, ORDER_S, arguments)
         if not answer.get("ok"):
             raise _refused(status, answer, kind)
         return answer

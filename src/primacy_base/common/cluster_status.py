@@ -44,7 +44,7 @@ class MemberStatus(TypedDict):
     heartbeat_loss: NotRequired[float]  # the share of the holder's recent heartbeats that it has not answered
 
     # Only if its agent answers.
-    job: NotRequired[str]  # the job whose progress `state` shows, or empty; read it with `job_of`
+    job: NotRequired[str]  # the job whose progress `state` shows, or empty; a silent member has none
     stalled_s: NotRequired[float]  # only while its start makes no progress: for how long
     work: NotRequired[WorkStatus]  # only while there is some
     certificates_expire_at: NotRequired[dict[str, float]]
@@ -244,14 +244,7 @@ class ClusterStatus(TypedDict):
 
 def job_of(member: MemberStatus) -> str:
     """Return the job that keeps a member from running or streaming, such as `clone`; or an empty string."""
-    return member["job"] if "job" in member else _job_of_older_agent(member["state"])
-
-
-def _job_of_older_agent(state: str) -> str:
-    """Agents up to 0.2.0 name the job only as the first word of its progress."""
-    word = state.partition(" ")[0].removesuffix(":")
-    jobs = ("clone", "initdb", "remove-slots", "restore", "rewind", "start")
-    return word if word in (*jobs, "upgrade", "undo-upgrade", "switch-version") else ""
+    return member.get("job", "")
 
 
 def pair_state(status: ClusterStatus | None) -> str:

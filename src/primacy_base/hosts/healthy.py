@@ -210,17 +210,17 @@ def wait_idle(node: str, timeout_s: float) -> None:
     raise Failure("AgentStillBusy", f"{node} is still in the state {state}, so it was not restarted.", hint)
 
 
-def wait_restarted(node: str, state: str, epoch: int, paused: bool, timeout_s: float) -> ClusterStatus:
+def wait_restarted(node: str, state: str, epoch: int, timeout_s: float) -> ClusterStatus:
     """Wait until a restarted agent answers, and a node that was running or streaming is so again.
 
-    A primary that has lost the lease of `epoch` never will be, unless failover is paused. That ends the wait.
+    A primary that has lost the lease of `epoch` never will be. That ends the wait.
     """
     for _ in poll(timeout_s, 1):
         status = agent_status()
         if not status:
             continue
         was_working = state in ("running", "streaming")
-        is_deposed = state == "running" and not paused and (status["epoch"] or 0) > epoch
+        is_deposed = state == "running" and (status["epoch"] or 0) > epoch
         if not was_working or is_deposed or _state_of(node, status) == state:
             return status
 

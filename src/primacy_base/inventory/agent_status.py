@@ -1,6 +1,6 @@
 """Interprets what `failoverctl` answered, for the tasks that restart an agent or wait for a healthy cluster.
 
-The agent may be of any release. A `result` is what Ansible registered for a command.
+A `result` is what Ansible registered for a command.
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ from ..common.cluster_status import ClusterStatus, job_of
 from ..common.switchover_loss import SwitchoverLoss
 
 Result = Mapping[str, Any]
-NO_SUCH_COMMAND = 2  # the exit status of a release without `failoverctl wait`
 
 
 class BeforeRestart(TypedDict):
@@ -24,47 +23,23 @@ class BeforeRestart(TypedDict):
     job: str
     holder: str
     epoch: int
-    standby: str  # a streaming one, or else the host itself
-    pauses: bool  # whether failover must be paused for the restart
 
 
-def before_restart(result: Result, node: str, host: str) -> BeforeRestart:
-    """Read the result of `failoverctl status --json` on `host`, whose agent is the member `node`."""
+def before_restart(result: Result, node: str) -> BeforeRestart:
+    """Read the result of `failoverctl status --json` on the member `node`."""
     if result.get("rc") != 0:
-        return BeforeRestart(state="", job="", holder="", epoch=0, standby=host, pauses=False)
+        return BeforeRestart(state="", job="", holder="", epoch=0)
 
     status: ClusterStatus = json.loads(result["stdout"])
     members = status.get("members", [])
     own = next((member for member in members if member["name"] == node), None)
-    standby = next((member["name"] for member in members if member["state"] == "streaming"), host)
-    state = own["state"] if own else ""
 
     return BeforeRestart(
-        state=state,
+        state=own["state"] if own else "",
         job=job_of(own) if own else "",
         holder=status.get("holder", ""),
         epoch=status.get("epoch") or 0,
-        standby=standby,
-        pauses=state == "running" and standby != host and _could_fail_over(status),
     )
-
-
-def _could_fail_over(status: ClusterStatus) -> bool:
-    """True if a restart of the primary's agent could cost it the lease."""
-    extends_its_lease = "restart_ttl_s" in status  # L8; older releases cannot
-    pacemaker_waits = status.get("stack") == "pacemaker"  # for 20 s or more
-    return not (extends_its_lease or pacemaker_waits or status["paused"])
-
-
-def has_kept_lease(before: BeforeRestart, after: ClusterStatus) -> bool:
-    """True if the lease has not moved. During a pause, its holder may have claimed it in a new epoch."""
-    is_same_epoch = after["epoch"] == before["epoch"]
-    return after["holder"] == before["holder"] and (is_same_epoch or before["pauses"])
-
-
-def may_have_paused(result: Result) -> bool:
-    """False if `failoverctl pause --json` found an operator's pause, which must stay."""
-    return result["rc"] != 0 or bool(json.loads(result["stdout"])["changed"])
 
 
 def wait_command(wait: Mapping[str, Any]) -> list[str]:
@@ -80,14 +55,10 @@ def wait_command(wait: Mapping[str, Any]) -> list[str]:
     return argv
 
 
-def health_problem(result: Result, fallback: Result) -> str:
-    """Return why the wait failed; empty if it did not. `fallback` is from the program `wait_healthy`."""
+def health_problem(result: Result) -> str:
+    """Return why the wait failed; empty if it did not."""
     if result["rc"] == 0:
         return ""
-    if result["rc"] == NO_SUCH_COMMAND:
-        if "problems" in fallback.get("result", {}):
-            return str(fallback["result"]["problems"])
-        return fallback.get("msg") or "no answer"
 
     error = json.loads(result["stdout"] or "{}")
     return error.get("value") or result["stderr"] or f"exit status {result['rc']}"

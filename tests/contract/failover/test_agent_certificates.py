@@ -12,14 +12,11 @@ import pytest
 import urllib3
 
 from failover_agent.adapters.http.handlers import App
-from failover_agent.adapters.http.identity import AgentIdentities
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.core.model import PeerReport, Unknown
 from tests.contract.failover.test_peers import ADDRESSES, MEMBERS, REQUEST_S, stub_agents
-from tests.contract.postgres_nodes import until
 from tests.support.certificates import Authority, certify
 
 PATHS = ("/vote", "/orders", "/pulse-key", "/passwords")
@@ -29,16 +26,14 @@ TOLD = {"replicator": {"text": "secret", "changed_at_ns": 1}}
 class Db1:
     def __init__(self, place: Path) -> None:
         self.place = place
-        self.identities = AgentIdentities(MEMBERS, JsonStateFiles(place / "state"))
         self.is_current: Callable[[str, str], bool] = lambda _name, _address: True
 
     @contextlib.contextmanager
-    def _listening(self, name: str, kind: str, identities: AgentIdentities) -> Iterator[int]:
+    def _listening(self, name: str, kind: str) -> Iterator[int]:
         listener = HttpServers(
             App(
                 stub_agents()[name],
                 MEMBERS,
-                identities=identities,
                 passwords=lambda: TOLD,
                 admits=self.is_current,
             )
@@ -55,7 +50,7 @@ class Db1:
 
     @contextlib.contextmanager
     def asking(self, kind: str) -> Iterator[HttpPeers]:
-        with self._listening("db2", kind, AgentIdentities()) as port:
+        with self._listening("db2", kind) as port:
             yield HttpPeers(
                 "db1",
                 (MEMBERS["db2"],),
@@ -64,7 +59,6 @@ class Db1:
                 clock=SystemClock(),
                 ask_s=1,
                 request_timeout_s=REQUEST_S,
-                identities=self.identities,
             )
 
     def believes(self, kind: str) -> bool:
@@ -73,7 +67,7 @@ class Db1:
 
     def admits(self, kind: str, name: str = "db2") -> set[bool]:
         context = client_context(*self._files(name, kind))
-        with self._listening("db1", "nodes", self.identities) as port:
+        with self._listening("db1", "nodes") as port:
             return {_admitted(port, context, path) for path in PATHS}
 
 
@@ -87,42 +81,22 @@ def _admitted(port: int, context: ssl.SSLContext, path: str) -> bool:
 
 @pytest.fixture
 def db1(tmp_path: Path) -> Db1:
-    """Beside today's certificates, `released` holds those that PostgreSQL and the agent shared."""
+    """Beside today's certificates, `shared` holds some that name no program."""
     authority, hosts = Authority(tmp_path), {name: [address] for name, address in ADDRESSES.items()}
     authority.store_key()
     assert certify(tmp_path, nodes=hosts, poolers=hosts).returncode == 0
-    (tmp_path / "released").mkdir()
+    (tmp_path / "shared").mkdir()
     for name, address in ADDRESSES.items():
-        for path in authority.certificate(name, address):
-            path.rename(tmp_path / "released" / path.name)
+        for path in authority.certificate(name, address, unit=""):
+            path.rename(tmp_path / "shared" / path.name)
     return Db1(tmp_path)
 
 
-@pytest.mark.parametrize(("kind", "accepted"), [("nodes", True), ("servers", False), ("poolers", False)])
+@pytest.mark.parametrize(
+    ("kind", "accepted"), [("nodes", True), ("servers", False), ("poolers", False), ("shared", False)]
+)
 def test_only_the_agents_certificate_may_ask_or_answer(db1: Db1, kind: str, accepted: bool) -> None:
     assert (db1.believes(kind), db1.admits(kind)) == (accepted, {accepted})
-
-
-@pytest.mark.slow
-def test_a_released_certificate_counts_until_that_member_has_answered_with_its_own(db1: Db1) -> None:
-    assert db1.admits("nodes") == {True}, "as `failoverctl doctor` asks before the agent has restarted"
-    assert (db1.believes("released"), db1.admits("released")) == (True, {True})
-
-    assert db1.believes("nodes")
-
-    assert (db1.believes("released"), db1.admits("released")) == (False, {False})
-    assert db1.admits("released", "db3") == {True}, "it was down during the upgrade"
-
-
-def test_an_agent_refuses_the_released_certificate_of_its_own_node(db1: Db1) -> None:
-    with db1.asking("released"):
-        assert db1.admits("released", "db1") == {False}
-
-
-def test_a_restarted_agent_still_refuses_the_released_certificate(db1: Db1) -> None:
-    assert db1.believes("nodes")
-
-    until(lambda: not Db1(db1.place).identities.accepts("db2", ""), limit_s=30)
 
 
 @pytest.mark.parametrize(("configured", "accepted"), [("127.0.0.1", True), ("127.0.0.9", False)])

@@ -17,7 +17,7 @@ from primacy_base.hosts import read_node
 from tests.contract.provisioning.locked_region import ELSEWHERE, TABLE, lock_of, region_with_table
 from tests.contract.provisioning.test_guarded_playbooks import PLAYBOOKS, calls, ended, instance, start
 from tests.support.plays import Play
-from tests.unit.inventory.test_changes import AGENT
+from tests.unit.inventory.test_changes import AGENT, WANTED
 from tests.unit.released.stored import WRITTEN
 from tests.unit.roles.region import Region
 
@@ -111,7 +111,7 @@ def test_a_node_that_missed_an_upgrade_is_not_configured(tmp_path: Path, version
     (tmp_path / "data").mkdir()
     (tmp_path / "data/PG_VERSION").write_text("17\n")
     found = (read_node.read(tmp_path, []) or {}) | {"agent": json.dumps({**AGENT, "endpoints": []})}
-    inventory = {"primacy_backup": False, "primacy_secrets_dir": str(tmp_path)}
+    inventory = WANTED | {"primacy_backup": False, "primacy_secrets_dir": str(tmp_path)}
 
     play = Play(
         {"db": ["db1"]}, inventory, {"read_node": {"result": found}}, host_variables={"db1": inventory}

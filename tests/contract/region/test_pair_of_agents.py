@@ -43,7 +43,7 @@ def configure(world: World) -> None:
         for host, address in MEMBERS.items()
     }
     for host, other in (("db1", "db2"), ("db2", "db1")):
-        shutil.chown(authority.certificate(host, MEMBERS[host])[1], USER, USER)
+        shutil.chown(authority.certificate(host, MEMBERS[host], unit="")[1], USER, USER)
         cert, key = authority.certificate("db1", MEMBERS[host], unit="agent", file=f"{host}-agent")
         plain = yaml.safe_load(world.configs[host].read_text())
         partner = {"cluster": CLUSTERS[other], "region": "far", "network": f"{MEMBERS[other]}/32"}

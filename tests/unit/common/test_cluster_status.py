@@ -1,4 +1,4 @@
-"""Readers of the status use only its fields, and parse a job's progress only for an older agent."""
+"""Readers of the status use only its fields."""
 
 import re
 from typing import is_typeddict
@@ -15,23 +15,6 @@ OPTIONAL_READ = re.compile(r"""\b(?:status|cluster|member|m|partner|lease)\.get\
 @pytest.mark.parametrize(("job", "state"), [("clone", "42 % copied"), ("", "clone of a state")])
 def test_the_field_decides_whatever_the_state_says(job: str, state: str) -> None:
     assert job_of({"job": job, "state": state}) == job
-
-
-@pytest.mark.parametrize(
-    ("state", "job"),
-    [
-        ("clone", "clone"),
-        ("clone from the backup 42 %", "clone"),
-        ("rewind: recovering", "rewind"),
-        ("initdb", "initdb"),
-        ("start", "start"),
-        ("starting", ""),
-        ("not streaming", ""),
-        ("no answer from PostgreSQL", ""),
-    ],
-)
-def test_an_older_agent_names_its_job_in_its_state(state: str, job: str) -> None:
-    assert job_of({"state": state}) == job
 
 
 def test_every_key_that_is_read_with_get_is_a_field() -> None:

@@ -69,7 +69,7 @@ def test_secrets_of_an_earlier_release_get_only_new_agent_and_monitor_certificat
     authority.store_key()
     for kind in ("nodes", "poolers"):
         (tmp_path / kind).mkdir()
-        for path in authority.certificate("db1", "10.0.0.1"):
+        for path in authority.certificate("db1", "10.0.0.1", unit=""):
             path.rename(tmp_path / kind / path.name)
     shared = (tmp_path / "nodes/db1.key").read_bytes()
 

@@ -79,26 +79,25 @@ def status(state: str, epoch: int = 3) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("before", "paused", "after", "is_back"),
+    ("before", "after", "is_back"),
     [
-        ("running", False, status("running"), True),
-        ("streaming", False, status("not streaming"), False),
-        ("stopped", False, status("absent"), True),
-        ("stopped", False, None, False),
-        ("running", False, status("stopped", epoch=4), True),  # the role reports LeaseMoved
-        ("running", True, status("stopped", epoch=4), False),
+        ("running", status("running"), True),
+        ("streaming", status("not streaming"), False),
+        ("stopped", status("absent"), True),
+        ("stopped", None, False),
+        ("running", status("stopped", epoch=4), True),  # the role reports LeaseMoved
     ],
 )
 def test_a_restarted_agent_must_return_to_its_state(
-    before: str, paused: bool, after: dict[str, Any] | None, is_back: bool, monkeypatch: pytest.MonkeyPatch
+    before: str, after: dict[str, Any] | None, is_back: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(healthy, "agent_status", lambda: after)
 
     if is_back:
-        assert healthy.wait_restarted("db1", before, 3, paused, timeout_s=0) == after
+        assert healthy.wait_restarted("db1", before, 3, timeout_s=0) == after
     else:
         with pytest.raises(Failure, match="AgentNotBack"):
-            healthy.wait_restarted("db1", before, 3, paused, timeout_s=0)
+            healthy.wait_restarted("db1", before, 3, timeout_s=0)
 
 
 def test_an_agent_that_clones_is_not_restarted(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,7 +10,7 @@ from tests.support.world import World
 from failover_agent.core.model import Unknown
 from failover_agent.runtime.status import cluster_status
 from primacy.node.ctl.table import work_line
-from primacy_base.common.cluster_status import MemberStatus, job_of
+from primacy_base.common.cluster_status import MemberStatus
 
 
 def cloning_standby(**changes: object) -> MemberStatus:
@@ -74,9 +74,3 @@ def test_a_member_that_streams_shows_no_job() -> None:
     member = cloning_standby()
 
     assert (member["state"], member["job"]) == ("streaming", "")
-
-
-def test_the_job_of_an_older_peer_is_omitted_and_not_taken_for_none() -> None:
-    member = cloning_standby(server=Unknown("stopped"), job=None)
-
-    assert ("job" in member, job_of(member)) == (False, "clone")

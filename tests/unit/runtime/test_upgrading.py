@@ -402,19 +402,9 @@ def test_an_order_is_dropped_if_its_checkpoints_outlast_the_command(monkeypatch:
     assert world.nodes["db1"].agent.context.upgrades.part is None
 
 
-def released(world: UpgradeWorld) -> None:
-    agent = world.nodes["db2"].agent
-    report = agent.report
-    agent.report = lambda: replace(report(), knows_schema=4)  # type: ignore[method-assign]
-
-
 @pytest.mark.parametrize(
     ("fault", "why"),
     [
-        (
-            released,
-            "the agent of db2 (version test) is too old: run `primacy upgrade-agent`",
-        ),
         (lambda w: setattr(w.upgrades["db3"], "to_version", 0), "db3 is not prepared"),
         (lambda w: setattr(w.upgrades["db1"], "to_version", 0), "db1 is not prepared"),
         (

@@ -15,11 +15,10 @@ from tests.support.world import World
 
 from failover_agent.core.failover.election import Candidate, elect, elect_successor
 from failover_agent.core.failover.pacemaker import score
-from failover_agent.core.model import Holder, LeaseItem, Mode, NodeReport, Server, ServerState
+from failover_agent.core.model import Holder, LeaseItem, Mode, Server, ServerState
 from failover_agent.core.replication.quorum import NO_QUORUM
 from failover_agent.core.replication.sync_choice import Standby, choose
 from failover_agent.core.requests import Impossible
-from failover_agent.json_values import decode, encode
 from failover_agent.ports import VERIFY_DUE
 from primacy.node.ctl import verify as command
 
@@ -155,16 +154,6 @@ def standby(name: str, received_lsn: int, differs: bool | None) -> Candidate:
 
 def test_a_marked_standby_with_more_wal_wins_an_election_but_not_a_handover() -> None:
     candidates = [standby("a", 500, True), standby("b", 499, False)]
-
-    assert (elect(candidates, ITEM, 100).winner, elect_successor(candidates, ITEM, 100)) == ("a", "b")
-
-
-def test_beside_an_older_agent_an_election_ends_as_that_agent_expects() -> None:
-    """Otherwise each of the two would wait for the other's claim."""
-    plain = encode(NodeReport("b", "az", "i-b", Server(ServerState.STANDBY), 7, False, differs=""))
-    del plain["differs"]
-    assert decode(NodeReport, plain).differs is None
-    candidates = [standby("a", 500, True), standby("b", 500, None)]
 
     assert (elect(candidates, ITEM, 100).winner, elect_successor(candidates, ITEM, 100)) == ("a", "b")
 

@@ -4,7 +4,7 @@ GET  /archive?file= /restore?file=&segment_bytes= /backup, for PostgreSQL's user
 GET  /status?holds=EPOCH, for a member that claims to hold the lease
 GET  /status /cluster /primary /replica /reader /health /metrics
 GET, members only: /upgrade/bundle
-POST /orders {"order", arguments}: operator commands; those of release 0.1.0 also have their own paths
+POST /orders {"order", arguments}: operator commands
      PostgreSQL's user and the other generation's agents may send only the command `turn`
      the partner's agents only the command `region`, and they may ask for /passwords
 POST /pacemaker/…, for Pacemaker on this node (`http.pacemaker`)
@@ -27,7 +27,7 @@ from typing import Any, Protocol
 from urllib.parse import parse_qs
 
 from failover_agent.adapters.http import bundles, checks, pacemaker, relay_json
-from failover_agent.adapters.http.identity import AGENT, AgentIdentities
+from failover_agent.adapters.http.identity import AGENT
 from failover_agent.core import requests
 from failover_agent.core.failover.seals import Seal, Sealed
 from failover_agent.core.lease.promises import Promise
@@ -127,7 +127,6 @@ class App:
         heartbeat_key: Callable[[str], str] = lambda _asker: "",
         for_pacemaker: pacemaker.Answers | None = None,
         *,
-        identities: AgentIdentities | None = None,
         passwords: Callable[[], Mapping[str, object]] = dict,
         bundle: Callable[[], Path | None] = lambda: None,
         other_generation: Iterable[str] = (),
@@ -137,7 +136,6 @@ class App:
         self._admits = admits
         self._partner = ipaddress.ip_network(partner_network) if partner_network else None
         self._other_generation = frozenset(other_generation)
-        self._identities = identities or AgentIdentities()
         self._passwords = passwords
         self._bundle = bundle
         self._agent = agent
@@ -168,8 +166,6 @@ class App:
             self._routes |= pacemaker.routes(for_pacemaker)
         for path, answer in checks.ANSWERS.items():
             self._routes["GET", path] = partial(self._check, answer)
-        for kind in requests.WITH_A_PATH:
-            self._routes["POST", f"/{kind}"] = partial(self._handle_request, kind=kind)
 
     def __call__(self, environ: Mapping[str, Any], start_response: StartResponse) -> Iterable[bytes]:
         route = f"{environ.get('REQUEST_METHOD', '')} {environ.get('PATH_INFO', '')}"
@@ -254,7 +250,7 @@ class App:
             name = environ.get("SSL_CLIENT_S_DN_CN", "")
             if name not in self._members and not self._may_give_turns(environ):
                 raise Answer(403, {"why": f"the certificate of {name!r} does not belong to a member"})
-            if not self._identities.accepts(name, environ.get("SSL_CLIENT_S_DN_OU", "")):
+            if environ.get("SSL_CLIENT_S_DN_OU") != AGENT:
                 raise Answer(403, {"why": f"the certificate does not belong to the agent of {name}"})
             if not self._admits(name, environ.get("REMOTE_ADDR", "")):  # L9
                 raise Answer(403, {"why": f"{name} was replaced, and this is not its configured instance"})
@@ -306,10 +302,10 @@ class App:
     def _seal(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         return 200, {"sealed": encode(self._agent.seal(_requested_seal(environ)))}
 
-    def _handle_request(self, environ: Mapping[str, Any], kind: str = "") -> tuple[int, object]:
+    def _handle_request(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         """Handle an operator command, issued on this node or forwarded by another."""
         arguments = dict(_body(environ))
-        request = OperatorRequest(kind or str(arguments.pop("order", "")), arguments)
+        request = OperatorRequest(str(arguments.pop("order", "")), arguments)
         if request.kind != "turn" and self._may_give_turns(environ):
             raise Answer(403, {"why": f"only root and this generation's members may order {request.kind!r}"})
         try:

@@ -18,7 +18,7 @@ from urllib3.exceptions import ConnectTimeoutError, HTTPError, ProtocolError, Re
 
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.http import relay_json
-from failover_agent.adapters.http.identity import AGENT, AgentConnection, AgentIdentities
+from failover_agent.adapters.http.identity import AgentConnection
 from failover_agent.core import requests
 from failover_agent.core.failover.seals import Seal, Sealed, counts_as_ack
 from failover_agent.core.lease.promises import Promise
@@ -82,7 +82,6 @@ class HttpPeers:
         clock: Clock,
         ask_s: float,
         request_timeout_s: float,
-        identities: AgentIdentities | None = None,
         lists_clients: bool = True,
         retry_s: float = 0.0,
     ) -> None:
@@ -92,9 +91,6 @@ class HttpPeers:
         """
         self._lists_clients = lists_clients
         self._retry_s = retry_s or request_timeout_s
-        self.identities = identities or AgentIdentities()
-        # It never connects to itself, but PostgreSQL here could.
-        self.identities.record_certificate(me, AGENT)
         self._me = me
         self._clock = clock
         self._ask_s = ask_s
@@ -117,7 +113,6 @@ class HttpPeers:
                 timeout=request_timeout_s,
                 maxsize=self._bounded.most,
                 member=member.name,
-                identities=self.identities,
             )
             for member in others
         }
@@ -207,12 +202,10 @@ class HttpPeers:
             return None
 
     def ask_passwords(self, name: str) -> Mapping[str, object] | Unknown:
-        """Fetch a member's passwords for the cluster's own roles; none from an older agent."""
+        """Fetch a member's passwords for the cluster's own roles."""
         answer = self._post(name, "/passwords", {}, self._timeout_s)
         if isinstance(answer, Unknown):
             return answer
-        if answer.get("why") == "no POST /passwords":
-            return {}
         passwords = answer.get("passwords")
         return passwords if isinstance(passwords, dict) else Unknown(str(answer.get("why", "no passwords")))
 
@@ -236,11 +229,7 @@ class HttpPeers:
     def forward(
         self, name: str, request: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
-        answer = self._post(name, requests.PATH, request.plain(), within_s, again=again)
-        own = request.path_of_its_own()
-        if own and not isinstance(answer, Unknown) and answer.get("why") == f"no POST {requests.PATH}":
-            return self._post(name, own, request.words, within_s, again=again)  # an agent of 0.1.0
-        return answer
+        return self._post(name, requests.PATH, request.plain(), within_s, again=again)
 
     def stream(self, name: str, path: str, silent_s: float) -> BaseHTTPResponse:
         """Send a GET, and return the response unread. The caller closes it. Raises HTTPError."""

@@ -182,7 +182,7 @@ class UdpHeartbeats:
                     here.sendto(packets.heartbeat_packet(key, sent), (address, self._address[1]))
 
     def _renew_key(self, name: str, now: float) -> None:
-        """Fetch a member's key in the background: it may be dead, or too old to support heartbeats."""
+        """Fetch a member's key in the background: it may be dead."""
         if now - self._key_requested_at.get(name, -ASK_AGAIN_S) < ASK_AGAIN_S:
             return
         self._key_requested_at[name] = now

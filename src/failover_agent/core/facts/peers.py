@@ -199,7 +199,7 @@ def candidate_of(r: NodeReport) -> Candidate:
         r.health.hung,
         r.health.full,
         r.in_cooldown,
-        None if r.differs is None else bool(r.differs),
+        bool(r.differs),
         None if r.health.write_fault is None else bool(r.health.write_fault),
         r.health.writes_by_ballast,
         r.ready_slots,

@@ -28,9 +28,8 @@ class Candidate:
     hung: bool = False  # its storage is hung
     full: bool = False
     in_cooldown: bool = False  # it has just released the lease after a failure
-    # its data is marked as differing (S12); None: its agent is too old to know of such marks
-    differs: bool | None = False
-    unwritable: bool | None = False  # a volume refuses writes; None: its agent is too old to know
+    differs: bool = False  # its data is marked as differing (S12)
+    unwritable: bool | None = False  # a volume refuses writes; None: not reported
     writes_by_ballast: bool = False  # it is `unwritable`, but can still write what a promotion needs
     ready_slots: int | None = 0  # the logical slots that it has synchronized; None: its agent ignores them
 
@@ -111,9 +110,7 @@ def elect(
     all_nodes = sorted(candidates, key=lambda c: c.name)
     reasons = {c.name: unfit(c, lease, lag_limit_bytes) for c in all_nodes}
     fit = [c for c in all_nodes if not reasons[c.name]]
-    if any(c.differs is None for c in fit):  # it ranks without marks, and two nodes could wait for each other
-        fit = [replace(c, differs=False) for c in fit]
-    if any(c.unwritable is None for c in fit):  # likewise
+    if any(c.unwritable is None for c in fit):  # two nodes that rank differently could wait for each other
         fit = [replace(c, unwritable=False) for c in fit]
     if any(c.ready_slots is None for c in fit):  # likewise
         fit = [replace(c, ready_slots=0) for c in fit]

@@ -131,8 +131,7 @@ def _may_miss_me(report: NodeReport | None) -> bool:
     if report is None:
         return True
     is_standby = isinstance(report.server, Server) and report.server.state is ServerState.STANDBY
-    can_revoke = report.missed_epoch is not None and report.reads_store
-    return is_standby and can_revoke and not report.drained
+    return is_standby and report.reads_store and not report.drained
 
 
 def my_lease_was_revoked(s: Snapshot) -> bool:

@@ -12,8 +12,6 @@ from dataclasses import dataclass
 
 from failover_agent.core.model import LeaseItem, NodeReport, Timings
 
-RELAYS_EARLY_CLAIMANTS = 5  # the schema version that such agents know
-
 
 @dataclass(frozen=True, slots=True)
 class Heartbeat:
@@ -34,9 +32,7 @@ class HeartbeatAnswer:
 
 
 def could_claim_early(reports: Collection[NodeReport]) -> frozenset[str]:
-    """Return the standbys that are worth listing (F7); none while an older agent could not relay them."""
-    if any(report.knows_schema < RELAYS_EARLY_CLAIMANTS for report in reports):
-        return frozenset()
+    """Return the standbys that are worth listing (F7)."""
     return frozenset(r.name for r in reports if r.reads_store and not r.nofailover)
 
 

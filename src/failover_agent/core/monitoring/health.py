@@ -45,7 +45,7 @@ class Health:
     full: bool = False  # out of space; stays set until the ballast is recreated
     free_bytes: int = -1  # -1: not measured
     ballast: bool = False  # the ballast file exists
-    # why the root volume or another one refuses writes; empty: none does; None: older agent
+    # why the root volume or another one refuses writes; empty: none does; None: not probed
     write_fault: str | None = None
     write_fault_s: float = 0.0  # for how long
     writes_by_ballast: bool = False  # the fault is a full root volume, whose ballast allows a promotion

@@ -56,7 +56,7 @@ class PartnerAnswer:
 
     lease: PartnerLease | None  # None: the partner has none yet
     report: NodeReport
-    # what its standbys lack for a takeover; set only by the holder, and not by older agents
+    # what its standbys lack for a takeover; set only by the holder
     obstacle: Obstacle | None = None
 
 

@@ -12,7 +12,7 @@ OTHER_LEADER = "make another node the standby leader with `primacy -i PARTNER_IN
 
 
 def obstacle(answer: PartnerAnswer) -> Obstacle | None:
-    """Return why the answering node would not serve. An older agent says nothing about its standbys."""
+    """Return why the answering node would not serve."""
     return _of_node(answer.report) or answer.obstacle
 
 

@@ -9,7 +9,7 @@ import re
 from collections.abc import Collection
 
 from failover_agent.core.facts.node import i_am_primary, i_am_the_standby_leader
-from failover_agent.core.model import RETIRED_SCHEMA_VERSION, PeerReport, Retired
+from failover_agent.core.model import Retired
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
@@ -41,7 +41,6 @@ class Retire(LeaseChange):
         is_new = not _is_listed(old, call.seen)
         if is_new:
             self._refuse_the_wrong_instance(call, old)
-            self._refuse_older_agents(call, old)
             self.wait_for_round(call, TIMEOUT_S, self.not_seen(call.request))
         return {"ok": True, "node": old.name, "instance": old.instance_id, "changed": is_new}
 
@@ -82,19 +81,6 @@ class Retire(LeaseChange):
                 "it holds the lease",
                 expected="a standby, or a failed node",
                 hint="Nothing was changed. Run `primacy switchover` first.",
-            )
-
-    def _refuse_older_agents(self, call: CommandContext, old: Retired) -> None:
-        """Refuse if a reachable agent, other than the old instance's, could no longer read the lease."""
-        answers = (*call.context.peer_reports(), *call.context.replica_reports().values())
-        reports = [answer.report for answer in answers if isinstance(answer, PeerReport)]
-        staying = [report for report in reports if report.instance_id != old.instance_id]
-        if names := sorted(r.name for r in staying if r.knows_schema < RETIRED_SCHEMA_VERSION):
-            raise self.refused(
-                call.request,
-                f"the agents on {', '.join(names)} do not support it",
-                expected="newer agents",
-                hint="Nothing was changed. Run `primacy upgrade-agent`, then run the command again.",
             )
 
 

@@ -11,7 +11,7 @@ from typing import cast, get_args
 
 from failover_agent.core.facts.node import i_am_primary
 from failover_agent.core.failover.pacemaker import HOLDS
-from failover_agent.core.lease.lease_writes import schema_version, with_stack
+from failover_agent.core.lease.lease_writes import with_stack
 from failover_agent.core.model import Stack
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
@@ -67,8 +67,6 @@ class SwitchStack(LeaseChange):
         elif not (held_lease.was_primary or i_am_primary(seen)):
             why = f"{context.me} is still being promoted"
             context.pending.close(ticket, error=self.late(ticket.request, why))
-        elif refused := _who_is_too_old(seen, stack):
-            context.pending.close(ticket, error=refused)
         else:
             ticket.before = held_lease.item.stack
             if context.keeper.write_stack(held_lease.epoch, stack):
@@ -102,19 +100,6 @@ def _names(stack: Stack) -> str:
 
 def _response(stack: Stack, before: Stack | str, holder: str) -> dict[str, object]:
     return {"ok": True, "stack": stack, "before": before, "changed": before != stack, "holder": holder}
-
-
-def _who_is_too_old(seen: Snapshot, stack: Stack) -> StackRefused | None:
-    """Refuse if a reachable agent is too old. An unreachable one that is too old will never claim."""
-    old = sorted(r.name for r in seen.fresh() if r.knows_schema < schema_version("async", stack=stack))
-    if not old:
-        return None
-    return StackRefused.about(
-        "failover managed by Pacemaker",
-        value=f"the agents on {', '.join(old)} do not support it",
-        expected="newer agents",
-        hint="Run `primacy upgrade-agent`, then run the command again. Nothing was changed.",
-    )
 
 
 COMMAND = SwitchStack()

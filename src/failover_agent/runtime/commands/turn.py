@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from failover_agent.core.lease.turns import may_take
-from failover_agent.core.model import TURN_SCHEMA_VERSION, LeaseItem, Unknown
+from failover_agent.core.model import LeaseItem, Unknown
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import HeldLease, Snapshot
 from failover_agent.errors import AgentError, PeerSilent
@@ -182,7 +182,6 @@ class Turn(Command):
             raise self._failed(request, f"generation {context.generations.number} does not have the clients")
         if keeper.serving_epoch() != held_lease.epoch:
             raise self._failed(request, f"{context.me} holds the lease, but is not serving yet")
-        self._refuse_old_agents(context, request)
 
         if keeper.clients.stopped is None:
             pause_poolers(context, hold_s=STOP_S)
@@ -200,19 +199,6 @@ class Turn(Command):
         crash_point("clients-stopped-before-give")
         return {"token": stop.token}
 
-    def _refuse_old_agents(self, context: AgentContext, request: OperatorRequest) -> None:
-        """Refuse while a member could not read the lease afterwards, and so could never take over."""
-        peers = (*context.ports.peers.reports().values(), *context.replica_reports().values())
-        reports = (h.report for h in peers if not isinstance(h, Unknown))
-        old = sorted(r.name for r in reports if r.knows_schema < TURN_SCHEMA_VERSION)
-        if old:
-            raise self.refused(
-                request,
-                f"the agent of {', '.join(old)} is too old",
-                expected="this release on every node",
-                hint="Nothing was changed. Run `primacy upgrade-agent`.",
-            )
-
     def _reopen(self, context: AgentContext, _held_lease: HeldLease, _: OperatorRequest) -> Result:
         _resume(context, "requested")
         held_lease = context.keeper.uncontested_lease()  # else a successor may have given the clients up
@@ -227,7 +213,6 @@ class Turn(Command):
         other = context.generations.other
         assert other is not None
         if clients.are_ours():
-            self._refuse_old_agents(context, request)
             is_given = clients.give(request.text("token"), other.number)
             if not is_given and clients.are_ours():
                 raise self._failed(request, "the clients have not been stopped without a break since `close`")

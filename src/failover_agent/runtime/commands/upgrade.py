@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 from collections.abc import Collection, Iterator, Mapping
 
-from failover_agent.core.lease.lease_writes import UPGRADE_SCHEMA_VERSION
 from failover_agent.core.model import LeaseItem, NodeReport, Server, Unknown
 from failover_agent.core.replication.sync_choice import least_acknowledgements
 from failover_agent.core.requests import OperatorRequest
@@ -186,8 +185,6 @@ def _why_not_here(call: CommandContext, item: LeaseItem, own: Mapping[str, objec
 def _why_not_standby(context: AgentContext, report: NodeReport) -> str:
     name = report.name
     server = report.server
-    if report.knows_schema < UPGRADE_SCHEMA_VERSION:
-        return f"the agent of {name} (version {report.version}) is too old: run `primacy upgrade-agent`"
     is_upgrading = report.upgrading is not None and not report.upgrading.is_over
     if report.doing or is_upgrading:
         return f"{name} is busy: {report.doing or 'it has not finished the last upgrade'}"

@@ -301,9 +301,9 @@ def test_forbidden_and_impossible_requests_are_refused_by_status_code(doorway: L
         assert client.request("GET", "/nowhere").status == 404
         assert client.request("GET", "/wake").status == 405
         assert client.request("POST", "/rejoin", body=b"[").status == 400
-        assert client.request("POST", "/confirm-fenced", json={"name": "db1"}).status == 403, (
-            "a person's word"
-        )
+        assert (
+            client.request("POST", "/orders", json={"order": "confirm-fenced", "name": "db1"}).status == 403
+        ), "a person's word"
 
 
 def test_a_mistake_of_ours_stands_in_the_journal_with_its_place_until_it_is_none_any_more(
@@ -328,12 +328,17 @@ def test_a_mistake_of_ours_stands_in_the_journal_with_its_place_until_it_is_none
 @pytest.mark.parametrize(
     ("path", "body"),
     [
-        ("/switchover", {"to": "db9"}),
-        ("/failover", {"to": "db9"}),
-        ("/failover", {}),
+        ("/orders", {"order": "switchover", "to": "db9"}),
+        ("/orders", {"order": "failover", "to": "db9"}),
+        (
+            "/orders",
+            {
+                "order": "failover",
+            },
+        ),
         ("/rejoin", {"name": "db9"}),
-        ("/mode", {"mode": "hope"}),
-        ("/pause", {"pause": "yes"}),
+        ("/orders", {"order": "mode", "mode": "hope"}),
+        ("/orders", {"order": "pause", "pause": "yes"}),
     ],
 )
 def test_an_order_that_no_node_could_carry_out_is_refused_with_every_field(
@@ -346,7 +351,7 @@ def test_an_order_that_no_node_could_carry_out_is_refused_with_every_field(
     told = answer.json()
     assert told.pop("ok") is False
     assert all(told[name] for name in ("error", "object", "value", "expected", "remedy", "why", "hint"))
-    assert str(next(iter(body.values()), "")) in told["why"]
+    assert all(value in told["why"] for name, value in body.items() if name != "order")
 
 
 @pytest.mark.needs("root")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from dataclasses import replace
 
 import pytest
 from tests.support.requests import give
@@ -102,16 +101,6 @@ def test_nothing_is_retired_without_a_primary() -> None:
 
     assert retire(world, "db1", "i-db1")["ok"] is False
     assert world.lease().retired == ()
-
-
-@pytest.mark.parametrize(("older", "ok"), [("db2", True), ("db3", False)])
-def test_only_the_old_instance_may_run_a_released_agent(older: str, ok: bool) -> None:
-    world = cluster()
-    agent = world.nodes[older].agent
-    report = agent.report
-    agent.report = lambda: replace(report(), knows_schema=7)  # type: ignore[method-assign]
-
-    assert retire(world)["ok"] is ok
 
 
 @pytest.mark.parametrize("item", [ITEM, ITEM.but(turn=2), ITEM.but(pairing=Pairing("b", 1, "writer"))])

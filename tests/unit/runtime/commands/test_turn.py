@@ -14,7 +14,6 @@ from failover_agent.adapters.http import checks
 from failover_agent.core.model import Endpoint
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PostgresFailed
-from failover_agent.runtime import agent
 from failover_agent.runtime.commands.turn import STOP_S
 from primacy_base.hosts import healthy
 
@@ -185,15 +184,6 @@ def test_sessions_that_do_not_end_undo_the_stop(world: Generations, monkeypatch:
 
     assert world.turn(1, "close")["error"] == "PostgresFailed"
     assert (world.writers(), bound_in(world)) == ([1], {1})
-
-
-def test_an_old_agent_is_named_before_anything_stops(
-    world: Generations, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(agent, "LEASE_SCHEMA_VERSION", 5)
-
-    assert world.turn(1, "close")["value"] == "the agent of db2, db3 is too old"
-    assert world.writers() == [1]
 
 
 def test_an_order_from_a_generation_that_is_not_the_other_is_refused(world: Generations) -> None:

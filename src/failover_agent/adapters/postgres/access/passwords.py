@@ -49,7 +49,7 @@ def catch_up(plan: PostgresPlan, ask: AskMember, members: Iterable[str]) -> bool
         for role in (REPLICATOR, REWINDER):
             try:
                 theirs = decode(Password, answer.get(role))
-            except NotUnderstood:  # an older agent tells none
+            except NotUnderstood:
                 continue
             current = own(plan, role)
             if theirs.changed_at_ns > current.changed_at_ns and theirs.text != current.text:
