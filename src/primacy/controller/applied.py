@@ -120,7 +120,7 @@ def _variables(sources: Sequence[str]) -> Iterator[str]:
 def main(
     region: str, table: str, cluster: str, sources: Sequence[str], *, is_needed: bool, is_complete: bool
 ) -> dict[str, object]:
-    """A run succeeds without its record, which the IAM policy of 0.1.2 does not allow."""
+    """A run that has made its changes succeeds, also if it cannot record them."""
     try:
         record(aws.client("dynamodb", region, aws.BRIEF), table, cluster, sources, is_complete=is_complete)
     except aws.ERRORS as error:

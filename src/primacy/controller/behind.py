@@ -1,7 +1,7 @@
 """Tag the instances that `primacy apply --only` has passed over, and untag those that have caught up.
 
 The tags only inform `primacy status`, so no failure here stops a change. An instance may be gone or have 50
-tags, an account may allow only certain keys, and the policy of 0.1.2 lacks ec2:DeleteTags.
+tags, and an account may allow only certain keys.
 """
 
 from __future__ import annotations

@@ -12,20 +12,19 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from primacy.controller import aws, diff, program, released_policy
+from primacy.controller import aws, diff, program
 from primacy.controller.aws import items, unless
 from primacy.controller.cloudwatch_layout import (
     ALARMS,
     alarm_name,
     alarms,
     dashboard,
-    is_alarm_of,
     is_dashboard_of,
 )
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.node.monitor.cloudwatch import names
 from primacy_base.common.errors import Failure
-from primacy_base.common.ownership import Owner, Resource, Standing, tag_list, tags_from
+from primacy_base.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
@@ -165,14 +164,10 @@ class CloudWatch:
 
     def _remove_group(self, group: Resource) -> None:
         command = f"aws logs delete-log-group --region {self._request.region} --log-group-name {group.name}"
-        if group.standing(self._owner) is Standing.UNKNOWN:
-            self.notes.append(
-                f"The log group {group.name} was kept: its tags may not be read, and nothing else shows whose"
-                f" it is. HINT: if it is this cluster's, delete it with {command}"
-            )
-        elif not self._is_ours(group):
+        if not self._is_ours(group):
             return
-        elif not self._request.delete_logs:
+
+        if not self._request.delete_logs:
             self.notes.append(
                 f"The log group {group.name} was kept, and its events expire. HINT: to delete it now, run"
                 f" {command}"
@@ -188,32 +183,18 @@ class CloudWatch:
     def _group(self, found: LogGroupTypeDef) -> Resource:
         logs = self._logs
         arn = found["arn"].removesuffix(":*")
-        listed = released_policy.if_allowed(
-            lambda: logs.list_tags_for_resource(resourceArn=arn),
-            "logs:ListTagsForResource",
-            "the log groups that have the cluster's names are used, but neither tagged nor deleted",
-        )
         return Resource(
             "log group",
             found["logGroupName"],
-            listed.get("tags", {}) if listed else {},
+            logs.list_tags_for_resource(resourceArn=arn).get("tags", {}),
             lambda tags: logs.tag_resource(resourceArn=arn, tags=tags),
             REMEDY,
-            is_unknown=listed is None,
         )
 
     def _alarm(self, found: Alarm) -> Resource:
         api = self._cloudwatch
         arn = found["AlarmArn"]
-        listed = released_policy.if_allowed(
-            lambda: api.list_tags_for_resource(ResourceARN=arn),
-            "cloudwatch:ListTagsForResource",
-            "the cluster's alarms are recognized by their metrics, and their tags stay as they are",
-        )
-        if listed is None:
-            tags = self._owner.tags() if is_alarm_of(found, self._request.cluster) else {}
-        else:
-            tags = dict(tags_from(listed.get("Tags")))
+        tags = tags_from(api.list_tags_for_resource(ResourceARN=arn).get("Tags"))
         return Resource(
             "alarm",
             found["AlarmName"],

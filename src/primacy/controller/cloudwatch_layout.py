@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -124,12 +124,6 @@ def dashboard(
         )
         widgets.append(_widget("log", GRID_WIDTH, 6, title=title, region=region, query=query, view="table"))
     return {"widgets": widgets}
-
-
-def is_alarm_of(found: Mapping[str, object], cluster: str) -> bool:
-    """True if the alarm watches the cluster's metric that `alarms` gives to its name."""
-    fields = ("AlarmName", "Namespace", "MetricName", "Dimensions")
-    return any(all(found.get(name) == own.get(name) for name in fields) for own in alarms(cluster, ""))
 
 
 def is_dashboard_of(body: Json, cluster: str) -> bool:

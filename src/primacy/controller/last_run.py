@@ -16,7 +16,7 @@ def store_of(region: str, table: str, partition: str) -> DynamoLeaseStore:
 
 
 def main(region: str, table: str, partition: str) -> dict[str, object]:
-    """A new cluster has no table yet, and the IAM policy of 0.1.2 does not allow the query."""
+    """A new cluster has no table yet."""
     try:
         last_run = maintenance.read_last_run(store_of(region, table, partition))
     except (StoreUnreachable, *aws.ERRORS):

@@ -63,11 +63,6 @@ def _log_groups(client: Client, owner: Owner, _request: Request) -> Iterator[str
     found = [one for one in resources if one.kind == "log group"]
     if groups := [one.name for one in found if is_ours(one, owner)]:
         yield f"The log groups {', '.join(groups)}. To delete them, {AGAIN} teardown_logs=true."
-    if unknown := [one.name for one in found if one.is_unknown]:
-        yield (
-            f"The log groups {', '.join(unknown)}, whose tags may not be read. To delete them, allow"
-            f" logs:ListTagsForResource and {AGAIN} teardown_logs=true."
-        )
 
 
 def _secrets(client: Client, owner: Owner, _request: Request) -> Iterator[str]:

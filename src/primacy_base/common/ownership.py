@@ -26,7 +26,6 @@ class Standing(Enum):
     OURS = "ours"  # this cluster changes and deletes it
     SHARED = "shared"  # it records its users, and the last one deletes it
     FOREIGN = "foreign"  # used only where the inventory names it, and never deleted
-    UNKNOWN = "unknown"  # only its name tells, because its tags are hidden: used, and never deleted
 
 
 @dataclass(frozen=True)
@@ -83,16 +82,13 @@ class Resource:
     kind: str  # in AWS's words, such as "IAM role"
     name: str
     tags: Tags
-    add_tags: Callable[[dict[str, str]], object]  # returns False if it did without a permission
+    add_tags: Callable[[dict[str, str]], object]
     remedy: str = ""  # what to do if it is foreign
     may_be_shared: bool = False
     # The tags that a release did not write, as far as something other than the name proves them.
     implied_tags: Tags = field(default_factory=dict)
-    is_unknown: bool = False
 
     def standing(self, owner: Owner) -> Standing:
-        if self.is_unknown:
-            return Standing.UNKNOWN
         standing = owner.standing({**self.implied_tags, **self.tags})
         return Standing.FOREIGN if standing is Standing.SHARED and not self.may_be_shared else standing
 

@@ -6,7 +6,7 @@ import pytest
 
 from primacy.controller import behind
 from tests.contract.operator.test_daily import api, region
-from tests.contract.provisioning.released_policy import credentials_for
+from tests.contract.provisioning.credentials import credentials_for
 from tests.unit.roles.region import Region
 from tests.unit.roles.test_cluster_inventory import launch
 

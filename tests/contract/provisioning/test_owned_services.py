@@ -34,7 +34,7 @@ from primacy.controller.secret_store import Refused, applications
 from primacy.controller.secret_store.account import Account
 from primacy.node.monitor.cloudwatch.names import LOGS
 from primacy_base.common.ownership import Owner, tag_list, tags_from
-from tests.contract.provisioning.released_policy import credentials_for, released_actions
+from tests.contract.provisioning.credentials import credentials_for
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 
 HERE, THERE, COPIES, ACCOUNT = "eu-central-1", "eu-west-1", "eu-north-1", "123456789012"
@@ -401,68 +401,46 @@ def test_released_log_groups_and_alarms_get_their_tags(shop):
 
 
 @pytest.fixture
-def released(lab, shop, monkeypatch):
-    """The cluster `shop`, without primacy_tags, as a controller with the policy of 0.1.2 sees it."""
-    monkeypatch.delenv("PRIMACY_TAGS")
-    key = credentials_for(shop("iam"), shop("sts"), released_actions())["AccessKeyId"]
+def blind(lab, shop):
+    """The cluster `shop`, as a controller sees it that may do everything but read or write some tags."""
+    denied = ["logs:ListTagsForResource", "ssm:ListTagsForResource", "iam:TagPolicy", "ssm:AddTagsToResource"]
+    key = credentials_for(shop("iam"), shop("sts"), ["*"], denied)["AccessKeyId"]
     session = boto3.session.Session(aws_access_key_id=key, aws_secret_access_key="x")
     url = f"http://127.0.0.1:{lab.port}"
     clients = functools.cache(lambda service, region: session.client(service, region, endpoint_url=url))
-    seen = Cluster(clients, shop.name, HERE, shop.root)
-    seen.owner = Owner(shop.name, HERE)
-    return seen
+    return Cluster(clients, shop.name, HERE, shop.root)
 
 
 @pytest.mark.guard
-@pytest.mark.parametrize("is_own", [True, False])
-def test_with_hidden_tags_an_alarm_is_deleted_only_if_it_watches_the_cluster(shop, released, is_own):
-    watched = alarms(shop.name if is_own else "crm", "")[0]
-    shop("cloudwatch").put_metric_alarm(**watched | {"AlarmName": alarms(shop.name, "")[0]["AlarmName"]})
-
-    released.cloudwatch().remove()
-
-    assert shop.foreign(cloudwatch=True) == ([] if is_own else ["alarm"])
-
-
-@pytest.mark.guard
-def test_with_hidden_tags_a_log_group_is_used_but_never_deleted(shop, released):
+def test_a_log_group_whose_tags_are_hidden_is_not_deleted(shop, blind):
     shop.cloudwatch().prepare()
 
-    released.cloudwatch(retention_days=7).prepare()
-    released.cloudwatch(delete_logs=True).remove()
+    with pytest.raises(ClientError, match="AccessDenied"):
+        blind.cloudwatch(delete_logs=True).remove()
 
     groups = shop("logs").describe_log_groups(logGroupNamePrefix=f"/primacy/{shop.name}/")["logGroups"]
-    assert [group["retentionInDays"] for group in groups] == [7] * len(LOGS)
+    assert len(groups) == len(LOGS)
 
 
 @pytest.mark.guard
-def test_with_hidden_tags_a_parameter_that_no_policy_names_is_not_overwritten(shop, released):
+def test_a_parameter_whose_tags_are_hidden_is_not_overwritten(shop, blind):
     name = f"/primacy/{shop.name}/roles/app"
     shop("ssm").put_parameter(Name=name, Value="theirs", Type="String")
 
-    with pytest.raises(Taken):
-        released.publish()
+    with pytest.raises(ClientError, match="AccessDenied"):
+        blind.publish()
 
     assert shop("ssm").get_parameter(Name=name)["Parameter"]["Value"] == "theirs"
 
 
-def test_a_policy_is_created_without_tags_only_if_the_next_run_will_recognize_it(shop, released):
-    with pytest.raises(ClientError, match="AccessDenied"):
-        released.publish(prefix=f"{shop.name}-west")
-
-    assert released.publish() == ["app"]
-    assert released.publish() == []
-    assert shop.foreign(**ROLES) == []
-
-
-@pytest.mark.parametrize(("tags", "refused"), [({}, set()), (TEAM, set(permissions.TO_TAG))])
-def test_preflight_asks_for_new_permissions_only_with_primacy_tags(released, tags, refused):
-    request = {"region": HERE, "cluster": released.name, "table": "primacy", "network": {}, "tags": tags}
+def test_preflight_names_the_missing_permissions_for_tags(blind):
+    request = {"region": HERE, "cluster": blind.name, "table": "primacy", "network": {}, "tags": {}}
     request["iam_path"] = "/"
 
-    found = caller.rights(released, request, [*permissions.ALWAYS, *permissions.for_secrets(parameters=True)])
+    found = caller.rights(blind, request, [*permissions.ALWAYS, *permissions.for_secrets(parameters=True)])
 
-    assert {one.object for one in found if isinstance(one, Problem)} == refused
+    refused = {one.object for one in found if isinstance(one, Problem)}
+    assert refused == {"iam:TagPolicy", "ssm:AddTagsToResource", "ssm:ListTagsForResource"}
 
 
 @pytest.mark.parametrize("has_table", [True, False])

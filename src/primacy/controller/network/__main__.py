@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from primacy.controller import aws, program, released_policy
+from primacy.controller import aws, program
 from primacy.controller.aws import Client
 from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
 from primacy.controller.network.dependents import Dependents
@@ -52,12 +52,8 @@ def _interface_endpoints(
 
     issuers = request.get("issuers")
     if issuers:
-        zones = released_policy.if_allowed(
-            lambda: issuer_zones.apply(client("route53"), vpc, owner, issuers, check=check),
-            "an action on Route 53's hosted zones",
-            "the nodes may be unable to reach the issuers of IAM logins' tokens",
-        )
-        result["zones"] = zones or []
+        zones = issuer_zones.apply(client("route53"), vpc, owner, issuers, check=check)
+        result["zones"] = zones
         result["changed"] |= bool(zones)
     return result
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from botocore.exceptions import ClientError
 
-from primacy.controller import diff, released_policy
+from primacy.controller import diff
 from primacy.controller.aws import code_of, items, once_visible, where
 from primacy.controller.network.vpc import GROUP, Part, Vpc, contains, tagged
 from primacy_base.common.errors import Failure
@@ -199,8 +199,7 @@ def _change_rules(ec2: EC2Client, owner: Owner, group_id: str, planned: Plan) ->
         revoke()
         authorize()
         return stale
-    consequence = f"{group_id} still admits {', '.join(map(str, stale))}"
-    return released_policy.if_allowed(revoke, "ec2:RevokeSecurityGroupIngress", consequence) or []
+    return revoke()
 
 
 def _permission(group_id: str, rule: Rule) -> IpPermissionTypeDef:

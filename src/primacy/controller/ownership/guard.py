@@ -51,4 +51,5 @@ def complete_tags(resource: Resource | None, owner: Owner) -> bool:
     missing = resource.missing_tags(owner) if resource else {}
     if not (resource and missing):
         return False
-    return resource.add_tags(missing) is not False
+    resource.add_tags(missing)
+    return True

@@ -15,11 +15,10 @@ import re
 import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primacy.controller import aws, released_policy
+from primacy.controller import aws
 from primacy.controller.aws import items, unless, where
 from primacy.controller.network.vpc import DnsAttribute, is_dns_on
 from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
@@ -204,12 +203,7 @@ class Zones:
         found = route53.get_hosted_zone(Id=zone_id)
         name = found["HostedZone"]["Name"].rstrip(".")
         reference = found["HostedZone"]["CallerReference"]
-        listed_tags = released_policy.if_allowed(
-            lambda: route53.list_tags_for_resource(**named),
-            "route53:ListTagsForResource",
-            "the writer's hosted zone is recognized by its caller reference and the secrets directory",
-        )
-        tags = tags_from(listed_tags["ResourceTagSet"].get("Tags")) if listed_tags else {}
+        tags = tags_from(route53.list_tags_for_resource(**named)["ResourceTagSet"].get("Tags"))
         has_users = any(key.startswith(USER) for key in tags)
         implied = {} if has_users else self._implied_users(zone_id, name, reference)
         pair = [self._owner, *([_owner_of(self._partner)] if self._partner else [])]
@@ -217,17 +211,11 @@ class Zones:
         is_joined = self._partner and not has_users and vpc_of(self._partner) in found["VPCs"]
         joined = pair[-1].user_tag() if is_joined and reference.startswith(OURS) else {}
 
-        def write_tags(missing: Tags) -> bool:
+        def add_tags(missing: Tags) -> None:
             # The users come first and together, because their first tag ends what the zone implies.
             listed = sorted(tag_list({**missing, **joined}), key=lambda tag: not tag["Key"].startswith(USER))
             for start in range(0, len(listed), TAGS_PER_CALL):
                 route53.change_tags_for_resource(**named, AddTags=listed[start : start + TAGS_PER_CALL])
-            return True
-
-        def add_tags(missing: Tags) -> bool:
-            write = partial(write_tags, missing)
-            action = "route53:ChangeTagsForResource"
-            return bool(released_policy.tag(self._owner, write, action, "hosted zones"))
 
         resource = Resource(
             "hosted zone",

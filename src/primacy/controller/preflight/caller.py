@@ -19,7 +19,7 @@ from botocore.exceptions import ClientError
 
 from primacy.controller.aws import Client, code_of, items
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
-from primacy.controller.preflight.permissions import TO_LOCK, TO_TAG, WITH_A_TUNNEL
+from primacy.controller.preflight.permissions import WITH_A_TUNNEL
 from primacy.controller.reader_balancer import name_of
 from primacy_base.common.ownership import Owner, Tags, tag_list
 
@@ -131,7 +131,6 @@ def rights(client: Client, request: dict[str, Any], wanted: list[str]) -> list[F
     """Check that the caller is allowed the `wanted` actions."""
     named = (request["cluster"], request["region"])
     owner = Owner(*named, request["tags"]) if "tags" in request else Owner.from_environment(*named)
-    wanted = [action for action in wanted if action not in _dispensable(owner, request)]
     if not wanted:
         return []
     arn = client("sts").get_caller_identity()["Arn"]
@@ -157,13 +156,6 @@ def rights(client: Client, request: dict[str, Any], wanted: list[str]) -> list[F
         _missing(action, arn, simulation.lacked.get(action, set())) for action in denied
     ]
     return [*findings, *([Unknown(f"whether {arn} is allowed {', '.join(unknown)}", why)] if unknown else [])]
-
-
-def _dispensable(owner: Owner, request: dict[str, Any]) -> tuple[str, ...]:
-    """Return the actions without which a run only warns. Only tags identify a policy of another name."""
-    has_own_prefix = request.get("iam_prefix", owner.cluster) != owner.cluster
-    needs_tags = owner.custom_tags or has_own_prefix or request.get("iam_path", "/") != "/"
-    return TO_LOCK if needs_tags else TO_LOCK + TO_TAG
 
 
 class Simulation:

@@ -58,9 +58,6 @@ WITH_SECRETS_MANAGER = WITH_A_KEY_OF_ITS_OWN + _of(
 WITH_PARAMETERS = _of(
     ssm="AddTagsToResource DeleteParameters GetParameter ListTagsForResource PutParameter", kms="Encrypt"
 )
-# The policy of 0.1.2 lacks these. A run does without them, and warns (`released_policy`, `lock_keeper`).
-TO_LOCK = _of(dynamodb="DeleteItem GetItem UpdateItem")
-TO_TAG = _of(iam="TagPolicy", ssm="AddTagsToResource ListTagsForResource")
 TO_DELETE_SECRETS = _of(secretsmanager="DeleteSecret ListSecrets", iam="DeletePolicy")
 READING = _of(
     cloudformation="Describe* List*",

@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primacy.controller import released_policy
 from primacy.controller.aws import DENIED, items, unless
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.controller.secret_store import Refused, published
@@ -264,13 +263,9 @@ def _write_policy(account: Account, secret: Secret, role: Role, policy: Policy |
 def _create_policy(account: Account, role: Role, names: Names, document: str) -> None:
     name = published.policy_name(names.prefix, role.name)
     path = published.policy_path(names.path, account.cluster)
-    create = partial(account.client("iam").create_policy, PolicyName=name, Path=path, PolicyDocument=document)
-    create_tagged = partial(create, Tags=account.tags)
-
-    if not published.has_released_names(name, path, account.cluster, role.name):
-        create_tagged()
-    elif released_policy.tag(account.owner, create_tagged, *published.TAGGING_POLICIES) is None:
-        create()
+    account.client("iam").create_policy(
+        PolicyName=name, Path=path, PolicyDocument=document, Tags=account.tags
+    )
 
 
 def _may_read(actions: list[str], arn: str, key: str, context: str) -> list[dict[str, Any]]:
@@ -303,11 +298,10 @@ def _write_parameter(account: Account, secret: Secret, value: str, *, is_new: bo
         "KeyId": account.key(),
         "Tier": "Intelligent-Tiering",
     }
-    put_tagged = partial(ssm.put_parameter, **request | {"Tags": account.tags})
-    if not is_new:
+    if is_new:
+        ssm.put_parameter(**request | {"Tags": account.tags})
+    else:
         ssm.put_parameter(**request | {"Overwrite": True})  # SSM refuses tags together with it
-    elif released_policy.tag(account.owner, put_tagged, *published.TAGGING_PARAMETERS) is None:
-        ssm.put_parameter(**request)
     return True
 
 

@@ -5,10 +5,8 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import dataclass
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from primacy.controller import released_policy
 from primacy.controller.aws import items, unless
 from primacy.controller.ownership.guard import is_ours
 from primacy_base.common.ownership import CLUSTER, REGION, Owner, Resource, Tags, tag_list, tags_from
@@ -19,8 +17,6 @@ if TYPE_CHECKING:
     from mypy_boto3_ssm import SSMClient
     from mypy_boto3_ssm.type_defs import ListTagsForResourceRequestTypeDef
 
-TAGGING_POLICIES = ("iam:TagPolicy", "the applications' IAM policies")
-TAGGING_PARAMETERS = ("ssm:AddTagsToResource", "the parameters")
 _SECRET = re.compile(r':secretsmanager:([a-z0-9-]+):\d+:secret:(primacy/([^/"]+)/roles/([^"]+))-\?{6}"')
 
 
@@ -44,11 +40,6 @@ def policy_path(iam_path: str, cluster: str) -> str:
     return f"{iam_path}primacy/{cluster}/"
 
 
-def has_released_names(name: str, path: str, cluster: str, role: str) -> bool:
-    """True if a policy of this name and path is recognized without tags."""
-    return (name, path) == (policy_name(cluster, role), policy_path("/", cluster))
-
-
 def list_policies(iam: IAMClient) -> dict[str, PolicyTypeDef]:
     """Return the account's policies by lowercase name, which is unique whatever their paths."""
     pages = iam.get_paginator("list_policies").paginate(Scope="Local", PaginationConfig={"PageSize": 1000})
@@ -64,12 +55,12 @@ def find_policy(iam: IAMClient, listed: PolicyTypeDef | None) -> Policy | None:
     version = iam.get_policy_version(PolicyArn=arn, VersionId=listed["DefaultVersionId"])["PolicyVersion"]
     found = _SECRET.search(json.dumps(version["Document"]))
     region, secret, cluster, role = found.groups() if found else ("",) * 4
-    is_released = has_released_names(listed["PolicyName"], listed["Path"], cluster, role)
+    is_released = listed["PolicyName"] == policy_name(cluster, role) and listed["Path"] == policy_path(
+        "/", cluster
+    )
 
-    def add_tags(tags: Tags) -> bool:
-        owner = Owner.from_environment(cluster, region)
-        call = partial(iam.tag_policy, PolicyArn=arn, Tags=tag_list(tags))
-        return released_policy.tag(owner, call, *TAGGING_POLICIES) is not None
+    def add_tags(tags: Tags) -> None:
+        iam.tag_policy(PolicyArn=arn, Tags=tag_list(tags))
 
     resource = Resource(
         "IAM policy",
@@ -89,19 +80,10 @@ def find_parameter(ssm: SSMClient, owner: Owner, secret: str, policy: Policy | N
     is_named = policy and policy.names_a_parameter and is_ours(policy.resource, owner)
 
     def read_tags() -> Tags:
-        listed = released_policy.if_allowed(
-            lambda: ssm.list_tags_for_resource(**named),
-            "ssm:ListTagsForResource",
-            "the cluster's parameters are recognized by its IAM policies, and their tags stay as they are",
-        )
-        if listed is not None:
-            return tags_from(listed["TagList"])
-        ssm.get_parameter(Name=name)  # raises if there is none
-        return owner.tags() if is_named else {}
+        return tags_from(ssm.list_tags_for_resource(**named)["TagList"])
 
-    def add_tags(tags: Tags) -> bool:
-        call = partial(ssm.add_tags_to_resource, **named, Tags=tag_list(tags))
-        return released_policy.tag(owner, call, *TAGGING_PARAMETERS) is not None
+    def add_tags(tags: Tags) -> None:
+        ssm.add_tags_to_resource(**named, Tags=tag_list(tags))
 
     found = unless(read_tags, "InvalidResourceId", "ParameterNotFound")
     if found is None:
