@@ -1,7 +1,10 @@
-"""The records of what the releases from 0.2.0 on stored, and their comparison with what is read today.
+"""The records of what each release stored, and their comparison with what is read today.
 
 Each release's own code wrote `COMMIT.json`: in simulated runs, on the lab's API, on a real PostgreSQL, or
 from a value in which no field has its default. `shown` has what the release itself read from it.
+
+`backups.tar.xz` is one repository of PostgreSQL 15, to which each release's `failoverctl backup create` has
+added a named and an incremental backup, as in a cluster that was upgraded. 0.1.0 had no backups.
 """
 
 from __future__ import annotations
@@ -13,9 +16,10 @@ from typing import Any
 import pytest
 from tests.support.memory import MemoryLeaseStore
 
+from rehearsal.release import VERSIONS
+
 WRITTEN: dict[str, dict[str, Any]] = {
-    commit: json.loads(Path(__file__).with_name(f"{commit}.json").read_text())
-    for commit in ("c2989b77", "e56486f0", "96dd655c")
+    commit: json.loads(Path(__file__).with_name(f"{commit}.json").read_text()) for commit in VERSIONS
 }
 V0_4 = WRITTEN["96dd655c"]
 

@@ -137,6 +137,17 @@ def test_the_history_has_the_facts_that_the_release_showed(table: MemoryLeaseSto
     assert {path: value for path, value in changed.items() if not path.endswith(PROSE)} == {}
 
 
+def test_the_history_of_0_1_2_has_the_facts_that_it_showed() -> None:
+    written = WRITTEN["345bc99b"]
+    store = MemoryLeaseStore()
+    for key, item in written["history_items"].items():
+        store.put_record(key, item)
+
+    changed = lost(written["shown"]["history"], read_changes(store))
+
+    assert {path: value for path, value in changed.items() if not path.endswith(PROSE)} == {}
+
+
 @each("files", "history.json")
 def test_the_monitor_resumes_its_records_of_the_history(written: Any, tmp_path: Path) -> None:
     file = tmp_path / "history.json"

@@ -1,4 +1,4 @@
-"""This version reads what the releases from 0.2.0 on stored and sent, and writes it under the same names.
+"""This version reads what each release stored and sent, and writes it under the same names.
 
 These are the agent's formats. A renamed field needs an alias.
 """
@@ -15,7 +15,7 @@ import pytest
 from tests.support.machine import HandClock, Pages
 from tests.support.memory import MemoryLeaseStore
 from tests.support.world import World
-from tests.unit.released.stored import each, lost, store_with, unpacked
+from tests.unit.released.stored import WRITTEN, each, lost, store_with, unpacked
 
 from failover_agent import config
 from failover_agent.adapters import saved_decisions
@@ -57,6 +57,11 @@ def started_with(name: str, written: dict[str, Any]) -> AgentContext:
 
     world.start_agent(node_name)
     return node.agent.context
+
+
+@pytest.mark.parametrize("kind", ["leases", "state_files"])
+def test_every_release_has_a_record(kind: str) -> None:
+    assert [commit for commit, kinds in WRITTEN.items() if not kinds.get(kind)] == []
 
 
 @each("leases")
