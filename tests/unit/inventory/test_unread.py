@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shutil
 from pathlib import Path
@@ -86,12 +85,6 @@ def test_our_inventories_cause_no_warning_even_at_the_end_of_a_run(name: str) ->
     assert {"provision_route_table_ids", "cluster_secrets_folders"} <= set(of_a_run)
     # Molecule's one_node.yml exists to override the lab's settings.
     assert [one for one in reported(of_a_run, ROOT / name) if "one_node.yml" not in one] == []
-
-
-def test_no_released_setting_causes_a_warning() -> None:
-    released = json.loads((ROOT / "tests/unit/released/24e36fc-names.json").read_text())["settings"]
-
-    assert reported(dict.fromkeys(set(released) - {"storage_hung_after_s"})) == []  # a key, not a variable
 
 
 def test_a_variable_that_the_playbooks_override_is_reported_and_a_users_own_is_not(tmp_path: Path) -> None:

@@ -7,13 +7,11 @@ Primacy only through what every release has: the scripts in pyproject.toml, and 
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import importlib
 import io
 import json
 import sys
 import tomllib
-import typing
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -132,24 +130,6 @@ def _fields(value: Any, path: str) -> Iterator[str]:
         yield f"{path}: {kind}"
 
 
-def field_paths(kind: Any, prefix: str = "") -> Iterator[str]:
-    """Yield the JSON key of every field of a dataclass, and of the dataclasses within it."""
-    if dataclasses.is_dataclass(kind):
-        hints = typing.get_type_hints(kind)
-        for field in dataclasses.fields(kind):
-            key = field.metadata.get("alias", field.name)
-            yield prefix + key
-            yield from field_paths(hints[field.name], f"{prefix}{key}.")
-    for inner in typing.get_args(kind):
-        yield from field_paths(inner, prefix)
-
-
-def report_fields() -> set[str]:
-    """Return the fields of the report that agents send each other."""
-    world = importlib.import_module("tests.support.world").World("db1", "db2")
-    return set(field_paths(type(world.nodes["db1"].agent.report())))
-
-
 def main() -> None:
     """Print what the checkout in the working directory makes of the command lines on standard input."""
     parsers = programs(Path.cwd())
@@ -160,7 +140,6 @@ def main() -> None:
         "refused": {" ".join(words): why for words in lines if (why := refusal(parsers, words))},
         "options": sorted(options(parsers)),
         "status": sorted(status_fields()),
-        "report": sorted(report_fields()),
     }
     json.dump(found, sys.stdout)
 

@@ -1,9 +1,9 @@
-"""Records a release's names, and what its manual told people to type.
+"""Records what a release's manual told people to type, and the names that their programs parse.
 
     python -m tests.unit.released.record COMMIT
 
-Run it once for each release. The tests read only the record, and need no Git history. A line that the
-release's own parser refuses, such as a command that is only named, is printed and left out.
+It replaces the record of the release before. The tests read only the record, and need no Git history. A line
+that the release's own parser refuses, such as a command that is only named, is printed and left out.
 """
 
 from __future__ import annotations
@@ -16,8 +16,7 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-import tomllib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -34,7 +33,6 @@ EXTRA_VARIABLE = re.compile(r"(?:^|\s)(-e +['\"]?(?:\{\")?[a-z]+_.*)")
 ERROR = re.compile(
     r"^ +([A-Z][a-z0-9]+(?:[A-Z][a-z0-9]*)+): .* .* |\"([A-Z][a-z0-9]+(?:[A-Z][a-z0-9]*)+): ", re.M
 )
-PAGES = ("errors", "agent-states", "metrics", "settings", "commands", "alerts")  # of the reference
 NOT_ERRORS = {"PostgreSQL", "DynamoDB", "PgBouncer", "CloudWatch", "TableName", "VolumeSize"}
 # What a reader would put in place of the manual's placeholders.
 EXAMPLES = {
@@ -115,7 +113,7 @@ def known_variables(release: Path) -> set[str]:
 
 
 def reference(release: Path, page: str) -> set[str]:
-    """Return the names on a page of the reference, which the first release lacks."""
+    """Return the names on a page of the reference."""
     return {row for row in rows_of(release, page) if re.fullmatch(r"[\w-]+", row)}
 
 
@@ -124,15 +122,6 @@ def error_names(release: Path) -> set[str]:
     files += release.glob("src/primacy*/**/*.py")
     in_messages = {"".join(groups) for file in files for groups in ERROR.findall(file.read_text())}
     return (in_messages | reference(release, "errors")) - NOT_ERRORS
-
-
-def metric_names(release: Path) -> set[str]:
-    if names := reference(release, "metrics"):
-        return names
-    (source,) = release.glob("src/**/metrics.py")
-    suffixes = {"Counter": "_total", "Info": "_info", "": ""}  # prometheus_client adds them
-    found = re.findall(r'(?:(Counter|Info)MetricFamily\(\s*)?"(primacy_\w+)"', source.read_text())
-    return {name + suffixes[kind] for kind, name in found}
 
 
 def ask(release: Path, lines: list[list[str]]) -> dict[str, Any]:
@@ -172,9 +161,11 @@ def record(release: Path) -> dict[str, list[Any]]:
         "variables": list(variables(pieces, known_variables(release))),
         "settings": list(reference(release, "settings")),
         "errors": list(error_names(release)),
-        "metrics": list(metric_names(release)),
+        "metrics": list(reference(release, "metrics")),
         "alerts": list(reference(release, "alerts")),
         "status": answer["status"],
+        "roles": [path.name for path in release.glob("roles/*")],
+        "agent_states": list(reference(release, "agent-states")),
     }
 
 
@@ -184,40 +175,14 @@ def rows_of(release: Path, page: str) -> list[str]:
     return re.findall(r"^(?:\||#+) \[?`([^`-][^`]*)`", text, re.MULTILINE)
 
 
-def without_arguments(row: str) -> str:
-    return re.sub(r" [A-Z\[{].*", "", row)
-
-
-def names(release: Path) -> dict[str, Iterable[str]]:
-    """Return the names that users type or parse, and those that installed units and other nodes rely on."""
-
-    def matches(pattern: str, *globs: str) -> list[str]:
-        files = (file for glob in globs for file in release.glob(glob) if file.is_file())
-        texts = (f"{file.name}\n{file.read_text(errors='replace')}" for file in files)
-        return re.findall(pattern, "\n".join(texts))
-
-    paths = ("playbooks/*.yml", "plugins/inventory/*.py", "plugins/modules/*.py", "roles/*")
-    of_roles = ("roles/*/tasks/*", "roles/*/templates/*", "roles/*/files/*", "roles/*/vars/*")
-    return {
-        **{page: map(without_arguments, rows_of(release, page)) for page in PAGES},
-        "paths": [str(path.relative_to(release)) for glob in paths for path in release.glob(glob)],
-        "units": matches(r"\b(?:failover|primacy)-[a-z-]+\.(?:service|timer|path)\b", *of_roles),
-        "modules": matches(r"-m ((?:failover_agent|primacy)[\w.]*\w)\s", *of_roles),
-        "scripts": tomllib.loads((release / "pyproject.toml").read_text())["project"]["scripts"],
-        "filters": matches(r"\| ?primacy\.primacy\.(\w+)", "playbooks/*.yml", *of_roles),
-        "report": ask(release, [])["report"],
-    }
-
-
 def main(commit: str) -> None:
     with tempfile.TemporaryDirectory() as directory:
         archive = subprocess.check_output(("git", "archive", commit), cwd=ROOT)
         subprocess.run(("tar", "-xC", directory), input=archive, check=True)
         found = record(Path(directory))
-        named = names(Path(directory))
 
-    lines = [f' "{kind}": {json.dumps(sorted(set(entries)))}' for kind, entries in named.items()]
-    (HERE / f"{commit}-names.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
+    for earlier in HERE.glob("*-manual.json"):
+        earlier.unlink()
 
     sections = []
     for kind, entries in found.items():

@@ -1,4 +1,4 @@
-"""Whatever a release's manual told people to type still works. `record.py` wrote the records."""
+"""Whatever the previous release's manual told people to type still works. `record.py` wrote the record."""
 
 from __future__ import annotations
 
@@ -15,16 +15,28 @@ import click
 import pytest
 from ansible.cli.playbook import PlaybookCLI
 from ansible.parsing.splitter import parse_kv
-from tests.unit.released import interfaces
+from tests.unit.released import interfaces, record
 
 from manual import alerts, metrics
 from primacy.node.ctl.topics import all_topics
-from rehearsal.release import VERSIONS
+from rehearsal.release import LAST
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
-RELEASES = tuple(VERSIONS)
-RECORDS: dict[str, Any] = {name: json.loads((HERE / f"{name}-manual.json").read_text()) for name in RELEASES}
+RECORD: dict[str, Any] = json.loads((HERE / f"{LAST}-manual.json").read_text())
+# What the changelog names as removed since. No page showed these playbooks, and nothing reports these errors.
+REMOVED_PLAYBOOKS = {"agents.yml", "check_inventory.yml", "learn.yml", "whole.yml"}
+REMOVED_ERRORS = {
+    "ConnectEndpointInTheWay",
+    "EndpointTargetUnknown",
+    "LockDenied",
+    "ModeMissing",
+    "PartialRunRefused",
+    "PolicyOutdated",
+    "ProfileMissing",
+    "StackMissing",
+    "WayOutUnknown",
+}
 ELIDED_KEY = "AAAAC3NzaC1lZDI1NTE5AAAAI…"  # as the manual prints it
 WHOLE_KEY = "AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43
 # What an example's page asks for in prose, by a pattern in the example.
@@ -44,8 +56,6 @@ CHECK_EXAMPLES = """
         problems: "{{ hostvars | primacy.primacy.inventory_problems(groups.examples) }}"
         unknown: "{{ hostvars | primacy.primacy.unknown_settings(groups.examples) }}"
 """
-
-each_release = pytest.mark.parametrize("release", RELEASES)
 
 
 @dataclass(frozen=True)
@@ -71,8 +81,8 @@ def playbook_run(line: str) -> PlaybookRun:
     return PlaybookRun(ROOT / path, variables, tuple(options.tags))
 
 
-def runs_of(release: str) -> list[PlaybookRun]:
-    return [playbook_run(line) for line in RECORDS[release]["playbook_runs"]]
+def playbook_runs() -> list[PlaybookRun]:
+    return [playbook_run(line) for line in RECORD["playbook_runs"]]
 
 
 def ansible_playbook(*arguments: object) -> str:
@@ -112,22 +122,20 @@ def parsers() -> dict[str, click.Command]:
     return interfaces.programs(ROOT)
 
 
-@each_release
 def test_every_command_line_is_accepted(
-    release: str, parsers: dict[str, click.Command], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    parsers: dict[str, click.Command], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     interfaces.create_named_files(tmp_path)
     monkeypatch.chdir(tmp_path)
 
-    refusals = {line: interfaces.refusal(parsers, shlex.split(line)) for line in RECORDS[release]["commands"]}
+    refusals = {line: interfaces.refusal(parsers, shlex.split(line)) for line in RECORD["commands"]}
 
     assert refusals
     assert {line: why for line, why in refusals.items() if why} == {}
 
 
-@each_release
-def test_every_command_option_and_choice_exists(release: str, parsers: dict[str, click.Command]) -> None:
-    assert set(RECORDS[release]["options"]) - interfaces.options(parsers) == set()
+def test_every_command_option_and_choice_exists(parsers: dict[str, click.Command]) -> None:
+    assert set(RECORD["options"]) - interfaces.options(parsers) == set()
 
 
 @pytest.mark.parametrize("line", ["failoverctl status --json", "primacy ctl --node db2 status --json"])
@@ -143,10 +151,9 @@ def test_a_removed_option_is_noticed(
     assert "failoverctl status --json" not in interfaces.options(parsers)
 
 
-@each_release
-def test_every_playbook_exists(release: str) -> None:
-    shipped = [ROOT / "playbooks" / name for name in RECORDS[release]["playbooks"]]
-    named = [run.playbook for run in runs_of(release)]
+def test_every_playbook_exists() -> None:
+    shipped = [ROOT / "playbooks" / name for name in set(RECORD["playbooks"]) - REMOVED_PLAYBOOKS]
+    named = [run.playbook for run in playbook_runs()]
 
     assert [path for path in {*shipped, *named} if not path.is_file()] == []
 
@@ -162,18 +169,18 @@ def test_something_reads_every_extra_variable() -> None:
     readers += ROOT.glob("plugins/*/*.py")
     text = "\n".join(re.sub(r"(?m)^\s*#.*|-e \w+=|^\w+:", "", path.read_text()) for path in readers)
 
-    given = {name for release in RELEASES for run in runs_of(release) for name in run.variables}
+    given = {name for run in playbook_runs() for name in run.variables}
 
     assert given - set(re.findall(r"\w+", text)) == set()
 
 
 @pytest.mark.playbook
 def test_every_example_of_variables_passes_the_inventorys_checks(tmp_path: Path) -> None:
-    in_files = [one for record in RECORDS.values() for one in (*record["inventory"], *record["variables"])]
-    arguments = [run.variables for release in RELEASES for run in runs_of(release)]
+    in_files = [*RECORD["inventory"], *RECORD["variables"]]
+    arguments = [run.variables for run in playbook_runs()]
     distinct = {json.dumps(one): with_prerequisites(one) for one in (*in_files, *arguments)}
     examples = {f"example{number}": one for number, one in enumerate(distinct.values())}
-    cluster = dict(RECORDS[RELEASES[-1]]["inventory"][0])
+    cluster = dict(RECORD["inventory"][0])
     del cluster["ha_stack"]  # a reader replaces this line, and examples use both names of the setting
     inventory = write_inventory(tmp_path, cluster, examples)
     (tmp_path / "check.yml").write_text(CHECK_EXAMPLES)
@@ -190,8 +197,8 @@ def test_every_example_of_variables_passes_the_inventorys_checks(tmp_path: Path)
 
 @pytest.mark.playbook
 def test_every_tag_still_selects_tasks(tmp_path: Path) -> None:
-    inventory = write_inventory(tmp_path, RECORDS[RELEASES[-1]]["inventory"][0], {})
-    tagged = {(run.playbook, tag) for release in RELEASES for run in runs_of(release) for tag in run.tags}
+    inventory = write_inventory(tmp_path, RECORD["inventory"][0], {})
+    tagged = {(run.playbook, tag) for run in playbook_runs() for tag in run.tags}
 
     assert tagged
     for playbook, tag in tagged:
@@ -199,9 +206,8 @@ def test_every_tag_still_selects_tasks(tmp_path: Path) -> None:
         assert re.search(rf"TAGS: \[.*\b{tag}\b", tasks), (playbook, tag)
 
 
-@each_release
-def test_status_has_every_json_field_with_its_type(release: str, status_fields: set[str]) -> None:
-    assert set(RECORDS[release]["status"]) - status_fields == set()
+def test_status_has_every_json_field_with_its_type(status_fields: set[str]) -> None:
+    assert set(RECORD["status"]) - status_fields == set()
 
 
 @pytest.fixture(scope="module")
@@ -214,14 +220,13 @@ def test_every_metric_and_alert_is_still_reported(kind: str, page: Any) -> None:
     """The pages are built from the running code."""
     reported = set(re.findall(r"^(?:\||###) `([\w-]+)`", page(), re.MULTILINE))
 
-    assert {name for record in RECORDS.values() for name in record[kind]} - reported == set()
+    assert set(RECORD[kind]) - reported == set()
 
 
 def test_explain_knows_every_error() -> None:
-    """The names that nothing reports any more belong in src/primacy/node/ctl/errors/retired.toml."""
     explained = {topic.name for topic in all_topics()}
 
-    assert {name for record in RECORDS.values() for name in record["errors"]} - explained == set()
+    assert set(RECORD["errors"]) - explained == REMOVED_ERRORS
 
 
 def test_the_reference_has_every_setting() -> None:
@@ -229,4 +234,12 @@ def test_the_reference_has_every_setting() -> None:
         re.findall(r"^### `(\w+)`", (ROOT / "docs/reference/settings.md").read_text(), re.MULTILINE)
     )
 
-    assert {name for record in RECORDS.values() for name in record["settings"]} - documented == set()
+    assert set(RECORD["settings"]) - documented == set()
+
+
+def test_every_role_exists() -> None:
+    assert [role for role in RECORD["roles"] if not (ROOT / "roles" / role / "tasks").is_dir()] == []
+
+
+def test_the_reference_has_every_rule_and_state_of_the_agent() -> None:
+    assert set(RECORD["agent_states"]) - record.reference(ROOT, "agent-states") == set()
