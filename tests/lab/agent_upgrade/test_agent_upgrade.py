@@ -1,4 +1,4 @@
-"""A new release of the agent on a running cluster. tests/long/agent_upgrade begins with released ones."""
+"""A new release of the agent on a running cluster. tests/long/agent_upgrade begins with the last one."""
 
 from __future__ import annotations
 

@@ -1,12 +1,15 @@
-"""Halfway through an upgrade, an agent of either release takes over from one of the other."""
+"""Halfway through an upgrade, an agent of either release takes commands, and takes over from the other."""
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
-from rehearsal.cluster import ClusterSpec
+from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.release import LAST, Release
 from rehearsal.scenarios.steps import TestRun, power_loss, switchover
+from rehearsal.waiting import wait_for
 from tests.lab.clusters import SHARED
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to
@@ -33,6 +36,19 @@ def fail_over(run: TestRun) -> tuple[str, str]:
     return version_of[old], version_of[run.cluster.primary()]
 
 
+def says_paused(cluster: Cluster, node: str, paused: bool) -> bool:
+    status = cluster.status_of(node)
+    return status is not None and bool(status["paused"]) is paused
+
+
+def pause_and_resume_from(cluster: Cluster, typed_on: str) -> None:
+    """A standby forwards each command to the primary, and every node learns of it."""
+    for command, paused in (("pause", True), ("resume", False)):
+        cluster.order(typed_on, command)
+        for node in cluster.nodes():
+            wait_for(f"{node} to hear of the {command}", partial(says_paused, cluster, node, paused), 30)
+
+
 def fail_over_in_both_directions(run: TestRun, spec: ClusterSpec) -> None:
     cluster = run.cluster
     (today,) = set(versions(run).values())
@@ -41,7 +57,10 @@ def fail_over_in_both_directions(run: TestRun, spec: ClusterSpec) -> None:
     released = versions(run)[first]
     assert released != today
 
+    pause_and_resume_from(cluster, first)
     assert_safe(switchover(run, first))
+    versions(run)
+    pause_and_resume_from(cluster, cluster.successor())
     assert fail_over(run) == (released, today)
 
     (second,) = cluster.nodes().keys() - {first, cluster.primary()}

@@ -1,10 +1,8 @@
-"""A released cluster is taken over by either playbook and may go back, and all its units keep running.
+"""The previous release's cluster is taken over by either playbook and may go back. Its units keep running.
 
 upgrade_agent.yml leaves the released units of rotation and storage autoscaling, which then start this
 release's programs. Going back after site.yml does the opposite. The release's backup is restored
 through WAL that both have archived.
-
-This file tries 0.3.0. Each older release has a file of its own, because an interrupted file starts again.
 """
 
 from __future__ import annotations
@@ -36,6 +34,8 @@ RELEASE = Release(LAST)
 SPEC = ClusterSpec(nodes=2, backup=True, variables=FEATURES)
 PLAYBOOKS = ("upgrade_agent.yml", "site.yml")
 OF_FEATURES = {"failover-rotation.service", "failover-storage.service"}
+SYSCTLS = Path("/etc/sysctl.d/60-primacy.conf")
+LATE_TASK = "Stop poolers that are no longer in the inventory"
 NOT_UP = ("--state=failed,auto-restart", "failover-*", "primacy-*")
 
 
@@ -91,7 +91,7 @@ def upgrade_and_go_back(
     def check() -> set[str]:
         """Return the agents' versions."""
         for node in cluster.nodes():
-            assert run_timers(cluster, node) >= (OF_FEATURES if spec.variables else set())
+            assert run_timers(cluster, node) >= (OF_FEATURES)
         status = cluster.wait_until_healthy(spec.nodes)
         assert status["holder"] == before["holder"]
         archive(cluster)
@@ -104,10 +104,10 @@ def upgrade_and_go_back(
         assert len(check() - released) == 1
         rows = restored(cluster, cluster.successor(), upgraded_at)
         assert differs(run.recorder.acks(), rows, upgraded_at) == ""
-        if spec.variables:
-            login = secret(cluster)
-            rotate(cluster, "--yes")
-            assert secret(cluster)["username"] != login["username"]
+
+        login = secret(cluster)
+        rotate(cluster, "--yes")
+        assert secret(cluster)["username"] != login["username"]
 
         release.play(cluster.lab, "upgrade_agent.yml", spec)
         assert check() == released
@@ -121,3 +121,24 @@ def upgrade_and_go_back(
 def test_every_unit_runs_after_the_upgrade_and_after_going_back(playbook, tmp_path):
     with cluster_of(RELEASE, SPEC) as cluster:
         upgrade_and_go_back(cluster, RELEASE, SPEC, playbook, tmp_path / "upgrade.log")
+
+
+def has_sysctls(cluster: Cluster, node: str) -> bool:
+    return SYSCTLS.name in cluster.lab.execute(node, "ls", str(SYSCTLS.parent))
+
+
+def test_an_upgraded_cluster_takes_a_run_that_is_limited_or_starts_late(tmp_path):
+    log = tmp_path / "site.log"
+    with cluster_of(RELEASE, SPEC) as cluster:
+        cluster.play("site.yml", SPEC, print, log)
+        standby = cluster.successor()
+        for node in cluster.nodes():
+            cluster.lab.execute(node, "rm", str(SYSCTLS))
+
+        cluster.play("site.yml", SPEC, print, log, "--limit", standby)
+        assert [node for node in cluster.nodes() if has_sysctls(cluster, node)] == [standby]
+
+        cluster.play("site.yml", SPEC, print, log, "--start-at-task", LATE_TASK)
+        assert "TASK [Wait for SSH]" not in log.read_text()
+        assert "TASK [Record the system identifier]" in log.read_text()
+        cluster.wait_until_healthy(SPEC.nodes)
