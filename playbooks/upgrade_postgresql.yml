@@ -44,23 +44,6 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
-- name: Update the pool watches, which make PgBouncer's clients wait
-  hosts: ~^(db|pool)$:&up
-  any_errors_fatal: true
-  become: true
-  gather_facts: false
-  roles:
-    - role: primacy # for its settings
-  tasks:
-    - name: Install this release's pool watch
-      ansible.builtin.include_role: {name: pgbouncer, tasks_from: watch}
-      when:
-        - hostvars['localhost'].upgrade_plan.finishes and hostvars['localhost'].upgrade_plan.step == 'upgrade'
-        - primacy_pooler == 'pgbouncer' and inventory_hostname in primacy_pool_hosts
-
-- name: Stop if a host was lost
-  ansible.builtin.import_playbook: internal/stop_if_lost.yml
-
 - name: Change the version
   hosts: db:&up
   any_errors_fatal: true

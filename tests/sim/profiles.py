@@ -1,4 +1,4 @@
-"""A person gives a running cluster another profile: agents are restarted, the holder's last (`agents.yml`).
+"""A person gives a running cluster another profile: agents are restarted, the holder's last.
 
 Until that is done the nodes go by different timings, and where the run ends half-way until it is repeated.
 By chance of its own: runs that keep their profile go as they went before this was written.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import re
-import tomllib
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -108,10 +107,9 @@ def test_every_name_in_the_sources_is_explained() -> None:
 
 
 def test_the_catalog_has_no_name_that_nothing_raises() -> None:
-    retired = tomllib.loads((ROOT / "src/primacy/node/ctl/errors/retired.toml").read_text())
-    unused = set(error_catalog()) - names_in_sources() - set(strings()) - set(retired)
+    unused = set(error_catalog()) - names_in_sources() - set(strings())
 
-    assert sorted(unused) == [], "move those that a release reported to retired.toml"
+    assert sorted(unused) == []
 
 
 def test_no_name_is_explained_twice() -> None:

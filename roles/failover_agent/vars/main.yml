@@ -74,8 +74,7 @@ failover_agent__ec2:
   region: "{{ primacy_region }}"
   endpoint_url: "{{ primacy_endpoint_urls.ec2 | default('') }}"
   route_table_ids: "{{ primacy_route_table_ids | sort }}"
-# Like every key added after 0.1.0, leads_to is omitted at its default. An older agent rejects unknown keys, and a node may be rolled
-# back to one.
+# A key is omitted at its default: an agent rejects unknown keys, and a node may be rolled back to the previous release.
 failover_agent__endpoints: >-
   {%- set found = [] -%}
   {%- for item in primacy_generation_endpoints | primacy.primacy.released_keys -%}

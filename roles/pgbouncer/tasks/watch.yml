@@ -1,5 +1,4 @@
 ---
-# upgrade_postgresql.yml runs this alone: the watch of an earlier release holds clients for only 10 s.
 - name: Set up the pool watch and verify PgBouncer
   ansible.builtin.include_role:
     name: pool_watch

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.playbook
 END_S = 120.0
 # Up to the first change in AWS.
 CHECKS = f"""
-- ansible.builtin.import_playbook: {ROOT}/playbooks/check_inventory.yml
+- ansible.builtin.import_playbook: {ROOT}/playbooks/internal/check_inventory.yml
 - hosts: localhost
   gather_facts: false
   roles: [preflight]

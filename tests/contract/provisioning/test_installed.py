@@ -130,7 +130,7 @@ def test_passwords_that_ansible_took_for_hosts_are_refused_and_not_shown(
     (folder / "my-inventory/secrets/app").write_text(SECRET)
 
     with pytest.raises(AssertionError) as refused:
-        play(collection, folder, "primacy.primacy.check_inventory")
+        play(collection, folder, "primacy.primacy.internal.check_inventory")
 
     assert "SecretsInInventory" in str(refused.value)
     assert SECRET not in str(refused.value)

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.playbook
 
 WORKFLOW = yaml.safe_load((ROOT / "docs/how-to/maintain-workflow.yml").read_text())
 INSTALL, MAINTAIN = (step["run"] for step in WORKFLOW["jobs"]["maintain"]["steps"] if "run" in step)
-PLAYBOOK = "ansible-playbook primacy.primacy.check_inventory -i inventory/shop"
+PLAYBOOK = "ansible-playbook primacy.primacy.internal.check_inventory -i inventory/shop"
 SUMMARY = """
 - hosts: localhost
   gather_facts: false

@@ -207,8 +207,8 @@ def test_a_second_run_changes_nothing_and_one_without_logins_removes_the_verifie
 ) -> None:
     shop.cluster.wait_until_healthy(SPEC.nodes)
 
-    assert shop.play("agents.yml", tmp_path / "again.log", LOGINS)["changed"] == 0
-    shop.play("agents.yml", tmp_path / "off.log", [])
+    assert shop.play("upgrade_agent.yml", tmp_path / "again.log", LOGINS)["changed"] == 0
+    shop.play("upgrade_agent.yml", tmp_path / "off.log", [])
 
     for node in shop.cluster.nodes():
         assert shop.cluster.lab.execute(node, "find", "/etc", "/var/lib", "-name", f"{UNIT}*") == ""

@@ -63,7 +63,9 @@ def test_the_same_values_in_other_spellings_pass(cluster: Cluster, tmp_path: Pat
         ],
     }
 
-    totals = cluster.play("check_inventory.yml", SPEC, print, tmp_path / "same.log", "-e", json.dumps(same))
+    totals = cluster.play(
+        "internal/check_inventory.yml", SPEC, print, tmp_path / "same.log", "-e", json.dumps(same)
+    )
 
     assert totals["changed"] == totals["failed"] == totals["ignored"] == 0
 
@@ -74,7 +76,7 @@ def test_an_unreachable_node_neither_blocks_the_run_nor_hides_a_change(
     chain = "chain input { type filter hook input priority 0; tcp dport 22 reject with tcp reset; }"
     cluster.lab.execute("db1", "nft", f"add table inet no_ssh {{ {chain}; }}")
     try:
-        totals = cluster.play("check_inventory.yml", SPEC, print, tmp_path / "passed.log")
+        totals = cluster.play("internal/check_inventory.yml", SPEC, print, tmp_path / "passed.log")
         named = refused(cluster, "site.yml", tmp_path / "refused.log", {"postgresql_version": 18})
     finally:
         cluster.lab.execute("db1", "nft", "delete table inet no_ssh")

@@ -63,7 +63,7 @@ def test_the_loss_is_shown_before_the_question(standby: OneAgent) -> None:
 
 @pytest.mark.parametrize(
     ("answer", "advice"),
-    [({"witnessed": True}, "teardown`"), ({"witnessed": False}, "stopped"), ({}, "never run again")],
+    [({"witnessed": True}, "teardown`"), ({"witnessed": False}, "stopped")],
 )
 def test_a_detach_from_a_lost_partner_prints_the_remaining_steps(agent: OneAgent, answer, advice) -> None:
     agent.answers["/region"] = lambda _: DONE | answer

@@ -172,7 +172,7 @@ def test_every_variable_that_our_commands_and_our_manual_pass_is_accepted(
     names.remove("restore_roles")  # a parameter of click
 
     verdict = check(
-        inventory, json.dumps(dict.fromkeys(names, "")), playbook="playbooks/whole.yml", only="nothing"
+        inventory, json.dumps(dict.fromkeys(names, "")), playbook="playbooks/access.yml", only="nothing"
     )
 
     assert {"generation_number", "update_until", "restore_cluster"} <= names

@@ -16,9 +16,7 @@ DIRECTORY = Path(__file__).parents[3] / "playbooks"
 PUBLIC = sorted(DIRECTORY.glob("*.yml"))
 OF_MIGRATE = sorted(DIRECTORY.glob("internal/generation_*.yml"))
 WITHOUT_LOCK = {
-    "check_inventory.yml": "only reads",
     "generation_check.yml": "only reads",
-    "whole.yml": "only reads",
     "pgpool_container.yml": "has no cluster, and no lease table",
     "pgpool_rds.yml": "has no cluster, and no lease table",
     "access.yml": "must work while a playbook that waits for lost hosts holds the lock",

@@ -63,7 +63,9 @@ def test_a_change_is_refused_before_any_call_that_writes(region: Region, changed
 
 
 def test_another_zone_and_more_nodes_pass(region: Region) -> None:
-    play(region, "check_inventory.yml", **{**CLUSTER, "primacy_node_count": 3, "primacy_kms_key": ""})
+    play(
+        region, "internal/check_inventory.yml", **{**CLUSTER, "primacy_node_count": 3, "primacy_kms_key": ""}
+    )
 
 
 def test_a_pooler_host_that_the_user_launched_with_the_clusters_key_is_no_change(region: Region) -> None:
@@ -84,7 +86,7 @@ def test_a_pooler_host_that_the_user_launched_with_the_clusters_key_is_no_change
         ],
     )
 
-    play(region, "check_inventory.yml", primacy_kms_key="")
+    play(region, "internal/check_inventory.yml", primacy_kms_key="")
 
 
 def test_change_stack_accepts_its_own_change_and_one_that_the_user_allows(region: Region) -> None:

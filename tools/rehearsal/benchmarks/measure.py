@@ -37,7 +37,7 @@ from rehearsal.benchmarks import (
 from rehearsal.benchmarks.delays import NONE, Delays
 from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.machine import OtherWork
-from rehearsal.benchmarks.series import Reading, released
+from rehearsal.benchmarks.series import Reading
 from rehearsal.clients import load
 from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder
 from rehearsal.cluster import CHANGE_S, ORDER_S, Cluster, ClusterSpec
@@ -204,7 +204,7 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
         print(f"Target missed: {said}.")
     ok = all(one.good for one in measured)
     if json_file is not None:
-        report = {"asked": asdict(asked), "measured": [_plain(one) for one in measured], "ok": ok}
+        report = {"asked": asdict(asked), "measured": [asdict(one) for one in measured], "ok": ok}
         json_file.write_text(json.dumps(report, indent=2) + "\n")
     if page_file is not None:
         before = page_file.read_text() if page_file.exists() else ""
@@ -371,8 +371,3 @@ def show(console: Console, measured: Measured) -> None:
             console.print(table)
     for sentence in cost.sentences(measured.cost) if measured.cost else ():
         console.print(sentence, highlight=False)
-
-
-def _plain(measured: Measured) -> dict[str, object]:
-    readings = {name: tuple(map(released, some)) for name, some in measured.readings.items()}
-    return asdict(replace(measured, readings=readings))

@@ -6,30 +6,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 HEAD = ("measurement", "runs", "result")
-# Programs find a reading in the JSON report by its label, so the report keeps the released wording.
-RELEASED = {
-    "in-place PITR from the delayed standby": "way back by the late standby",
-    "in-place PITR from backup": "way back in place",
-    "PITR to an empty directory": "restore to a second",
-    "from backup": "from the backup",
-    "rejoin": "old primary streams again after",
-    "throughput": "transactions",
-    "tps": "per s",
-}
 
 
 @dataclass(frozen=True, slots=True)
 class Reading:
     what: str  # with its unit last
     value: float
-
-
-def released(reading: Reading) -> Reading:
-    """Return the reading with the label that the JSON report uses."""
-    what = reading.what
-    for new, old in RELEASED.items():
-        what = what.replace(new, old)
-    return Reading(what, reading.value)
 
 
 def by_what(readings: Iterable[Reading]) -> dict[str, list[float]]:

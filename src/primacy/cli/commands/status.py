@@ -64,7 +64,7 @@ def status(
 
 def _beyond_the_agent(cluster: Cluster, node: Host) -> Json:
     def ask(path: str) -> Json:
-        with contextlib.suppress(Failure):  # the monitor is down, or of an earlier release
+        with contextlib.suppress(Failure):  # the monitor is down
             return dict(cluster.monitor(node, path))
         return {}
 

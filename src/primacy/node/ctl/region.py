@@ -26,12 +26,11 @@ GONE = (
     " Unless the witness answers,"
     " you must keep the partner's instances stopped or cut off from it, or both will accept writes."
 )
-AFTER_GONE = {  # by the answer's `witnessed`, which older agents omit
+AFTER_GONE = {  # by the answer's `witnessed`
     True: "detached; the witness keeps the partner from writing. Remove the partner with"
     " `primacy -i PARTNER_INVENTORY teardown`, and then primacy_partner from this inventory",
     False: "detached, but no witness says so. Keep the partner's instances stopped, and primacy_partner in"
     " this inventory, until `primacy status` no longer warns: the partner could accept writes too",
-    None: "detached by an older agent. The partner's instances must never run again: it would accept writes",
 }
 
 
@@ -201,7 +200,7 @@ def detach(path: Path, reason: str, yes: bool, as_json: bool, **flags: bool) -> 
     outcome = change.run("region", step="detach", **flags, by=operator(), reason=reason)
     text = "detached; remove primacy_partner from both inventories, and run `primacy -i EACH_INVENTORY apply`"
     if flags["partner_is_gone"]:
-        text = AFTER_GONE[outcome.get("witnessed")] + _describe_replay(outcome)
+        text = AFTER_GONE[bool(outcome.get("witnessed"))] + _describe_replay(outcome)
     respond(as_json, outcome, text if outcome["changed"] else "this cluster is not attached")
 
 
@@ -209,7 +208,7 @@ def _describe(loss: Mapping[str, Any]) -> str:
     if not loss:
         return "this cluster was the writer, but cannot confirm that the partner has not taken over"
     lines = [f"every commit after {loss['lsn']} on timeline {loss['timeline']} will be lost"]
-    if last_commit_at := loss.get("last_commit_at"):  # older agents omit it, and `archive`
+    if last_commit_at := loss.get("last_commit_at"):
         later = "" if loss["last_commit_is_exact"] else ", or later"
         lines.append(f"the last commit that will survive is of {_time(last_commit_at)}{later}")
     elif "last_commit_at" in loss:

@@ -16,7 +16,7 @@ from failover_agent.core.failover.logical_loss import without_consent
 from failover_agent.errors import ScheduleRefused
 from primacy.node import schedule
 from primacy.node.backup.restore import times
-from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
+from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.ctl.orders import lose_unlogged_option, operator, reason_option
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
@@ -125,7 +125,7 @@ def _now(
     path: Path, change: PrimaryChange, target: str, reason: str, consent: _Consent
 ) -> tuple[dict[str, Any], str]:
     cluster = change.control.cluster()
-    if consent.keeps_slots:  # an older agent would not refuse
+    if consent.keeps_slots:  # before the question
         _require_slots(check(change.control, target))
     _warn_of_slots(cluster["members"], target)
     follows = pair.is_standby_cluster(cluster)
@@ -141,7 +141,7 @@ def _now(
     show_emptied(outcome)
     if lost := outcome.get("lost_logical_slots"):
         show_progress(f"the logical slots {', '.join(lost)} are lost; their consumers must resynchronize")
-    if outcome.get("replaceable") is False:  # an older agent does not say
+    if outcome.get("replaceable") is False:
         show_progress(
             f"no standby has joined the sync set of {outcome.get('target')} yet, so none could replace it;"
             " `primacy status` shows when one has"
@@ -211,12 +211,7 @@ def _dry_run(path: Path, target: str, consent: _Consent) -> dict[str, Any]:
 
 def check(control: ControlClient, target: str) -> dict[str, Any]:
     """Ask the primary whether it would switch over. Raises AgentError."""
-    try:
-        return control.order("switchover-check", to=target)
-    except Refused as error:
-        if error.object == "command 'switchover-check'":  # unknown to an older agent
-            error.hint = f"Nothing was changed. {ANOTHER_RELEASE}"
-        raise
+    return control.order("switchover-check", to=target)
 
 
 def _checked(outcome: dict[str, Any]) -> str:
@@ -226,7 +221,7 @@ def _checked(outcome: dict[str, Any]) -> str:
         lost = ", ".join(standby["lost_logical_slots"]) if standby["can_take_over"] else ""
         lines.append(f"{standby['name']} {verdict}{lost and f', but loses the logical slots {lost}'}")
     lines += SwitchoverLoss.of(outcome).lines()
-    lines += outcome.get("warnings", ())  # an older agent gives none
+    lines += outcome.get("warnings", ())
     if outcome.get("would_wait"):
         return "\n".join((*lines, f"a switchover would wait while clients are served: {outcome['why_not']}"))
     if outcome["possible"] and outcome["needs_consent"]:

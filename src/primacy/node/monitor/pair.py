@@ -1,4 +1,4 @@
-"""Reads a pair of clusters from the agent's status, which has no `partner` in earlier releases. Pure."""
+"""Reads a pair of clusters from the agent's status. Pure."""
 
 from __future__ import annotations
 

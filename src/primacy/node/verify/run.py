@@ -139,7 +139,11 @@ def _read(
     local = [] if _why_not_following(me, status["holder"], report.primary.name) else [plan.node]
 
     def checkpoint(name: str) -> bool:
-        return name in plan.members and _order(agent, name, "checkpoint")
+        if name not in plan.members:
+            return False
+
+        agent.order("verify", name=name, step="checkpoint")
+        return True
 
     def checkpoint_age_s(name: str) -> float:
         with contextlib.suppress(AgentError):
@@ -209,18 +213,7 @@ def _record(agent: Agent, report: Report, members: Mapping[str, MemberStatus]) -
         try:
             if node.name not in members:
                 node.not_recorded = "it belongs to the partner; run the command there"
-            elif not _order(agent, node.name, "mark", why=node.why):
-                node.not_recorded = "its agent, or this node's, is too old"
+            else:
+                agent.order("verify", name=node.name, step="mark", why=node.why)
         except AgentError as error:
             node.not_recorded = error.args[0]
-
-
-def _order(agent: Agent, name: str, step: str, **fields: object) -> bool:
-    """True if the node's agent has done it, False if it does not know the command. Raises AgentError."""
-    try:
-        agent.order("verify", name=name, step=step, **fields)
-    except AgentError as error:
-        if error.object == "command 'verify'":
-            return False
-        raise
-    return True

@@ -84,7 +84,7 @@ def _pooler_expiries(cluster: Cluster, hosts: list[Host]) -> Iterator[float]:
 def _note_other_window(cluster: Cluster, node: Host) -> None:
     try:
         installed = cluster.monitor(node, "/maintenance").get("window", "")
-    except Failure:  # such as a monitor of an earlier release
+    except Failure:
         installed = ""
     if installed != window_text(cluster.setting("primacy_maintenance_window")).strip():
         note("the nodes, which send the events and the alert, lack this window; run `primacy apply`")

@@ -59,7 +59,7 @@ def _without_primary(change: Change) -> str:
 
 
 def _outage(change: Change) -> str:
-    if change.get("outage_s") is None:  # the field is missing if an older node has read the history
+    if change.get("outage_s") is None:
         return "unknown: no other node timed a connection to the new primary"
     end = f"first connection through the writer endpoint, from {change['outage_seen_from']}"
     return f"{change['outage_s']:.2f} s for clients (last progress → {end})"
