@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from rehearsal.benchmarks.copies import PYTHON
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.dead_ends import end_of
 from rehearsal.waiting import wait_for
@@ -20,6 +19,8 @@ from tests.lab.backups import back_up_what_is_due, backups
 from tests.lab.conftest import SPEC
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+
+PYTHON = "/opt/failover-agent/current/venv/bin/python"
 
 RESTORE_S = 900
 ROWS = "select what from history order by what"
