@@ -19,7 +19,7 @@
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
 
-- name: Return failover control to the agents, if ha_stack asks for it
+- name: Return failover control to the agents, if primacy_ha_stack asks for it
   hosts: "db:&up{{ ':!read*' if groups['db'] | default([]) | select('match', 'read[0-9]') | list else '' }}" # without replicas
   any_errors_fatal: true
   become: true
@@ -48,7 +48,7 @@
   ansible.builtin.import_playbook: provision.yml
   vars: {playbook_is_imported: true}
 
-- name: Configure the hosts, and hand failover control to Pacemaker if ha_stack asks for it
+- name: Configure the hosts, and hand failover control to Pacemaker if primacy_ha_stack asks for it
   ansible.builtin.import_playbook: hosts.yml
   vars: {playbook_is_imported: true}
 

@@ -173,7 +173,7 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
-- name: Set up Pacemaker, if ha_stack asks for it
+- name: Set up Pacemaker, if primacy_ha_stack asks for it
   hosts: "db:&up{{ ':!read*' if groups['db'] | default([]) | select('match', 'read[0-9]') | list else '' }}" # without replicas
   any_errors_fatal: true
   become: true

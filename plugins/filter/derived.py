@@ -35,7 +35,8 @@ class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
             "tag_texts": derived.tag_texts,
-            "released_keys": aliases.released_keys,
+            "current_keys": aliases.current_keys,
+            "agent_keys": aliases.agent_keys,
             "data_dir": defaults.data_dir,
             "bin_dir": defaults.bin_dir,
             "version_complaint": postgres_versions.complaint,

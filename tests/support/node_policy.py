@@ -33,7 +33,7 @@ def statements(
             primacy_store_table=table,
             provision_fencing_method=method,
             primacy_kms_key=kms_key,
-            primacy_egress=defaults.literals()["primacy_way_out"],
+            primacy_egress=defaults.literals()["primacy_egress"],
             provision_has_replicas=replicas,
             primacy_data_volume_max_gib=max_gib,
             **named or {},

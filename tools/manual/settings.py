@@ -156,7 +156,7 @@ def _change(role: str, name: str) -> str:
     """Return the effect of a change, for options that do not describe it."""
     if role in ONE_PLAYBOOK:
         return f"Read only by `{ONE_PLAYBOOK[role]}.yml`."
-    is_read = _is_read_by("failover_agent", name)
+    is_read = _is_read_by("failover_agent", aliases.current_name(name))
     return AGENTS if role == "failover_agent" or is_read else NOTHING
 
 

@@ -32,7 +32,7 @@ failover_agent__agent_config:
   liveness: "{{ failover_agent_liveness | combine({'ballast_bytes': failover_agent_ballast_bytes | int}) }}"
   leave_after_s: "{{ failover_agent_leave_after_s }}"
   fencing: >-
-    {{ primacy_fencing | primacy.primacy.released_keys | combine({'acl_id': primacy_fence_acl_id | default('')}
+    {{ primacy_fencing | primacy.primacy.agent_keys | combine({'acl_id': primacy_fence_acl_id | default('')}
     if primacy_fencing.method | default('none') == 'isolate' else {}) }}
   lag_limit_bytes: "{{ failover_agent_lag_limit_bytes | int }}"
   priority: "{{ failover_agent_priority | int }}"
@@ -77,7 +77,7 @@ failover_agent__ec2:
 # A key is omitted at its default: an agent rejects unknown keys, and a node may be rolled back to the previous release.
 failover_agent__endpoints: >-
   {%- set found = [] -%}
-  {%- for item in primacy_generation_endpoints | primacy.primacy.released_keys -%}
+  {%- for item in primacy_generation_endpoints | primacy.primacy.agent_keys -%}
   {{- found.append(item if item.leads_to | default('primary') != 'primary'
   else item | dict2items | rejectattr('key', 'equalto', 'leads_to') | items2dict) -}}
   {%- endfor -%}

@@ -2,10 +2,10 @@
 - name: Check the fencing settings
   ansible.builtin.assert:
     that:
-      - preflight__fencing.keys() | difference(['method', 'when_unanswered', 'timeout_s', 'undo']) | length == 0
+      - preflight__fencing.keys() | difference(['method', 'on_timeout', 'timeout_s', 'undo']) | length == 0
       - preflight__fencing.method | default('none') in ['none', 'stop-instance', 'isolate']
-      - preflight__fencing.when_unanswered | default('promote') in ['promote', 'wait']
-      - preflight__fencing.undo | default('person') in ['person', 'automatic']
+      - preflight__fencing.on_timeout | default('promote') in ['promote', 'wait']
+      - preflight__fencing.undo | default('manual') in ['manual', 'automatic']
       - (preflight__fencing.timeout_s | default(60)) is number and preflight__fencing.timeout_s | default(60) > 0
     quiet: true
     fail_msg: >-
@@ -27,8 +27,8 @@
   ansible.builtin.assert:
     that:
       - preflight__fencing.method | default('none') == 'stop-instance'
-      - preflight__fencing.when_unanswered | default('promote') == 'wait'
-      - preflight__fencing.undo | default('person') == 'automatic'
+      - preflight__fencing.on_timeout | default('promote') == 'wait'
+      - preflight__fencing.undo | default('manual') == 'automatic'
     quiet: true
     fail_msg: >-
       PacemakerNeedsFencing: primacy_fencing is {{ preflight__fencing }} and primacy_ha_stack is pacemaker; expected method stop-instance,

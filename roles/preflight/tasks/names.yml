@@ -34,10 +34,10 @@
       - item.nodes | length > 0
       - item.nodes | difference(preflight_nodes) | length == 0
       - item.nodes | unique | length == item.nodes | length
-      - item.leads_to | default('primary') != 'primary'
+      - item.target | default('primary') != 'primary'
     quiet: true
     fail_msg: >-
-      EndpointNodesUnfit: the endpoint '{{ item.name }}' (leads_to '{{ item.leads_to | default('primary') }}') lists the nodes
+      EndpointNodesUnfit: the endpoint '{{ item.name }}' (target '{{ item.target | default('primary') }}') lists the nodes
       [{{ item.nodes | join(', ') }}]; the cluster has {{ preflight_nodes | join(', ') }}. HINT: list some of these, each once, or remove
       `nodes`. An endpoint for the primary takes no `nodes`: it follows the primary.
   loop: "{{ primacy_generation_endpoints | selectattr('nodes', 'defined') }}"

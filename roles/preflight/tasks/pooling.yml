@@ -20,13 +20,13 @@
     that: primacy_pooler != 'none' and groups['pool'] | default([]) | length == 0
     quiet: true
     fail_msg: >-
-      PoolLeadsNowhere: the endpoint '{{ primacy_generation_endpoints | selectattr('leads_to', 'defined')
-      | selectattr('leads_to', 'equalto', 'pool') | map(attribute='name') | first }}' routes to poolers on the database nodes,
+      PoolLeadsNowhere: the endpoint '{{ primacy_generation_endpoints | selectattr('target', 'defined')
+      | selectattr('target', 'equalto', 'pool') | map(attribute='name') | first }}' routes to poolers on the database nodes,
       but {{ 'primacy_pooler is none' if
       primacy_pooler == 'none' else 'the poolers run on the hosts of the group pool' }}. HINT: remove primacy_vip_pool, or run the
       poolers on the nodes.
   when: >-
-    primacy_generation_endpoints | selectattr('leads_to', 'defined') | selectattr('leads_to', 'equalto', 'pool') | length > 0
+    primacy_generation_endpoints | selectattr('target', 'defined') | selectattr('target', 'equalto', 'pool') | length > 0
 
 # PostgreSQL reserves 10 connections for superusers; agents, backups and operators need some as well.
 - name: Check that the pools fit within max_connections

@@ -1,5 +1,5 @@
 ---
-preflight__fencing: "{{ primacy_fencing | primacy.primacy.released_keys }}"
+preflight__fencing: "{{ primacy_fencing | primacy.primacy.current_keys }}"
 preflight__other_ports: >-
   {{ [22, postgresql_port, failover_agent_replication_port, failover_agent_peer_port,
   primacy_monitor_port] }}

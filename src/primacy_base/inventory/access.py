@@ -35,7 +35,7 @@ def check(values: Item) -> None:
             hint = "write your public IPv4 address or network, such as 203.0.113.7/32."
             raise Refused("SshAccessRefused", f"primacy_ssh_cidrs has '{network}'.", hint) from None
 
-    egress = defaults.setting(values, "primacy_way_out")
+    egress = defaults.setting(values, "primacy_egress")
     if networks and egress != "nat-instances":
         message = f"primacy_ssh_cidrs opens the NAT instances, but primacy_egress is {egress}."
         raise Refused("SshAccessRefused", message, "remove it, and use a VPN or a bastion host of your own.")

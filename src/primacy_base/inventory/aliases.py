@@ -1,7 +1,7 @@
-"""Settings and keys that have two names: a plain one in the manual, and the released one that code reads.
+"""The old names of settings and keys, which an inventory may still have. Roles and programs read today's.
 
-The role `primacy` passes a plain setting on through the default of the released one. Python reads variables
-without the roles' defaults, and so translates them here.
+Python translates an inventory with `current`. In Ansible, a setting's default takes the value of its old
+name, and the filter `current_keys` translates the keys.
 """
 
 from __future__ import annotations
@@ -12,39 +12,58 @@ from typing import Any
 
 from . import Refused
 
+# Today's name, and the old one.
 SETTINGS = {"primacy_egress": "primacy_way_out", "primacy_ha_stack": "ha_stack"}
 KEYS = {"on_timeout": "when_unanswered", "target": "leads_to"}
+UNDO = {"manual": "person"}
 WITH_KEYS = ("primacy_fencing", "primacy_endpoints")
 
 
 def both_names(names: Iterable[str]) -> list[str]:
-    """Return the names, and the plain name of each that has one."""
+    """Return the names, and the old name of each that has one."""
     wanted = list(names)
-    return wanted + [plain for plain, name in SETTINGS.items() if name in wanted and plain not in wanted]
+    return wanted + [old for name, old in SETTINGS.items() if name in wanted and old not in wanted]
 
 
-def released(values: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the variables also under their released names, and with their released keys."""
-    renamed = {name: values[plain] for plain, name in SETTINGS.items() if plain in values}
-    return (
-        renamed | dict(values) | {name: released_keys(values[name]) for name in WITH_KEYS if name in values}
-    )
+def current_name(name: str) -> str:
+    return _reversed(SETTINGS).get(name, name)
 
 
-def released_keys(value: Any) -> Any:
-    """Return a fencing policy or a list of endpoints as an agent of any release reads it."""
+def current(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the variables under today's names, and with today's keys."""
+    renamed = {current_name(name): value for name, value in values.items()}
+    renamed |= {name: values[name] for name in SETTINGS if name in values}
+    return renamed | {name: current_keys(values[name]) for name in WITH_KEYS if name in values}
+
+
+def current_keys(value: Any) -> Any:
+    """Return a fencing policy or a list of endpoints with today's keys."""
+    return _translated(value, _reversed(KEYS), _reversed(UNDO))
+
+
+def agent_keys(value: Any) -> Any:
+    """Return a fencing policy or a list of endpoints for agent.yml, whose format has the old keys."""
+    return _translated(value, KEYS, UNDO)
+
+
+def _translated(value: Any, keys: Mapping[str, str], undo: Mapping[str, str]) -> Any:
     if isinstance(value, list):
-        return [released_keys(entry) for entry in value]
+        return [_translated(entry, keys, undo) for entry in value]
     if not isinstance(value, Mapping):
         return value
-    entry = {KEYS.get(key, key): item for key, item in value.items()}
-    return entry | {"undo": "person"} if entry.get("undo") == "manual" else entry
+    entry = {keys.get(key, key): item for key, item in value.items()}
+    return entry | {"undo": undo[entry["undo"]]} if str(entry.get("undo")) in undo else entry
+
+
+def _reversed(names: Mapping[str, str]) -> dict[str, str]:
+    return {old: name for name, old in names.items()}
 
 
 def as_written(message: str, values: Mapping[str, Any]) -> str:
     """Return the message with the names that the inventory uses, so that its hint can be followed."""
-    for plain, name in SETTINGS.items():
-        message = re.sub(rf"\b({plain}|{name})\b", name if name in values else plain, message)
+    for name, old in SETTINGS.items():
+        if old in values:
+            message = re.sub(rf"\b{name}\b", old, message)
     return message
 
 
@@ -59,7 +78,7 @@ def conflicts(values: Mapping[str, Any]) -> Iterator[Refused]:
 
 
 def _conflicts(values: Mapping[str, Any], names: Mapping[str, str], where: str) -> Iterator[Refused]:
-    for plain, name in names.items():
-        if plain in values and name in values and values[plain] != values[name]:
-            message = f"{plain} and {name}{where} are the same setting, but have different values."
+    for name, old in names.items():
+        if name in values and old in values and values[name] != values[old]:
+            message = f"{name} and {old}{where} are the same setting, but have different values."
             yield Refused("InventoryRefused", message, "use one of the names, in the inventory and with -e.")

@@ -18,10 +18,10 @@ TAG = "primacy:copy-of"  # on the nodes and their volumes
 NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
 _INHERITED = """
     primacy_region primacy_azs primacy_instance_types primacy_data_volume_gib primacy_data_volume_iops
-    primacy_data_volume_throughput primacy_kms_key primacy_image_id primacy_app_host primacy_way_out
+    primacy_data_volume_throughput primacy_kms_key primacy_image_id primacy_app_host
     primacy_tags primacy_iam_path primacy_iam_boundary primacy_endpoint_urls primacy_s3_ca_file
     primacy_app_database primacy_app_user primacy_sizing primacy_audit primacy_profile primacy_pooler
-    primacy_pool_port primacy_pool_connections pgbouncer_pool_mode pgbouncer_max_clients ha_stack
+    primacy_pool_port primacy_pool_connections pgbouncer_pool_mode pgbouncer_max_clients
     primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint failover_agent_pip_args
     provision_image_owner provision_image_name provision_root_volume_gib
     postgresql_version postgresql_port postgresql_data_mount postgresql_data_dir postgresql_writable_paths
@@ -38,8 +38,8 @@ _OUTSIDE = re.compile(
     re.IGNORECASE,
 )
 _KNOWN_TO_AWS = ("primacy_region", "primacy_data_volume_gib")  # the source's instances show them
-_STACK = ("primacy_ha_stack", "ha_stack")
-_EDITED = (*_STACK, "postgresql_settings", "postgresql_roles")  # so a copy cannot repeat their lookups
+# A copy changes these, and so cannot repeat their lookups.
+_EDITED = ("primacy_ha_stack", "postgresql_settings", "postgresql_roles")
 # With the default instead, the copy could not be built, or would be less protected than its source.
 NEEDED = ("primacy_azs", "postgresql_version", "primacy_kms_key", "primacy_iam_boundary")
 # `clone` does not use these itself, so they may depend on facts and on roles' defaults.
@@ -97,7 +97,8 @@ def inherited(values: Mapping[str, Any], plain: Plain) -> Inherited:
         else:
             indirect.append(name)
 
-    kept |= {name: "agents" for name in _STACK if kept.get(name) == "pacemaker"}
+    if kept.get("primacy_ha_stack") == "pacemaker":
+        kept["primacy_ha_stack"] = "agents"
     own = kept.get("postgresql_settings") or {}
     outside = [key for key, value in own.items() if _OUTSIDE.search(key) or "://" in str(value)]
     if outside:

@@ -19,12 +19,12 @@ _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 @cache
 def literals() -> Mapping[str, Any]:
-    """Return the defaults that do not depend on other variables."""
+    """Return the defaults that depend on no other variable, except on the setting's old name."""
     text = Path(__file__).with_suffix(".yml").read_text()
     defaults = yaml.load(text, Loader=_LOADER)  # noqa: S506  # a safe one
     for name, old in aliases.SETTINGS.items():
         defaults[name] = defaults[name].removeprefix(f"{{{{ {old} | default('").removesuffix("') }}")
-    return aliases.released({name: value for name, value in defaults.items() if "{{" not in str(value)})
+    return {name: value for name, value in defaults.items() if "{{" not in str(value)}
 
 
 def setting(values: Mapping[str, Any], name: str) -> Any:

@@ -84,7 +84,7 @@ def rotation_settings(roles: list[Item], own: Item, pair: Item, endpoints: list[
     settings["endpoints"] = [{"name": "primary", "host": own["address"], "port": own["postgres_port"]}] + [
         {"name": endpoint["name"], "host": host, "port": int(float(endpoint["port"]))}
         for endpoint in endpoints
-        if endpoint.get("leads_to", "primary") != "primary"
+        if endpoint.get("target", "primary") != "primary"
         for host in endpoint["vip"].split(",")
     ]
     settings["roles"] = [{key: role[key] for key in ("name", "logins", "rotate_days")} for role in roles]

@@ -58,7 +58,7 @@ def check(values: Mapping[str, Any]) -> None:
         if given[name] and not _URL.fullmatch(given[name]):
             hint = "write https://HOST/PATH, without spaces, and with any token in the path or the query."
             raise Refused("EventTargetRefused", f"{name} is not a URL, or has a user name in it.", hint)
-    by_endpoints, region = values.get("primacy_way_out") == "endpoints", values.get("primacy_region")
+    by_endpoints, region = values.get("primacy_egress") == "endpoints", values.get("primacy_region")
     needs_own_region = by_endpoints or "cloudwatch" in str(values.get("primacy_monitoring")).lower()
     if topic and region and needs_own_region and topic.split(":")[3] != region:
         raise Refused(

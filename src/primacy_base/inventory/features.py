@@ -18,11 +18,11 @@ Values = Mapping[str, Any]
 MOVE_IN = "move-in.json"  # in the secrets directory, from the start of a physical migration until its end
 
 VARIABLES = (
-    *("ha_stack", "postgresql_confined", "postgresql_iam_logins", "postgresql_roles"),
+    *("primacy_ha_stack", "postgresql_confined", "postgresql_iam_logins", "postgresql_roles"),
     *("postgresql_version", "primacy_backup", "primacy_check_port", "primacy_fencing"),
     *("primacy_partner", "primacy_reader_balancer", "primacy_replicas", "primacy_secrets"),
-    *("primacy_way_out", "primacy_witness_region", "primacy_writer_balancer", "primacy_writer_dns"),
-    *aliases.SETTINGS,
+    *("primacy_egress", "primacy_witness_region", "primacy_writer_balancer", "primacy_writer_dns"),
+    *aliases.SETTINGS.values(),
 )
 
 
@@ -87,7 +87,7 @@ def _balancers(values: Values) -> str:
 
 FEATURES = {
     "partner": Feature("a second region", _when("primacy_partner.cluster")),
-    "pacemaker": Feature("Pacemaker", _when("ha_stack", lambda stack: stack == "pacemaker")),
+    "pacemaker": Feature("Pacemaker", _when("primacy_ha_stack", lambda stack: stack == "pacemaker")),
     "replicas": Feature("read replicas", _when("primacy_replicas.max", lambda most: not _is_zero(most))),
     "balancer": Feature("a load balancer", _balancers),
     "writer-balancer": Feature("the writer's load balancer", _when("primacy_writer_balancer", is_true)),
@@ -99,7 +99,7 @@ FEATURES = {
     "confined": Feature("a confined PostgreSQL", _when("postgresql_confined", is_true)),
     "witness": Feature("a pair's witness", _witness),
     "writer-dns": Feature("the writer's DNS name", _when("primacy_writer_dns.name")),
-    "no-egress": Feature("egress by VPC endpoints", _when("primacy_way_out", lambda is_: is_ == "endpoints")),
+    "no-egress": Feature("egress by VPC endpoints", _when("primacy_egress", lambda is_: is_ == "endpoints")),
     "automatic-undo": Feature(
         "automatic unfencing", _when("primacy_fencing.undo", lambda undo: undo == "automatic")
     ),
@@ -121,7 +121,7 @@ FEATURES = {
 
 def declared(values: Values) -> dict[str, str]:
     """Return the features that the inventory turns on, each with its setting."""
-    values = aliases.released(values)
+    values = aliases.current(values)
     found = {name: feature.declared(values) for name, feature in FEATURES.items() if feature.declared}
     return {name: setting for name, setting in found.items() if setting}
 

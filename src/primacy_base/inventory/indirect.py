@@ -15,6 +15,7 @@ import yaml
 from jinja2 import StrictUndefined, TemplateError, nodes
 from jinja2.sandbox import SandboxedEnvironment
 
+from . import aliases
 from .definitions import VariablesFile
 
 # Every command prints these.
@@ -32,7 +33,8 @@ class Plain:
         self._definitions: dict[str, list[Any]] = defaultdict(list)
         for file in files:
             for name, value in file.values.items():
-                self._definitions[name].append(value)
+                for known_as in {name, aliases.current_name(name)}:
+                    self._definitions[known_as].append(value)
 
     def texts(self, name: str, readers: tuple[str, ...] = ()) -> set[str]:
         """Return the keys and values that the files give a variable, also through templates."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from pathlib import Path
 from typing import Any
 
-from . import defaults
+from . import aliases, defaults
 from .findings import Finding, Weight
 from .written import Assignment, UnreadFile
 
@@ -64,7 +64,11 @@ def _is_shipped(one: Assignment) -> bool:
     if one.name == "primacy_secrets_dir":
         return "inventory_dir" in str(one.value)
     parts = one.value.values() if isinstance(one.value, Mapping) else [one.value]
-    return one.name.startswith("ansible_") or not any(parts) or one.value == defaults.literals().get(one.name)
+    return one.name.startswith("ansible_") or not any(parts) or one.value == _default(one.name)
+
+
+def _default(name: str) -> Any:
+    return defaults.literals().get(aliases.current_name(name))
 
 
 def comparable(written: Sequence[Assignment]) -> list[Assignment]:
@@ -117,7 +121,7 @@ def _of_one_node_for_all(one: Assignment) -> Iterator[Finding]:
 
 def _narrowed(one: Assignment, for_all: Assignment | None) -> Iterator[Finding]:
     """Check a setting for a part of the cluster against the value for all of it."""
-    general = for_all.value if for_all else defaults.literals().get(one.name)
+    general = for_all.value if for_all else _default(one.name)
     if _includes(general, one.value) and _includes(one.value, general):
         return
 

@@ -36,7 +36,7 @@ def closing_lines(found: Mapping[str, Any]) -> list[str]:
 def _endpoints(facts: Facts) -> Iterator[Mapping[str, Any]]:
     yield from facts["endpoints"]
     if facts["writer_name"]:
-        writer = next(one for one in facts["endpoints"] if one.get("leads_to", "primary") == "primary")
+        writer = next(one for one in facts["endpoints"] if one.get("target", "primary") == "primary")
         yield {**writer, "name": f"{writer['name']} by DNS", "vip": facts["writer_name"]}
 
 
@@ -45,7 +45,7 @@ def _uri(endpoint: Mapping[str, Any], login: Mapping[str, Any], facts: Facts) ->
     user = f"{quote(login['name'], safe='')}@" if login and not login["rotates"] else ""
     hosts = ",".join(f"{host}:{endpoint.get('port', facts['port'])}" for host in endpoint["vip"].split(","))
     options = {"sslmode": "verify-full", "sslrootcert": f"{facts['secrets_dir']}/ca.crt"}
-    if endpoint.get("leads_to", "primary") == "primary":
+    if endpoint.get("target", "primary") == "primary":
         options["target_session_attrs"] = "read-write"
     options["connect_timeout"] = "2"
     database = quote(login.get("dbname", "postgres"), safe="")

@@ -81,7 +81,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
     if found:
         return found
 
-    refusals = _inconsistent(aliases.released(values), own_settings)
+    refusals = _inconsistent(aliases.current(values), own_settings)
     return [aliases.as_written(refusal, values) for refusal in refusals]
 
 

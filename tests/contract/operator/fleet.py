@@ -87,7 +87,7 @@ class Fleet:
             "primacy_azs": [ZONE],
             "primacy_node_count": 2,
             "primacy_app_host": False,
-            "primacy_way_out": "nat-instances",
+            "primacy_egress": "nat-instances",
         }
 
     @property

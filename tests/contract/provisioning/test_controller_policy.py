@@ -27,7 +27,7 @@ INVENTORY = EVERY_FEATURE | {
     "primacy_iam_boundary": BOUNDARY,
     "primacy_iam_path": "/db/",
     "primacy_iam_prefix": "shop-eu",
-    "primacy_way_out": "nat-gateway",
+    "primacy_egress": "nat-gateway",
     "primacy_partner": {"cluster": "shop-dr", "region": "eu-west-1"},
     "primacy_witness_region": "eu-north-1",
     "ansible_ssh_common_args": "aws ec2-instance-connect open-tunnel",

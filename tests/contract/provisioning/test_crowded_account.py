@@ -78,7 +78,7 @@ def inventories(company: Before, group: str, secrets: str) -> dict[str, dict[str
         "primacy_private_subnet_ids": company.private,
         "primacy_public_subnet_ids": company.public,
         "primacy_shared_route_table_ids": [company.of_clients],
-        "primacy_way_out": "nat-gateway",
+        "primacy_egress": "nat-gateway",
     }
     small = {"primacy_app_host": False, "primacy_kms_key": ""}
     return {
@@ -88,7 +88,7 @@ def inventories(company: Before, group: str, secrets: str) -> dict[str, dict[str
         | PAIRED
         | {
             "primacy_cluster": "main",
-            "primacy_way_out": "nat-gateway",
+            "primacy_egress": "nat-gateway",
             "primacy_prometheus_cidrs": ["10.1.99.0/24"],
             "primacy_partner": {"cluster": "shop", "region": HOME, "secrets_dir": secrets.format("shop")},
         },

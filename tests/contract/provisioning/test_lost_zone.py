@@ -30,7 +30,7 @@ class Survivor(Operator):
             primacy_node_count=2,
             primacy_app_host=False,
             primacy_backup=False,
-            primacy_way_out=egress,
+            primacy_egress=egress,
         )
         # The public addresses are invented, so no jump may leave this machine. The last file wins.
         (self.inventory / "group_vars/all/tests.yml").write_text(

@@ -172,7 +172,7 @@ def test_a_development_cluster_in_existing_subnets_adds_only_what_is_planned(
 
 
 def test_the_plan_lists_the_resources_of_every_feature(account: Account, tmp_path: Path) -> None:
-    more = {"primacy_sns_topic": "create", "primacy_way_out": "nat-gateway", "primacy_app_host": True}
+    more = {"primacy_sns_topic": "create", "primacy_egress": "nat-gateway", "primacy_app_host": True}
     more |= {"primacy_node_count": 2, "primacy_replicas": {}, "primacy_writer_balancer": True}
     options = ("--alerts=none", "--cidr=10.0.0.0/16")
     operator = Newcomer(account.lab, tmp_path / "shop", *options, **EVERY_FEATURE | more)

@@ -47,7 +47,7 @@ class Shop(Cluster):
             "primacy_azs": ZONES,
             "primacy_node_count": count,
             "primacy_app_host": False,
-            "primacy_way_out": "nat-gateway",
+            "primacy_egress": "nat-gateway",
             "primacy_instance_types": {"db": "t3.medium"},
             "primacy_data_volume_gib": 20,
         }

@@ -74,7 +74,7 @@ def test_a_plan_and_a_refusal_change_nothing(build):
 @pytest.mark.guard
 def test_a_broken_node_stays_while_pacemaker_needs_its_vote(build):
     shop = build(3)
-    shop.variables["ha_stack"] = "pacemaker"
+    shop.variables["primacy_ha_stack"] = "pacemaker"
     shop.stopped.add(shop.ids()["db3"])
     assert shop.replace("db3") == ""
 

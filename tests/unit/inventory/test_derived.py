@@ -68,7 +68,7 @@ def test_rotation_covers_every_pooler_and_shared_role_but_no_delayed_standby():
     roles = [{"name": name, "logins": [], "rotate_days": 30} for name in ("app", "local")]
     own = {"cluster": "shop", "region": "r1", "address": "10.0.0.1", "postgres_port": 5432}
     own["replay_delays"] = {"db1": 0, "db2": 60}
-    endpoints = [{"name": "writer"}, {"name": "pool", "leads_to": "pool", "vip": "a,b", "port": "9999"}]
+    endpoints = [{"name": "writer"}, {"name": "pool", "target": "pool", "vip": "a,b", "port": "9999"}]
     pair = {"cluster": "far", "region": "r2", "rotated_roles": ["app"]}
 
     settings = derived.rotation_settings(roles, own, pair, endpoints, {"secretsmanager": None})

@@ -10,9 +10,9 @@ TOPIC = "arn:aws:sns:eu-central-1:123456789012:db"
 @pytest.mark.parametrize(
     "values",
     [
-        {"primacy_way_out": "endpoints", "primacy_slack_url": None},
+        {"primacy_egress": "endpoints", "primacy_slack_url": None},
         {"primacy_sns_topic": f" {TOPIC}\n"},
-        {"primacy_sns_topic": TOPIC, "primacy_way_out": "endpoints", "primacy_region": "eu-central-1"},
+        {"primacy_sns_topic": TOPIC, "primacy_egress": "endpoints", "primacy_region": "eu-central-1"},
         {"primacy_sns_topic": TOPIC, "primacy_region": "us-east-1"},
         {"primacy_sns_topic": "create", "primacy_monitoring": ["cloudwatch"], "primacy_region": "us-east-1"},
         {"primacy_sns_topic": "create", "primacy_sns_subscriptions": ["o'neil+db@example.co.uk "]},
@@ -29,7 +29,7 @@ def test_targets_as_people_write_them_are_accepted(values):
     [
         {"primacy_sns_topic": "db"},
         {"primacy_sns_topic": f"{TOPIC}.fifo"},
-        {"primacy_sns_topic": TOPIC, "primacy_way_out": "endpoints", "primacy_region": "us-east-1"},
+        {"primacy_sns_topic": TOPIC, "primacy_egress": "endpoints", "primacy_region": "us-east-1"},
         {"primacy_sns_topic": TOPIC, "primacy_monitoring": ["cloudwatch"], "primacy_region": "us-east-1"},
         {"primacy_sns_subscriptions": ["ops@example.com"], "primacy_sns_topic": TOPIC},
         *(
@@ -43,7 +43,7 @@ def test_targets_as_people_write_them_are_accepted(values):
         ),
         {"primacy_webhook_url": "example.com/hidden"},
         {"primacy_webhook_url": "https://me:hidden@example.com/"},
-        {"primacy_slack_url": "https://example.com/hidden", "primacy_way_out": "endpoints"},
+        {"primacy_slack_url": "https://example.com/hidden", "primacy_egress": "endpoints"},
     ],
 )
 def test_the_others_are_refused_by_the_settings_name(values):

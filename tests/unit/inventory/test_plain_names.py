@@ -1,4 +1,4 @@
-"""A setting's plain name does what its released name does, and the two cannot disagree."""
+"""A setting's old name does what today's name does, and the two cannot disagree."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 from ansible_collections.primacy.primacy.plugins.filter import inventory as filters
 
 from primacy.cli.cluster import inventory_files
-from primacy_base.inventory import copies, definitions, features, variables
+from primacy_base.inventory import aliases, copies, definitions, features, variables
 from primacy_base.inventory.indirect import Plain
 
 ROOT = Path(__file__).parents[3]
@@ -86,22 +86,25 @@ def test_two_values_and_a_wrong_one_are_refused(values: dict[str, Any]) -> None:
     assert problem.startswith("InventoryRefused: ")
 
 
-def test_a_copy_inherits_the_egress_but_not_pacemaker() -> None:
-    values = {name: PLAIN[name] for name in ("primacy_egress", "primacy_ha_stack")}
+@pytest.mark.parametrize("values", [PLAIN, RELEASED])
+def test_a_copy_inherits_the_egress_but_not_pacemaker_under_todays_names(values: dict[str, Any]) -> None:
+    written = Plain([definitions.VariablesFile(Path(), "all", values)])
 
-    inherited = copies.inherited(values, Plain([definitions.VariablesFile(Path(), "all", values)]))
+    inherited = copies.inherited(aliases.current(values), written)
 
     assert inherited.kept == {"primacy_egress": "nat-gateway", "primacy_ha_stack": "agents"}
+    assert inherited.indirect == []
 
 
 @pytest.mark.playbook
-def test_our_commands_read_the_plain_names(tmp_path: Path) -> None:
+@pytest.mark.parametrize("values", [PLAIN, RELEASED])
+def test_our_commands_get_todays_names(tmp_path: Path, values: dict[str, Any]) -> None:
     (tmp_path / "group_vars").mkdir()
-    (tmp_path / "group_vars/all.yml").write_text(json.dumps(PLAIN))
+    (tmp_path / "group_vars/all.yml").write_text(json.dumps(values))
 
-    read = inventory_files.variables([str(tmp_path)], list(RELEASED))
+    read = inventory_files.variables([str(tmp_path)], list(PLAIN))
 
-    assert {name: read[name] for name in RELEASED} == RELEASED
+    assert read == PLAIN
 
 
 @pytest.fixture(scope="module")
@@ -142,7 +145,7 @@ def test_the_roles_and_the_agent_get_the_same_from_either_spelling(read_by_roles
 
     assert plain == read_by_roles["released"]
     assert (plain["egress"], plain["stack"]) == ("nat-gateway", ["pacemaker", True])
-    assert plain["fencing"] == [RELEASED["primacy_fencing"]] * 2
+    assert plain["fencing"] == [PLAIN["primacy_fencing"], RELEASED["primacy_fencing"]]
     assert plain["agent"] == [WRITER, READER | {"leads_to": "reader"}]
 
 

@@ -13,7 +13,7 @@ PROTECTED = {
     "port": 5432,
     "endpoints": [
         {"name": "writer", "vip": "172.16.52.1"},
-        {"name": "pool", "vip": "10.0.0.5,10.0.0.6", "port": 9999, "leads_to": "pool"},
+        {"name": "pool", "vip": "10.0.0.5,10.0.0.6", "port": 9999, "target": "pool"},
     ],
     "writer_name": "shop.db.internal",
     "nodes": 3,

@@ -29,7 +29,7 @@ def test_a_plugin_that_does_not_skip_an_avoided_host_is_refused(group, refusals)
     [
         {"primacy_ssh_cidrs": ["office"]},
         {"primacy_ssh_cidrs": ["2001:db8::/32"]},
-        {"primacy_way_out": "endpoints"},
+        {"primacy_egress": "endpoints"},
     ],
 )
 def test_jump_hosts_need_ipv4_networks_and_nat_instances(flaw):

@@ -53,7 +53,7 @@ def plainly(sources: list[str], names: list[str], *_: object) -> dict[str, Any]:
     for path, _entity, _ in definitions.variables_paths(sources):
         found |= yaml.safe_load(path.read_text())
     found["primacy_secrets_dir"] = str(Path(sources[0], ".secrets").resolve())
-    return aliases.released({name: found[name] for name in aliases.both_names(names) if name in found})
+    return aliases.current({name: found[name] for name in aliases.both_names(names) if name in found})
 
 
 @pytest.fixture(autouse=True)

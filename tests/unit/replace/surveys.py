@@ -13,7 +13,7 @@ SETTINGS = {
     "primacy_cluster": "shop",
     "primacy_azs": ["a", "b", "c"],
     "primacy_app_host": False,
-    "primacy_way_out": "nat-gateway",
+    "primacy_egress": "nat-gateway",
 }
 
 

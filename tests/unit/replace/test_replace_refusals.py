@@ -21,7 +21,7 @@ ALONE = {"db1": "running", "db2": "silent"}
 TWO = {"db1": "running", "db2": "streaming"}
 NO_PRIMARY = {"db1": "silent", "db2": "streaming"}
 ISOLATES = {"primacy_fencing": {"method": "isolate"}}
-PACEMAKER = {"ha_stack": "pacemaker"}
+PACEMAKER = {"primacy_ha_stack": "pacemaker"}
 APP = {"instances": {"app1": instance("app1", "app")}, "settings": {"primacy_app_host": True}}
 
 

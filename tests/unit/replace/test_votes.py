@@ -14,10 +14,10 @@ from primacy.node.maintenance import Record
 from primacy_base.common.ownership import ROLE, tag_list
 
 SETTINGS = {
-    "ha_stack": "pacemaker",
+    "primacy_ha_stack": "pacemaker",
     "primacy_azs": ["a", "b", "c"],
     "primacy_app_host": False,
-    "primacy_way_out": "nat-gateway",
+    "primacy_egress": "nat-gateway",
 }
 TWO = {"db1": "a", "db2": "b", "quorum1": "c"}
 OWN = {"db1": "a", "db2": "b", "arbiter": "c"}

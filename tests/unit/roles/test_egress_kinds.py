@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.playbook, pytest.mark.needs("ssh-keygen")]
 ZONES = ["eu-central-1a", "eu-central-1b"]
 # Nodes in the first zone alone; the second one goes out through it.
 WISH: dict[str, Any] = {
-    "primacy_way_out": "nat-gateway",
+    "primacy_egress": "nat-gateway",
     "primacy_azs": ZONES,
     "primacy_node_count": 1,
     "primacy_vpc_cidr": "10.7.0.0/16",

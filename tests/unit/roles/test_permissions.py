@@ -20,7 +20,7 @@ GRAVITON = {"db": "m7g.large", "app": "t3.small", "nat": "t4g.micro"}
 KINDS: dict[str, dict[str, object]] = {
     "backups": {"primacy_backup": True, "primacy_reader_balancer": True, "primacy_check_port": 8010},
     "gateways": {
-        "primacy_way_out": "nat-gateway",
+        "primacy_egress": "nat-gateway",
         "primacy_node_count": 2,
         "primacy_fencing": {"method": "isolate"},
     },

@@ -40,7 +40,7 @@ def shrink(*, nodes=("db1", "db2", "db3", "db10"), holder="db1", mode="quorum", 
         ({"shrink_confirm": "db3,db10,db1"}, "NotConfirmed"),
         ({"nodes": ("db1", "db3", "db10")}, "NodesMissing"),
         ({"primacy_node_count": 1, "mode": "strict", "shrink_confirm": "db2 db3 db10"}, "StrictAlone"),
-        ({"ha_stack": "pacemaker"}, "QuorumHostMissing"),
+        ({"primacy_ha_stack": "pacemaker"}, "QuorumHostMissing"),
     ],
 )
 def test_a_refusal_changes_nothing(case, error):

@@ -57,8 +57,8 @@ primacy_first_replica_number: >-
 primacy_replica_names: >-
   {{ range(primacy_first_replica_number, primacy_first_replica_number + primacy_replica_policy.max) | map('regex_replace', '^', 'read')
   | list }}
-# With the key `leads_to` for `target`.
-primacy_routed_endpoints: "{{ primacy_endpoints | primacy.primacy.released_keys }}"
+# With today's keys (src/primacy_base/inventory/aliases.py).
+primacy_routed_endpoints: "{{ primacy_endpoints | primacy.primacy.current_keys }}"
 primacy_generation_endpoints: "{{ primacy_routed_endpoints | primacy.primacy.generation_endpoints(primacy_generation | default(1)) }}"
 # Poolers run on the group `pool` if the inventory has one, otherwise on the database nodes.
 primacy_pool_hosts: "{{ [] if primacy_pooler == 'none' else groups['pool'] | default(primacy_node_hosts) | sort }}"
@@ -66,7 +66,7 @@ primacy_other_pool_hosts: "{{ [] if primacy_pooler == 'none' or 'pool' in groups
 # Without a pool endpoint, clients reach a pooler at its host's address or, on a database node, at the writer's virtual IP.
 primacy_pool_services: >-
   {{ [] if not primacy_pool_hosts or primacy_endpoints | selectattr('name', 'equalto', 'pool') | list else
-  [{'name': 'pool', 'port': primacy_pool_port | int, 'leads_to': 'pool', 'vip': primacy_vip_writer if 'pool' not in groups
+  [{'name': 'pool', 'port': primacy_pool_port | int, 'target': 'pool', 'vip': primacy_vip_writer if 'pool' not in groups
   else primacy_hosts | selectattr('name', 'in', primacy_pool_hosts) | map(attribute='address') | join(',')}] }}
 primacy_has_reader_balancer: "{{ primacy_reader_balancer | default(false) | bool }}"
 # The DNS name of the readers' load balancer, as a list of one or none. provision.yml writes the file.
@@ -76,7 +76,7 @@ primacy_reader_balancer_names: >-
   if primacy_has_reader_balancer and primacy_reader_balancer_file is file else [] }}
 primacy_reader_balancer_services: >-
   {{ [{'name': 'balancer', 'vip': primacy_reader_balancer_names[0],
-  'port': postgresql_port | default(primacy_defaults.postgresql_port) | int, 'leads_to': 'reader'}]
+  'port': postgresql_port | default(primacy_defaults.postgresql_port) | int, 'target': 'reader'}]
   if primacy_reader_balancer_names else [] }}
 # The same for the writer's load balancer.
 primacy_has_writer_balancer: "{{ primacy_writer_balancer | default(false) | bool }}"

@@ -61,13 +61,13 @@ primacy_vip_pool: ""
 primacy_pool_port: 9999
 primacy_endpoints: >-
   {{ [{'name': 'writer', 'vip': primacy_vip_writer, 'port': postgresql_port | int}]
-  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': postgresql_port | int, 'leads_to': 'reader'}]
+  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': postgresql_port | int, 'target': 'reader'}]
   if primacy_vip_reader else [])
-  + ([{'name': 'pool', 'vip': primacy_vip_pool, 'port': primacy_pool_port | int, 'leads_to': 'pool'}]
+  + ([{'name': 'pool', 'vip': primacy_vip_pool, 'port': primacy_pool_port | int, 'target': 'pool'}]
   if primacy_vip_pool else []) }}
 # Pacemaker promotes no node until the failed one is confirmed to be off.
 primacy_fencing: >-
-  {{ {'method': 'stop-instance', 'when_unanswered': 'wait', 'undo': 'automatic'}
+  {{ {'method': 'stop-instance', 'on_timeout': 'wait', 'undo': 'automatic'}
   if primacy_ha_stack == 'pacemaker' else {} }}
 primacy_pooler: "{{ 'pgpool' if primacy_ha_stack == 'pgpool' else 'none' }}"
 # The rest is left for agents, operators and direct clients. A lenient inventory ignores a lower limit in postgresql_settings,

@@ -30,4 +30,4 @@ def variables(sources: Sequence[str], names: Sequence[str], extra: Sequence[str]
         hint = "Correct them. For a vault file, set ANSIBLE_VAULT_PASSWORD_FILE."
         message = f"Ansible could not read the inventory's variables:\n{cause}"
         raise Failure("InventoryUnreadable", message, hint)
-    return aliases.released(values)
+    return aliases.current(values)

@@ -134,7 +134,7 @@ class Survey:
         first = self._first_number("read")
         roles |= {f"read{number}": "db" for number in range(first, first + most_replicas)}
 
-        if settings.get("primacy_way_out") == "nat-instances":
+        if settings.get("primacy_egress") == "nat-instances":
             used = [zone for zone in settings.usable_zones if zone in self.node_zones.values()]
             roles |= {f"nat-{zone[-1]}": "nat" for zone in used}
         has_host = {

@@ -17,7 +17,7 @@ _BUILD = {
     "Install and configure the agents": "Set up the agents",
     "Run the step on the standbys, one at a time": "Restart the agents, one at a time",
     "Verify that every node runs the installed release, and set up the monitors": "Set up the monitors",
-    "Set up Pacemaker, if ha_stack asks for it": "Set up Pacemaker",
+    "Set up Pacemaker, if primacy_ha_stack asks for it": "Set up Pacemaker",
     "Set up the poolers": "Set up or remove the poolers",
     "Set up the application hosts": "Set up the application hosts",
     "Wait for the cluster to form": "Wait for the cluster to form",

@@ -228,7 +228,7 @@ class Dependents:
         is_in_ours = any(self.parts[subnet].is_from(self.owner) for subnet in _subnets(host))
         is_younger = is_in_ours or _since(host) >= self._since(part)
         is_cluster = bool(host.creator)
-        # Only a cluster with `primacy_way_out: endpoints` has this group.
+        # Only a cluster with `primacy_egress: endpoints` has this group.
         by_endpoints = any(group["GroupName"] == f"{host.creator}-api" for group in self.vpc.all(GROUP))
 
         if part.kind == CONNECT:

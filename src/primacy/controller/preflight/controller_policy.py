@@ -27,7 +27,7 @@ Json = dict[str, Any]
 MANAGED_CHARS_MAX = 6144
 ANY_ACCOUNT = "?" * 12  # with *, the bucket of `shop` would match that of `shop-dr`
 VARIABLES = (
-    *("primacy_cluster", "primacy_region", "primacy_store_table", "primacy_vpc_id", "primacy_way_out"),
+    *("primacy_cluster", "primacy_region", "primacy_store_table", "primacy_vpc_id", "primacy_egress"),
     *("primacy_iam_prefix", "primacy_iam_path", "primacy_iam_boundary", "primacy_iam_policies"),
     *("primacy_backup", "primacy_backup_bucket", "primacy_backup_copy_region", "primacy_kms_key"),
     *("primacy_backup_copy_bucket", "primacy_backup_copy_account", "primacy_backup_copy_kms_key"),

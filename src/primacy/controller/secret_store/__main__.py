@@ -68,7 +68,7 @@ def _preview_publishing(
 
 def _server(request: dict[str, Any]) -> applications.Server:
     """Describe the server to publish. `host_choice` is `primacy_secrets_host`."""
-    writer = next(one for one in request["endpoints"] if one.get("leads_to", "primary") == "primary")
+    writer = next(one for one in request["endpoints"] if one.get("target", "primary") == "primary")
     dns_name = request.get("writer_name") or ""
     choice = request.get("host_choice")
 

@@ -27,6 +27,7 @@ from primacy.cli.console.text import note
 from primacy_base.common.files import write_durably
 from primacy_base.inventory import (
     Refused,
+    aliases,
     copies,
     defaults,
     definitions,
@@ -203,7 +204,7 @@ def _settings(
     types = dict(values.get("primacy_instance_types") or {})
     if options.instance_type:
         settings["primacy_instance_types"] = types = types | {"db": options.instance_type}
-    has_nat = not options.subnets and defaults.setting(values, "primacy_way_out") == "nat-instances"
+    has_nat = not options.subnets and defaults.setting(values, "primacy_egress") == "nat-instances"
     needed = [types[role] for role in ("db", "nat")[: 1 + has_nat] if role in types] or [ANY_TYPE]
     settings |= _addresses(first, name, options, needed)
 
@@ -231,7 +232,8 @@ def _addresses(first: First, name: str, options: SimpleNamespace, types: list[st
         raise Failure("BadArgument", f"all nodes would be in {found['primacy_azs'][0]}", hint)
 
     if egress := found.pop("primacy_egress", None):
-        found["primacy_way_out" if "primacy_way_out" in first.written else "primacy_egress"] = egress
+        old_name = aliases.SETTINGS["primacy_egress"]  # the copied files must not have both
+        found[old_name if old_name in first.written else "primacy_egress"] = egress
     vips = network.virtual_ips(region, cidr, len(standby.virtual_ips(first.values)))
     return standby.changed(first.values, options.region, found, vips)
 
