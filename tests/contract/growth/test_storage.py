@@ -16,8 +16,8 @@ from ec2_lab.api import moto_volumes
 from ec2_lab.hosts import disks
 from ec2_lab.model import Volume
 from primacy.node.monitor.alerts import storage as alerts
-from primacy.node.storage.main import run
 from primacy.node.storage.decision import GIB
+from primacy.node.storage.main import run
 from primacy.node.storage.settings import Settings, State
 from primacy_base.common import records
 from primacy_base.hosts import filesystem
