@@ -22,8 +22,8 @@
           {{ primacy__installed.result.files
           | primacy.primacy.roles_obstacles(primacy_rotated_roles | map(attribute='name'), apply__ending) }}
 
-    - name: Require this release's programs
-      ansible.builtin.include_role: {name: failover_agent, tasks_from: require_programs}
+    - name: Require the program that rotates passwords
+      ansible.builtin.include_role: {name: failover_agent, tasks_from: require_node_program}
       when: primacy_rotated_roles | length > 0
 
     - name: Read the cluster's status

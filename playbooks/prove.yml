@@ -14,6 +14,10 @@
   become: true
   gather_facts: false
   tasks:
+    - name: Require the program that rotates passwords and checks storage
+      ansible.builtin.include_role: {name: failover_agent, tasks_from: require_node_program}
+      when: not ansible_check_mode
+
     - name: Wait for nodes that are copying data
       ansible.builtin.import_role:
         name: failover_agent

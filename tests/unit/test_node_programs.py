@@ -12,9 +12,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from failover_agent.adapters import node_program
 from primacy.node import main as entry
 from primacy.node.arguments import Parser
 from primacy_base.common.errors import AgentError
+from primacy_base.common.programs import Stall
 
 SCRIPT = Path(sys.executable).with_name("primacy-node")
 FIELDS = {"error", "message", "remedy", "object", "value", "expected"}
@@ -103,3 +105,9 @@ def test_the_entry_point_imports_no_program() -> None:
     ours = {name for name in modules.split() if name.startswith(("primacy.node.", "failover_agent"))}
 
     assert ours == {"primacy.node.main"}
+
+
+@pytest.mark.parametrize("on_line", [None, print])
+def test_the_agent_reads_the_message_of_its_helpers_error(on_line: Callable[[str], None] | None) -> None:
+    with pytest.raises(node_program.NoResult, match=r"^primacy-node has no program 'teleport'"):
+        node_program.ask("teleport", stall=Stall(60), on_line=on_line)

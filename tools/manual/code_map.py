@@ -11,7 +11,6 @@ from manual.table import table
 ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs/development/code-map.md"
 HANDWRITTEN = "## Outside the packages\n"  # the page is kept from this heading on
-STUBS = "Released entry points"  # the docstring of packages that only keep a module path alive
 SECTIONS = {
     "The agent": "src/failover_agent",
     "The other programs": "src/primacy",
@@ -47,8 +46,7 @@ An arrow means "may import, with everything below it". `lint-imports` enforces t
 each package, from `pyproject.toml`. A release for the nodes contains `failover_agent`, `primacy.node`,
 `primacy_base.common`, and the modules of `primacy_base.hosts` that they import.
 
-`python -m manual` generates the packages' tables from their docstrings. The tables omit stubs such as
-`failover_agent.storage`, which start a program of `primacy` under the module name that installed units use.
+`python -m manual` generates the packages' tables from their docstrings.
 
 """
 
@@ -65,5 +63,4 @@ def page() -> str:
 def _rows(top: Path) -> Iterator[tuple[str, str]]:
     for package in sorted(path.parent for path in top.rglob("__init__.py")):
         docstring = ast.get_docstring(ast.parse((package / "__init__.py").read_text())) or ""
-        if not docstring.startswith(STUBS):
-            yield f"`{package.relative_to(top)}`", docstring.partition("\n\n")[0]
+        yield f"`{package.relative_to(top)}`", docstring.partition("\n\n")[0]

@@ -9,7 +9,7 @@ bin=${release%/releases/*}/current/venv/bin
 [ -d "$bin" ] || exit 0
 [ -L "$bin/primacy-node" ] || [ ! -e "$bin/primacy-node" ] || exit 0
 
-# The new name must work while `current` still is 0.4.0.
+# The new name must work while `current` is 0.4.0: now, and after a rollback that leaves some units as they are.
 ln -sfn "$release/venv/bin/primacy-node" "$bin/primacy-node"
 sync -f "$bin"
 

@@ -1,8 +1,8 @@
 ---
 # Installs failover-rotation.timer while a role has rotate_days, and removes it otherwise. The roles, their secrets and the poolers' rules
 # must exist first: a role's first rotation is due at once.
-- name: Require this release's programs
-  ansible.builtin.include_role: {name: failover_agent, tasks_from: require_programs}
+- name: Require the program that rotates passwords
+  ansible.builtin.include_role: {name: failover_agent, tasks_from: require_node_program}
   when: rotation__is_on and not ansible_check_mode
 
 - name: Install or remove the rotation's settings and timer

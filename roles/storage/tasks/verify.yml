@@ -1,8 +1,4 @@
 ---
-- name: Require this release's programs
-  ansible.builtin.include_role: {name: failover_agent, tasks_from: require_programs}
-  when: storage__is_on and not ansible_check_mode
-
 # The nodes' new IAM permissions may take some seconds to apply.
 - name: Verify that EC2 lets the node grow its data volume
   ansible.builtin.command: "{{ storage__program }} storage --check"

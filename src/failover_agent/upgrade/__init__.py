@@ -1,1 +1,0 @@
-"""Released entry points of programs in `primacy`."""
