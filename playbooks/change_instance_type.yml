@@ -74,7 +74,7 @@
     - name: Change the instance type
       ansible.builtin.include_role:
         name: scaling
-        tasks_from: change_type
+        tasks_from: "{{ 'change_nat_type' if primacy_role == 'nat' else 'change_type' }}"
       when: not ansible_check_mode
 
 - name: Stop if a host was lost

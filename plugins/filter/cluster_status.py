@@ -14,6 +14,5 @@ class FilterModule:
         return {
             "before_restart": agent_status.before_restart,
             "wait_command": agent_status.wait_command,
-            "switchover_loss": agent_status.switchover_loss,
             "health_problem": agent_status.health_problem,
         }

@@ -1,44 +1,15 @@
 ---
-- name: Move the primary to another node
+- name: Hand the primary's work to a standby
   when: rolling_stops_postgresql and rolling__is_primary and primacy_node_hosts | length > 1
-  environment:
-    PRIMACY_LOSE_UNLOGGED_ROWS: "{{ rolling_lose_unlogged_rows | bool | string }}"
   block:
-    # A standby that has just restarted may not take over yet. If none ever may, the switchover says why.
-    # For replay, the switchover itself waits, while clients are served.
-    - name: Wait until a standby can take over
-      ansible.builtin.command: failoverctl switchover --dry-run
-      register: rolling__dry_run
-      changed_when: false
-      failed_when: false
-      until: >-
-        rolling__dry_run.rc != 1 or rolling__dry_run.stdout is search('would (wait|need)') or rolling__dry_run.attempts | default(0) >= 30
-      retries: 30
-      delay: 1
+    - name: Switch over
+      ansible.builtin.import_tasks: switch_over.yml
 
-    - name: Switch over to a standby
-      ansible.builtin.command: failoverctl switchover --yes --json
-      environment:
-        PRIMACY_REASON: "{{ (hostvars[primacy_controller].primacy__lock.playbook | default('a playbook'))[:200] }}"
-        PRIMACY_MAX_WAIT: "{{ rolling__max_wait_s }}"
-        PRIMACY_KEEP_SLOTS: "{{ rolling_keeps_slots | bool | string }}"
-      register: rolling__switched
-      changed_when: true
-
-    - name: Name the logical slots that were lost
-      ansible.builtin.import_tasks: lost.yml
-
-    - name: Wait until this node has rejoined as a standby
+    - name: Wait until all nodes follow the new primary
       ansible.builtin.include_tasks: wait.yml
 
-    - name: Fail if the primary has moved back to this node
-      ansible.builtin.command: failoverctl status --json
-      register: rolling__after
-      changed_when: false
-      failed_when: rolling__after.rc != 0 or (rolling__after.stdout | from_json).holder == inventory_hostname
-
-- name: Drain the standby
-  ansible.builtin.include_tasks: drain.yml
+- name: Take the standby out of service
+  ansible.builtin.include_tasks: take_out.yml
   when: rolling__drains
 
 - name: Run the step
@@ -49,23 +20,8 @@
 - name: Wait until the node has rejoined
   ansible.builtin.include_tasks: wait.yml
 
-- name: End the drain
-  when: rolling__drains and rolling__drain.rc != 2
-  block:
-    - name: Let the standby serve again
-      ansible.builtin.command: failoverctl undrain
-      register: rolling__undrain
-      changed_when: true
-      failed_when: rolling__undrain.rc != 0 and rolling__drain.rc == 0
-
-    # Otherwise the next drain could leave the primary without any. A lagging standby does not hold up the run for ever.
-    - name: Wait until the sync set is as large as before
-      ansible.builtin.command: failoverctl status --json
-      register: rolling__now
-      changed_when: false
-      until: >-
-        rolling__now.attempts | default(0) >= 30 or (rolling__now.rc == 0
-        and (rolling__now.stdout | from_json).sync.members | default([]) | length
-        >= (rolling__status.stdout | from_json).sync.members | default([]) | length)
-      retries: 30
-      delay: 1
+- name: Put the standby back into service
+  primacy.primacy.host_program:
+    name: service
+    arguments: {step: put_back, node: "{{ inventory_hostname }}", sync_size: "{{ rolling__taken_out.result.sync_size }}"}
+  when: rolling__drains

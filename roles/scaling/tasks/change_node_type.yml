@@ -1,11 +1,9 @@
 ---
 # A step of roles/rolling.
-# The agent first: it would start PostgreSQL again.
-- name: Stop the agent, then PostgreSQL
-  ansible.builtin.systemd_service:
-    name: "{{ item }}"
-    state: stopped
-  loop: [failover-agent.service, primacy-postgresql.service]
+- name: Stop PostgreSQL and what supervises it
+  primacy.primacy.host_program:
+    name: service
+    arguments: {step: stop, node: "{{ inventory_hostname }}", may_be_primary: "{{ primacy_node_hosts == [inventory_hostname] }}"}
 
 - name: Fit the settings to the new type, if they follow the instance
   primacy.primacy.host_program:

@@ -1,7 +1,7 @@
 ---
 # Updates one host. For a database node, this is a step of roles/rolling.
 - name: Move the routes to another NAT instance
-  ansible.builtin.include_tasks: routes_away.yml
+  ansible.builtin.include_role: {name: nat_instance, tasks_from: routes_away}
   when: primacy_role == 'nat'
 
 - name: Install the packages and restart the services
@@ -22,7 +22,7 @@
   vars: {update__step: verify}
 
 - name: Move the routes back
-  ansible.builtin.include_tasks: routes_back.yml
+  ansible.builtin.include_role: {name: nat_instance, tasks_from: routes_back}
   when: primacy_role == 'nat'
 
 - name: End the host's update

@@ -3,7 +3,7 @@
 - name: "Run the step {{ update__step }}"
   primacy.primacy.host_program:
     name: update
-    arguments: "{{ update__request | combine({'step': update__step, 'tables': update__tables | default([])}) }}"
+    arguments: "{{ update__request | combine({'step': update__step}) }}"
   register: update__ran
   changed_when: update__step in ['apply', 'restart', 'in_place']
   failed_when: false

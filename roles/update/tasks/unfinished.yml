@@ -3,7 +3,7 @@
 - name: Drain the standby if it is running
   ansible.builtin.include_role:
     name: rolling
-    tasks_from: drain
+    tasks_from: take_out
   vars:
     rolling__may_be_down: true
   when: update__is_node and groups['db'] | length > 1

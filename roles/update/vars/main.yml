@@ -10,7 +10,7 @@ update__request:
   postgres: >-
     {{ {'bin_dir': postgresql_version | primacy.primacy.bin_dir, 'port': postgresql_port | int}
     if update__is_node else none }}
-  alone: "{{ groups['db' if update__is_node else primacy_role] | length == 1 }}"
+  alone: "{{ (primacy_node_hosts if update__is_node else groups[primacy_role]) == [inventory_hostname] }}"
   pool_port: "{{ primacy_pool_port | int }}"
   pool_wait_s: "{{ update_pooler_wait_s | int }}"
   accept_collations: "{{ update_accept_collations | bool }}"

@@ -18,6 +18,8 @@ TIMEOUT_S = 600.0
 STALLED_S = 6 * 3600.0  # without progress, for a checkpoint, a recovery or an installation
 STATUS_S = 60.0
 OPERATOR = ("PRIMACY_OPERATOR", "SUDO_USER")  # failoverctl records who gave an order
+POSTGRES = "primacy-postgresql.service"
+PACEMAKER = ("corosync.service", "corosync-qdevice.service", "pacemaker.service")  # in the order of starting
 _AWAITED_TITLE = re.compile(rb"postgres: (\S+: )?(checkpointer|startup)\b")
 
 
@@ -27,8 +29,11 @@ def run(*argv: str, stdin: str = "") -> Finished:
     if argv[0] == "systemctl":
         is_about_server = any("postgresql" in word for word in argv)
         timeout_s = while_server_works() if is_about_server else programs.Stall(STALLED_S)
-    env = {name: os.environ[name] for name in OPERATOR if name in os.environ}
-    return programs.run(argv, stdin=stdin, env=env, timeout_s=timeout_s)
+    return programs.run(argv, stdin=stdin, env=operator_variables(), timeout_s=timeout_s)
+
+
+def operator_variables() -> dict[str, str]:
+    return {name: os.environ[name] for name in OPERATOR if name in os.environ}
 
 
 def while_server_works() -> programs.Stall:
@@ -58,6 +63,12 @@ def checked(error: str, hint: str, command: str, done: Finished, ok: tuple[int, 
         output = " | ".join(filter(None, (*done.out.splitlines()[-12:], *done.err.splitlines()[-8:])))
         raise Failure(error, f"`{command}` exited with {done.status}: {output}.", hint)
     return done.out
+
+
+def systemctl(verb: str, *units: str, wait: bool = True) -> None:
+    if units:
+        hint = f"see `journalctl -u {units[0]}` on this host, then repeat the command."
+        must("ServiceFailed", hint, "systemctl", verb, *([] if wait else ["--no-block"]), "--", *units)
 
 
 def is_active(unit: str) -> bool:

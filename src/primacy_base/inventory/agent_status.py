@@ -5,13 +5,11 @@ A `result` is what Ansible registered for a command.
 
 from __future__ import annotations
 
-import contextlib
 import json
 from collections.abc import Mapping
 from typing import Any, TypedDict
 
 from ..common.cluster_status import ClusterStatus, job_of
-from ..common.switchover_loss import SwitchoverLoss
 
 Result = Mapping[str, Any]
 
@@ -62,21 +60,3 @@ def health_problem(result: Result) -> str:
 
     error = json.loads(result["stdout"] or "{}")
     return error.get("value") or result["stderr"] or f"exit status {result['rc']}"
-
-
-def switchover_loss(dry_run: Result, status: Result) -> dict[str, object]:
-    """Return what a switchover would lose. The status stands in for a dry run that was not answered."""
-    checked = _json_of(dry_run)
-    loss = SwitchoverLoss.of(checked if "standbys" in checked else _json_of(status))
-    return {
-        "slots": loss.slots_at_risk,
-        "is_synchronizing": bool(loss.synchronizing and not loss.slots),
-        "unlogged": loss.unlogged_loss(),
-        "lines": loss.lines(),
-    }
-
-
-def _json_of(result: Result) -> dict[str, Any]:
-    with contextlib.suppress(ValueError):
-        return dict(json.loads(result.get("stdout", "")))
-    return {}

@@ -23,7 +23,7 @@ from primacy.cli.cluster import inventory
 from primacy.cli.commands.ssh_key import delivery
 from primacy.cli.hosts import restart
 from primacy.cli.main import main
-from primacy.controller import aws, lock_keeper, power, read_cluster
+from primacy.controller import aws, lock_keeper, power, read_cluster, retire_lease
 from primacy_base.common.ownership import tag_of
 from tests.contract.provisioning.governed import REGION, ZONE, Account
 from tests.contract.provisioning.locked_region import TABLE, region_with_table
@@ -32,6 +32,13 @@ from tests.unit.roles.region import Region
 from .ssh_server import Server
 
 ROLES = {"db1": "db", "db2": "db", "nat-a": "nat"}
+# The node that is asked for the switchover takes over, unless the file `refuses` exists.
+FAILOVERCTL = """cd {folder}
+case "$*" in switchover*--yes*)
+    rm refuses 2>/dev/null && echo '{{"error": "PeerRefused", "message": "not yet", "remedy": ""}}' && exit 1
+    cp status-{node} status
+esac
+cat status"""
 SESSION = boto3.session.Session("AKIACONTROLLER", "x", region_name=REGION)  # one, because it loads slowly
 
 
@@ -39,11 +46,33 @@ class Killed(BaseException):
     """Stands for SIGKILL: nothing handles it."""
 
 
+def _status(holder: str, standby: str = "streaming", **changes: object) -> str:
+    """Return the agents' status, which also serves as their answer to any other command."""
+    members = [{"name": name, "state": "running" if name == holder else standby} for name in ("db1", "db2")]
+    status = {
+        "holder": holder,
+        "epoch": 1,
+        "paused": False,
+        "members": members,
+        "sync": None,
+        "mode": "async",
+        "endpoints": [{"name": "writer", "target": holder}],
+        "fencing": {"fenced": []},
+        "possible": True,
+    }
+    return json.dumps(status | changes)
+
+
 class Instance(Server):
     def __init__(self, name: str, folder: Path) -> None:
         super().__init__(name, folder)
         self.keys_file = self.programs / "admin.keys"
         self.install("systemctl", "true")
+        self.install("sync", "true")
+        self.install("nft", "echo masquerade")
+        self.install("cat", 'case $1 in */ip_forward) echo 1 ;; *) exec /bin/cat "$@" ;; esac')
+        self.install("failoverctl", FAILOVERCTL.format(folder=folder, node=name))
+        (folder / f"status-{name}").write_text(_status(name))
 
     def check_auth_publickey(self, _username: str, key: paramiko.PKey) -> int:
         is_known = any(key.get_base64() in file.read_text() for file in self.programs.glob("admin*.keys"))
@@ -122,20 +151,11 @@ class Fleet:
         return [names[call["InstanceId.1"]] for call in self.account.calls("StopInstances")]
 
     def set_status(self, holder: str = "db1", standby: str = "streaming", **changes: object) -> None:
-        members = [
-            {"name": name, "state": "running" if name == holder else standby} for name in ("db1", "db2")
-        ]
-        status = {
-            "holder": holder,
-            "epoch": 1,
-            "paused": False,
-            "members": members,
-            "sync": None,
-            "mode": "async",
-        }
-        status |= {"endpoints": [{"name": "writer", "target": holder}], "fencing": {"fenced": []}, **changes}
-        for server in self.servers.values():
-            server.install("failoverctl", f"echo '{json.dumps(status)}'")
+        (self.folder / "status").write_text(_status(holder, standby, **changes))
+        self.write_lease()
+
+    def write_lease(self) -> None:
+        holder = json.loads((self.folder / "status").read_text())["holder"]
         lease = {"cluster": "shop", "item": "lease", "holder_name": holder}
         self.dynamodb.put_item(TableName=TABLE, Item={name: {"S": text} for name, text in lease.items()})
 
@@ -179,19 +199,18 @@ def fleet(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Fleet]:
         monkeypatch.setattr(power, "POLL_S", 0.2)
         monkeypatch.setattr(restart, "POLL_S", 0.2)
         boot = region.lab.machines.boot
-        run = Instance._run
+        read = retire_lease.read
 
         def boot_server(spec: Any, *more: Any) -> None:
             made.servers[spec.name].boot(spec)
             boot(spec, *more)
 
-        def run_switchover(server: Instance, channel: paramiko.Channel, command: bytes) -> None:
-            if b"switchover --yes" in command:
-                made.set_status(holder=server.name)
-            run(server, channel, command)
+        def read_lease(*arguments: Any) -> Any:
+            made.write_lease()  # which a switchover has changed
+            return read(*arguments)
 
         monkeypatch.setattr(region.lab.machines, "boot", boot_server)
-        monkeypatch.setattr(Instance, "_run", run_switchover)
+        monkeypatch.setattr(retire_lease, "read", read_lease)
         made.account.roles()
         made.launch()
         made.set_status()

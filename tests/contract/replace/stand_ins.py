@@ -3,18 +3,21 @@
 import contextlib
 import itertools
 import json
+from unittest import mock
 
 from click.testing import CliRunner
 
-from primacy.cli.cluster import inventory_files, lasting, operations
+from primacy.cli.cluster import host_program, inventory_files, operations
 from primacy.cli.cluster.connection import Cluster, Result
 from primacy.cli.cluster.inventory import Host
 from primacy.cli.commands.replace import command
-from primacy.cli.console.errors import Failure, Unreachable
+from primacy.cli.console.errors import Failure, Unreachable, reported
 from primacy.cli.hosts.replacement import run
 from primacy.controller import aws, machines, read_cluster, replacement
+from primacy_base.common import programs
 from primacy_base.common.ownership import tag_of
 from tests.contract.provisioning.governed import REGION
+from tests.support.agents import Agents
 
 A, B, C = ZONES = [f"{REGION}{letter}" for letter in "abc"]
 
@@ -63,7 +66,8 @@ class Shop(Cluster):
         monkeypatch.setattr(replacement, "CHANGE_S", 2)
         monkeypatch.setattr(inventory_files, "variables", lambda *_: self.variables)
         monkeypatch.setattr(operations, "locked", lambda *_: contextlib.nullcontext())
-        monkeypatch.setattr(lasting, "run", Shop.run)
+        monkeypatch.setattr(host_program, "run", Shop.call)
+        Agents.shorten_waits(monkeypatch)
         monkeypatch.setattr(
             run, "play", lambda *words: self.apply(**json.loads(words[-1])["replace_request"])
         )
@@ -107,20 +111,31 @@ class Shop(Cluster):
     def _hosts(self):
         return [Host(name, "db", one["InstanceId"], "", "", (), 1) for name, one in self.listed.items()]
 
+    def call(self, host, function, /, _timeout_s, **arguments):
+        """Run a host program in this process."""
+
+        def run_on_host(argv, env=None, **_):
+            done = self.run(host, [*(f"{name}={value}" for name, value in (env or {}).items()), *argv])
+            return programs.Finished(done.status, done.stdout, done.stderr)
+
+        self.run(host, ["true"])
+        with mock.patch.object(programs, "run", run_on_host), reported():
+            return function(**arguments)
+
     def run(self, host, argv, _timeout_s=0):
         name = getattr(host, "name", host)
         instance_id = self.listed[name]["InstanceId"]
         if instance_id in self.dead:
             raise Unreachable(name, "no answer")
 
-        match list(itertools.dropwhile(lambda word: word != "failoverctl", argv)) or argv:
+        match list(itertools.dropwhile(lambda word: "=" in word, argv)):
             case ["failoverctl", *_] if instance_id in self.stopped:
                 return Result(name, 1, b"", "the agent does not answer")
             case ["failoverctl", "status", _]:
                 return Result(name, 0, json.dumps(self._status()).encode(), "")
             case ["failoverctl", "switchover", "--dry-run", *_]:
                 standbys = [one for one in self._status()["members"] if one["name"] != self.holder]
-                checked = {"standbys": standbys, "unlogged_tables": self.unlogged_tables}
+                checked = {"standbys": standbys, "unlogged_tables": self.unlogged_tables, "possible": True}
                 return Result(name, 0, json.dumps(checked).encode(), "")
             case ["failoverctl", "switchover", *_]:
                 assert not self.unlogged_tables or "PRIMACY_LOSE_UNLOGGED_ROWS=True" in argv, (
@@ -129,16 +144,16 @@ class Shop(Cluster):
                 self.holder = self._status()["sync"]["members"][0]
                 self.switchovers += 1
                 return Result(name, 0, json.dumps({"lost_logical_slots": self.slots}).encode(), "")
-            case ["failoverctl", "retire", node, option]:
+            case ["failoverctl", "retire", node, option, _]:
                 self.retired.append({"node": node, "instance": option.partition("=")[2]})
-            case ["systemctl", "stop", "failover-agent"]:
+            case ["systemctl", "stop", _, "failover-agent.service"]:
                 self.stopped.add(instance_id)
                 self.on_stop()
-            case ["systemctl", "start", "failover-agent"]:
+            case ["systemctl", "start", *_, "failover-agent.service"]:
                 self.stopped.remove(instance_id)
             case ["df", *_]:
                 return Result(name, 0, b"Used\n%d\n" % (6 << 30), "")
-        return Result(name, 0, b"", "")
+        return Result(name, 0, b"{}", "")
 
     def _status(self):
         members = []

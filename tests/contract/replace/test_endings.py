@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from primacy.cli.console.errors import Failure
-from primacy.cli.hosts import node
 from primacy.cli.hosts.replacement import partners, run
 from primacy.controller import replacement
 from primacy.controller.replacement import data_volume_of
+from primacy_base.hosts import service
 from tests.contract.replace.stand_ins import A, B
 from tests.contract.replace.test_replace import build, exhaust
 
@@ -65,8 +65,7 @@ def test_a_clone_is_awaited_for_as_long_as_it_advances(build, monkeypatch, advan
     shop.terminate("db2")
     counter = itertools.count()
     show(shop, monkeypatch, clone)
-    monkeypatch.setattr(node, "SETTLE_S", 0.5)
-    monkeypatch.setattr(node, "POLL_S", 0.02)
+    monkeypatch.setattr(service, "POLL_S", 0.02)
 
     assert shop.replace("db2", "--yes") == failure
 

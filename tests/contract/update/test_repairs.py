@@ -184,6 +184,15 @@ def test_a_node_sees_its_event_and_is_moved_in_the_window_after_a_switchover(fle
     assert (fleet.state("db1"), monitored.read(f"127.0.0.1:{port}")) == ("running", [])
 
 
+def test_a_switchover_that_is_refused_at_first_is_repeated(fleet: Fleet) -> None:
+    (refuses := fleet.folder / "refuses").touch()
+    fleet.lab.api.region.degrade("db1")
+
+    fleet.primacy("maintain", "--now")
+
+    assert (refuses.exists(), fleet.stops()) == (False, ["db1"])
+
+
 def test_an_imminent_event_moves_a_host_at_once_and_only_once(
     fleet: Fleet, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -357,6 +366,15 @@ class TestWithMoreHosts:
         note_target()
 
         assert targets == [interface("nat-b"), interface("nat-a")]
+
+    @pytest.mark.guard
+    def test_the_only_nat_instance_that_forwards_stays(self, fleet: Fleet) -> None:
+        fleet.servers["nat-b"].install("nft", "exit 1")
+        fleet.lab.api.region.degrade("nat-a")
+
+        fleet.primacy("maintain", "--now", error="NatNotLive")
+
+        assert fleet.stops() == []
 
     @pytest.mark.parametrize(
         ("sync", "nodes", "postponed"),

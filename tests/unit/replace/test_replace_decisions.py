@@ -2,9 +2,9 @@
 
 import pytest
 
-from primacy.cli.hosts.node import part_of
 from primacy_base.common import shrinking
 from primacy_base.common.ownership import tag_list
+from primacy_base.hosts.service import part_of
 
 
 def status(sync, **of_new):

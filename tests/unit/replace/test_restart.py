@@ -9,7 +9,7 @@ from tests.unit.replace.surveys import error_of, instance
 
 from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
-from primacy.cli.console.errors import Unreachable
+from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.hosts import restart
 
 pytestmark = pytest.mark.guard
@@ -27,26 +27,38 @@ def parts(monkeypatch):
     parts.cluster.nodes = [HOSTS["db1"], HOSTS["db2"]]
     parts.cluster.hosts = list(HOSTS.values())
     parts.cluster.on_each.return_value = [(HOSTS["db2"], Result("db2", 0, b"", ""))]
-    parts.cluster.run.return_value = Result("db2", 0, b"", "")
-    parts.lease.side_effect = lambda *_: {"holder": "db2" if parts.cluster.run.called else "db1"}
+    parts.switchover.perform.return_value = []
+    parts.lease.side_effect = lambda *_: {"holder": "db2" if parts.switchover.perform.called else "db1"}
 
     monkeypatch.setattr(restart.aws, "session", Mock())
     monkeypatch.setattr(restart.aws, "clients", lambda _: lambda _: parts.ec2)
     monkeypatch.setattr(restart, "Power", Mock())
-    monkeypatch.setattr(restart, "egress", parts.egress)
+    for name in ("egress", "node", "switchover"):
+        monkeypatch.setattr(restart, name, getattr(parts, name))
     monkeypatch.setattr(restart.retire_lease, "read", parts.lease)
     monkeypatch.setattr(restart.read_cluster, "instances", lambda *_: [instance(name) for name in HOSTS])
-    monkeypatch.setattr(restart.healthy, "wait", lambda *_, **__: (None, []))
     return parts
 
 
 def steps(parts):
-    deciding = ("cluster.run", "ec2.stop_instances", "egress.move_away", "egress.move_back")
+    deciding = (
+        "switchover.perform",
+        "node.take_out",
+        "node.start",
+        "ec2.stop_instances",
+        "egress.move_away",
+        "egress.move_back",
+    )
     return [name for name, _, _ in parts.mock_calls if name in deciding]
 
 
 @pytest.mark.parametrize(
-    ("name", "before"), [("db1", ["cluster.run"]), ("db2", []), ("nat-a", ["egress.move_away"])]
+    ("name", "before"),
+    [
+        ("db1", ["switchover.perform", "node.take_out"]),
+        ("db2", ["node.take_out"]),
+        ("nat-a", ["egress.move_away"]),
+    ],
 )
 def test_a_host_hands_over_its_work_before_it_stops(parts, name, before):
     restart.Restarter(parts.cluster).stop(HOSTS[name], ())
@@ -60,12 +72,25 @@ def test_the_primary_runs_on_if_no_standby_takes_over(parts, fault):
     if fault == "no standby":
         parts.cluster.on_each.return_value = [(HOSTS["db2"], Unreachable("db2", "no answer"))]
     elif fault == "refused":
-        parts.cluster.run.return_value = Result("db2", 1, b"", "refused")
+        parts.switchover.perform.side_effect = Failure("AgentRefused", "refused")
     else:
         parts.lease.side_effect = lambda *_: {"holder": "db1"}
 
-    assert error_of(restart.Restarter(parts.cluster).stop, HOSTS["db1"], ()) == "RestartFailed"
+    error = error_of(restart.Restarter(parts.cluster).stop, HOSTS["db1"], ())
+
+    assert error == ("AgentRefused" if fault == "refused" else "RestartFailed")
     parts.ec2.stop_instances.assert_not_called()
+
+
+def test_a_standby_whose_stop_is_refused_serves_again(parts):
+    parts.ec2.stop_instances.side_effect = Failure("AwsCallFailed", "refused")
+    restarter = restart.Restarter(parts.cluster)
+    error_of(restarter.stop, HOSTS["db2"], ())
+
+    (safeguard,) = restarter.left_stopped()
+    safeguard.restore()
+
+    assert steps(parts) == ["node.take_out", "ec2.stop_instances", "node.start"]
 
 
 def test_a_nat_instance_that_a_failure_has_left_stopped_gets_its_routes_back(parts):

@@ -7,7 +7,7 @@ import pytest
 from primacy.cli.cluster.connection import Result
 from primacy.cli.commands.maintain import losses
 from primacy.cli.console.errors import Failure, Unreachable
-from primacy.cli.hosts import node, survey
+from primacy.cli.hosts import survey
 from primacy.cli.hosts.replacement import refusals
 from primacy.controller import aws, read_cluster
 from primacy.node.maintenance import Record
@@ -123,31 +123,3 @@ def test_the_quorum_host_stays_if_no_zone_is_left_for_a_new_one(take, zones, set
     found = take(zones, **settings)
 
     assert bool(hint_of(refusals.check_zone, found, "quorum1", "quorum", "")) == is_refused
-
-
-@pytest.mark.parametrize(
-    ("count", "name", "units"),
-    [
-        (2, "db2", ["pacemaker", "corosync-qdevice", "corosync", "failover-agent"]),
-        (3, "db2", ["pacemaker", "corosync", "failover-agent"]),
-        (2, "read1", ["failover-agent"]),
-    ],
-)
-def test_a_node_returns_to_service_with_all_that_supervised_it(count, name, units):
-    def run(host, argv, _timeout_s):
-        commands.append(argv)
-        return Result(host, 0, b"", "")
-
-    commands = []
-    cluster = SimpleNamespace(run=run)
-    settings = survey.Settings(SETTINGS | {"primacy_node_count": count})
-
-    node.stop(cluster, SimpleNamespace(primary="db1", settings=settings), name)
-    node.start(cluster, settings, name)
-
-    assert commands == [
-        ["failoverctl", "drain", "--force"],
-        *(["systemctl", "stop", unit] for unit in (*units, "primacy-postgresql")),
-        ["systemctl", "start", *units],
-        ["failoverctl", "undrain"],
-    ]

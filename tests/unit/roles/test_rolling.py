@@ -1,10 +1,12 @@
 """A rolling step reaches the standbys first, and never stops PostgreSQL on the primary."""
 
+import json
 import os
 import subprocess
 import sys
 
 import pytest
+from tests.support.agents import Agents
 from tests.unit.roles.programs import ROLES
 
 pytestmark = pytest.mark.playbook
@@ -14,15 +16,15 @@ FAILOVERCTL = """#!/bin/sh
 cd "$(dirname "$0")"
 LACKING='{"standbys": [{"name": "db2", "lost_logical_slots": ["cdc"]}], "failover_slots": ["cdc"]}'
 case "$*" in
-*--dry-run*--json) [ -e synchronizes ] && rm synchronizes && echo wait >>log && echo "$LACKING" && exit ;;
-*--yes*) [ "$PRIMACY_KEEP_SLOTS" = True ] && echo keep >>log ;;
+*--dry-run*) [ -e synchronizes ] && rm synchronizes && echo wait >>log && echo "$LACKING" && exit ;;
+*--keep-slots*) echo keep >>log ;;
 esac
 case $1 in
-switchover) [ "$2" = --yes ] || exit 0; echo switchover >>log; [ -e stuck ] || echo db2 >holder ;;
-drain | undrain) [ -e released ] && exit 2; [ -e refuses ] && exit 1; echo $1 >>log ;;
+switchover) [ "$2" = --yes ] && echo switchover >>log && [ ! -e stuck ] && echo db2 >holder ;;
+drain | undrain) echo $1 >>log ;;
 status) [ -e "silent-$NODE" ] && exit 1 ;;
 esac
-echo "{\\"holder\\": \\"$(cat holder)\\", \\"members\\": []}"
+cat "status-$(cat holder)"
 """
 AT_ONCE = ("-e", '{"failover_agent__call_s": 0, "failover_agent__stalled_s": 0}')
 PLAY = f"""
@@ -46,6 +48,9 @@ def roll(place, *faults, play=PLAY):
     files = {"failoverctl": FAILOVERCTL, "play.yml": play, "holder": "db1", "log": "", "hosts": "[db]\n"}
     files["step/tasks/main.yml"] = f"- ansible.builtin.shell: echo $NODE >>{place}/log"
     for node in ("db1", "db2", "db3"):
+        files[f"status-{node}"] = json.dumps(
+            Agents(holder=node).status() | {"possible": True, "standbys": []}
+        )
         files[node] = f'#!/bin/sh\nNODE={node} exec {sys.executable} "$@"\n'
         files["hosts"] += f"{node} ansible_python_interpreter={place / node} ansible_become=false\n"
     for name, text in (files | dict.fromkeys(faults, "")).items():
@@ -68,23 +73,16 @@ def test_the_primary_comes_last_and_after_a_switchover(tmp_path):
     assert roll(tmp_path) == (True, order.split())
 
 
-def test_a_release_without_the_drain_command_is_still_restarted(tmp_path):
-    assert roll(tmp_path, "released") == (True, ["db2", "db3", "switchover", "db1"])
-
-
-def test_a_standby_that_cannot_be_drained_is_not_stopped(tmp_path):
-    assert roll(tmp_path, "refuses") == (False, [])
-
-
 def test_a_node_whose_agent_does_not_answer_is_not_taken_for_a_standby(tmp_path):
     assert roll(tmp_path, "silent-db1") == (False, [])
 
 
 def test_a_node_that_is_the_primary_again_after_its_switchover_is_not_stopped(tmp_path):
-    assert roll(tmp_path, "stuck", "released") == (False, ["db2", "db3", "switchover"])
+    order = "drain db2 undrain drain db3 undrain switchover"
+    assert roll(tmp_path, "stuck") == (False, order.split())
 
 
 def test_a_slot_that_must_be_kept_is_awaited_and_the_switchover_is_told_to_keep_it(tmp_path):
-    done = roll(tmp_path, "synchronizes", "released", play=KEEPING_SLOTS)
+    done = roll(tmp_path, "synchronizes", play=KEEPING_SLOTS)
 
-    assert done == (True, ["wait", "keep", "switchover", "db1"])
+    assert done == (True, ["wait", "keep", "switchover", "drain", "db1", "undrain"])

@@ -2,32 +2,35 @@
 
 from __future__ import annotations
 
-import json
-
 import pytest
+from tests.support.agents import Agents
 from tests.support.plays import Play
+
+from primacy_base.hosts import service
 
 pytestmark = pytest.mark.guard
 
 CHANGING = ("ec2_instance", "terminate_instances", "systemd_service", "lineinfile", "provision/balancer")
 
 
-def shrink(*, nodes=("db1", "db2", "db3", "db10"), holder="db1", mode="quorum", status=None, **extra):
-    def command(call):
-        has_switched = any("switchover --yes" in str(one.args) for one in play.called("command"))
-        now = {"holder": "db1" if has_switched else holder, "sync": {"members": ["db2"]}}
-        return {"rc": 0, "stdout": json.dumps(now | (status or {}))}
+@pytest.fixture(autouse=True)
+def short_waits(monkeypatch):
+    Agents.shorten_waits(monkeypatch)
 
+
+def shrink(*, nodes=("db1", "db2", "db3", "db10"), holder="db1", mode="quorum", status=None, **extra):
+    agents = Agents(nodes, holder, changes=status or {})
     hosts = {node: {"primacy_instance": {"id": f"i-{node}"}, "ec2_tags": {}} for node in nodes}
     hosts[nodes[-1]]["ec2_tags"] = {"primacy:deletion-protection": "true"}
     play = Play(
         {"db": nodes, "up": nodes},
         {"primacy_node_count": 2, "failover_agent__healthy": {"mode": mode}},
-        {"command": command},
+        {"service": agents.module(service.run_step)},
         extra={"shrink_confirm": "db3,db10"} | extra,
         host_variables=hosts,
         skipped_roles=("failover_agent", "provision"),
     )
+    play.done = agents.log
     return play.run_playbook("shrink.yml")
 
 
@@ -46,16 +49,16 @@ def shrink(*, nodes=("db1", "db2", "db3", "db10"), holder="db1", mode="quorum", 
 def test_a_refusal_changes_nothing(case, error):
     play = shrink(**case)
 
-    assert (play.error, play.called(*CHANGING)) == (error, [])
+    assert (play.error, play.called(*CHANGING), play.done) == (error, [], [])
 
 
 def test_the_surplus_primary_switches_over_and_only_the_surplus_is_terminated():
     play = shrink(holder="db3")
 
-    switchovers = [call.host for call in play.called("command") if "switchover --yes" in str(call.args)]
+    stops = ["stop failover-agent.service", "stop primacy-postgresql.service"]
     changes = [(call.arg("instance_ids"), call.arg("state")) for call in play.called("ec2_instance")]
     ended = [call.arg("request", "instance_ids") for call in play.called("terminate_instances")]
-    assert (play.error, switchovers) == ("", ["db3"])
+    assert (play.error, play.done) == ("", ["drain db10", *stops, "switchover", "drain db3", *stops])
     assert (changes, sorted(ended)) == ([(["i-db10"], "present")], [["i-db10"], ["i-db3"]])
     assert {call.host for call in play.called("systemd_service", "lineinfile")} == {"db3", "db10"}
     assert sorted(play.called("failover_agent/wait_healthy")[0].arg("failover_agent__wait", "nodes")) == [
@@ -70,12 +73,11 @@ def test_a_node_is_not_stopped_while_the_cluster_depends_on_it(status):
 
     assert play.error
     assert [call.arg("state") for call in play.called("systemd_service", "ec2_instance")] == ["restarted"]
+    assert [step for step in play.done if step.startswith("stop")] == []
     assert play.called("terminate_instances") == []
 
 
 def test_nothing_is_terminated_without_a_surplus_or_stopped_in_a_dry_run():
     assert shrink(nodes=("db1", "db2")).called(*CHANGING) == []
     dry_run = shrink(holder="db3", ansible_check_mode=True)
-    commands = {call.args for call in dry_run.called("command")}
-    assert dry_run.called("systemd_service") == []
-    assert commands == {"failoverctl status --json", "failoverctl switchover --dry-run --json"}
+    assert (dry_run.called("systemd_service", "command"), dry_run.done) == ([], [])

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import json
-
 import pytest
+from tests.support.agents import Agents, refusal
 from tests.support.plays import Play
+
+from primacy_base.hosts import service
 
 NODES = ("db1", "db2", "db3")
 
@@ -15,15 +16,12 @@ def standbys(**lost):
 
 
 def consent(checked, members=(), **extra):
-    def command(call):
-        answer = checked if "--dry-run" in str(call.args) else {"holder": "db1", "members": members}
-        return {"rc": 0 if answer else 2, "stdout": json.dumps(answer) if answer else ""}
-
+    agents = Agents(NODES, changes={"members": members}, answers={"dry-run": [checked or refusal()]})
     found = {node: {"update__found": {"primary": node == "db1", "due": True, "lower": []}} for node in NODES}
     play = Play(
         {"db": NODES, "up": NODES},
         {"primacy_node_count": 3},
-        {"command": command},
+        {"service": agents.module(service.run_step)},
         extra=extra,
         host_variables=found,
     )

@@ -1,56 +1,43 @@
-"""Routes around a NAT instance while it is replaced."""
+"""Routes around a NAT instance while it is stopped or replaced, but never to one that does not forward."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from typing import TYPE_CHECKING
 
-from primacy.cli.hosts.survey import Survey
-from primacy.controller import aws, replacement
-from primacy_base.common.ownership import tag_of
+from primacy.cli.cluster import host_program
+from primacy.cli.cluster.connection import Cluster
+from primacy.cli.console.errors import Failure, Unreachable
+from primacy.controller import nat_routes
+from primacy_base.hosts import nat
 
 if TYPE_CHECKING:
-    from mypy_boto3_ec2.type_defs import InstanceTypeDef, RouteTableTypeDef
+    from mypy_boto3_ec2 import EC2Client
 
-EVERYWHERE = "0.0.0.0/0"
-
-
-def move_away(survey: Survey, host: str) -> None:
-    """Point the host's default routes to another NAT instance, if one works."""
-    others = [survey.instances[name] for name in survey.with_role("nat") if name in survey.answering - {host}]
-    ready = [one for one in others if not tag_of(one, replacement.STEP)]
-    if not ready:
-        return
-
-    for table in _tables_through(survey, [host]):
-        _point(survey, table, ready[0])
+CHECK_S = nat.BOOT_S + 60
 
 
-def move_back(survey: Survey, host: str) -> None:
-    """Point its zone's default routes to the host, unless they use something else than our NAT instances."""
-    nat = survey.instances[host]
-    in_zone = (aws.where("vpc-id", nat["VpcId"]), aws.where("availability-zone", replacement.zone_of(nat)))
-    subnets = {subnet["SubnetId"] for subnet in aws.subnets(survey.ec2, *in_zone)}
-    for table in _tables_through(survey, set(survey.with_role("nat")) - {host}):
-        if any(link.get("SubnetId") in subnets for link in table["Associations"]):
-            _point(survey, table, nat)
+def move_away(cluster: Cluster, ec2: EC2Client, host: str, answering: Collection[str]) -> list[str]:
+    """Move the host's routes, and return their tables. Refuses to stop the last of several that forwards."""
+    others = [one.name for one in cluster.hosts if one.group == "nat" and one.name in {*answering} - {host}]
+    faults = {name: fault for name in others if (fault := _fault_of(cluster, name))}
+    substitutes = [name for name in others if name not in faults]
+    if faults and not substitutes and host in answering and not _fault_of(cluster, host):
+        raise faults[others[0]]
+    return nat_routes.move_away(ec2, cluster.name, host, substitutes)
 
 
-def _tables_through(survey: Survey, hosts: Collection[str]) -> Iterator[RouteTableTypeDef]:
-    for nat in (survey.instances[host] for host in hosts):
-        for table in aws.route_tables(survey.ec2, aws.where("vpc-id", nat["VpcId"])):
-            routes = (route for route in table["Routes"] if route.get("DestinationCidrBlock") == EVERYWHERE)
-            if any(route.get("NetworkInterfaceId") == _interface(nat) for route in routes):
-                yield table
+def move_back(cluster: Cluster, ec2: EC2Client, host: str, moved: Collection[str]) -> None:
+    if fault := _fault_of(cluster, host, has_booted=True):
+        raise fault
+    nat_routes.move_back(ec2, cluster.name, host, moved)
 
 
-def _point(survey: Survey, table: RouteTableTypeDef, nat: InstanceTypeDef) -> None:
-    survey.ec2.replace_route(
-        RouteTableId=table["RouteTableId"],
-        DestinationCidrBlock=EVERYWHERE,
-        NetworkInterfaceId=_interface(nat),
-    )
-
-
-def _interface(instance: InstanceTypeDef) -> str:
-    return instance["NetworkInterfaces"][0]["NetworkInterfaceId"]
+def _fault_of(cluster: Cluster, host: str, *, has_booted: bool = False) -> Failure | None:
+    try:
+        host_program.run(cluster, host, nat.require_forwarding, CHECK_S, host=host, has_booted=has_booted)
+    except Unreachable:  # it may only lack our SSH key
+        return None
+    except Failure as failure:
+        return failure
+    return None

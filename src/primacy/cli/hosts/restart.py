@@ -8,26 +8,21 @@ two calls leaves the instance to the operator.
 from __future__ import annotations
 
 import contextlib
-import math
 from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
 from failover_agent.core.lease.turns import partition_key
-from primacy.cli.cluster import pair, switchover
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import progress
-from primacy.cli.hosts import egress
-from primacy.cli.hosts.survey import Settings, Survey
+from primacy.cli.hosts import egress, node, switchover
 from primacy.controller import aws, read_cluster, retire_lease
 from primacy.controller.power import Power
-from primacy_base.common.cluster_status import ClusterStatus
 from primacy_base.common.ownership import Owner, tag_list, tag_of
 from primacy_base.common.switchover_loss import SwitchoverLoss
-from primacy_base.common.wait import call_with_retry, poll
-from primacy_base.hosts import healthy
+from primacy_base.common.wait import call_with_retry
 from primacy_base.inventory.features import is_true
 
 if TYPE_CHECKING:
@@ -35,9 +30,6 @@ if TYPE_CHECKING:
 
 TAG = "primacy:restarting"
 BOOT_S = 600.0
-STALLED_S = 300.0
-SYNC_S = 30.0  # a lagging standby does not hold up the run
-SWITCHOVER_S = 3600.0  # as long as an SSH tunnel lasts; the switchover itself ends when it stalls
 POLL_S = 3.0
 SEE_STATUS = "See `primacy status`, and run this again."
 
@@ -46,6 +38,10 @@ def is_interrupted(instance: InstanceTypeDef) -> bool:
     """True if a restart has stopped the instance, and not started it."""
     is_off = instance["State"]["Name"] in ("stopping", "stopped")
     return is_off and tag_of(instance, TAG) == instance["LaunchTime"].isoformat()
+
+
+def _is_node(host: Host) -> bool:
+    return host.group == "db" and not host.is_replica
 
 
 class Restarter:
@@ -58,6 +54,8 @@ class Restarter:
         self._ec2 = self._client("ec2")
         self.power = Power(self._client, Owner(cluster.name, cluster.region), cluster.store_table)
         self._stopped: set[Host] = set()  # by this process, even if the tag is missing or not visible yet
+        self._moved_tables: dict[Host, list[str]] = {}
+        self._sync_size = 0  # before the last drain
 
     @property
     def loses_unlogged(self) -> bool:
@@ -83,7 +81,7 @@ class Restarter:
         return switchover.foresee(self._cluster, self._standby(primary)) if primary else SwitchoverLoss()
 
     def stop(self, host: Host, answering: Collection[str], *, keeps_slots: bool = False) -> list[str]:
-        """Stop an instance. A primary is switched over first, and a standby's shutdown drains it.
+        """Stop an instance. A primary is switched over first, and a standby is drained.
 
         A NAT instance's routes move to one that is `answering`, until `await_return`. Returns the logical
         slots that were lost.
@@ -93,8 +91,10 @@ class Restarter:
         if instance["State"]["Name"] == "running":
             if self._switches_over(host):
                 lost = self._switch_over(host, keeps_slots)
+            if _is_node(host) and len(self._cluster.nodes) > 1:
+                self._take_out(host)
             if host.group == "nat":
-                egress.move_away(self._survey(answering), host.name)
+                self._moved_tables[host] = egress.move_away(self._cluster, self._ec2, host.name, answering)
             progress(f"Stopping {host.name}")
             self._stopped.add(host)
             self._ec2.stop_instances(InstanceIds=[host.instance_id])
@@ -114,34 +114,33 @@ class Restarter:
         booted = partial(self._cluster.run, host, ["systemctl", "is-system-running", "--wait"], BOOT_S)
         call_with_retry(booted, lambda error: isinstance(error, Unreachable), BOOT_S, POLL_S)
         if host.group == "nat":
-            egress.move_back(self._survey(), host.name)
-        if host.group != "db" or host.is_replica:
-            return
+            egress.move_back(self._cluster, self._ec2, host.name, self._moved_tables.pop(host, []))
+        if _is_node(host):
+            node.put_back(self._cluster, host.name, self._sync_size)
 
-        self._await_healthy(host)
-        for _ in poll(SYNC_S, POLL_S):
-            status = self._status()
-            if status and (not status["sync"] or host.name in (status["holder"], *status["sync"]["members"])):
-                return
+    def _take_out(self, standby: Host) -> None:
+        has_balancer = is_true(self._cluster.setting("primacy_reader_balancer"))
+        with contextlib.suppress(Unreachable):  # it accepts none of our keys, so its shutdown drains it
+            self._sync_size = node.take_out(self._cluster, standby.name, has_balancer=has_balancer)
 
     def _bring_back(self, host: Host) -> None:
+        """A boot ends a drain, but a node whose stop was refused has none."""
+        is_running = self._instances()[host.instance_id]["State"]["Name"] == "running"
         self.start(host)
         if host.group == "nat":
             self.await_return(host)
-
-    def _survey(self, answering: Collection[str] = ()) -> Survey:
-        """Return what EC2 alone knows, which is enough to move routes."""
-        instances = {tag_of(one, "Name"): one for one in self._instances().values()}
-        return Survey(Settings({}), self._ec2, instances, frozenset(answering), informant="", status=None)
+        elif _is_node(host) and is_running:
+            with contextlib.suppress(Unreachable):
+                node.start(self._cluster, host.name)
 
     def _switches_over(self, host: Host) -> bool:
         return len(self._cluster.nodes) > 1 and self._holder() == host.name
 
     def _standby(self, primary: Host) -> Host:
         """Return the node that runs the commands, because the primary may accept none of our keys."""
-        standbys = [node for node in self._cluster.nodes if node.name != primary.name]
-        answers = self._cluster.on_each(standbys, lambda node: self._cluster.run(node, ["true"]))
-        standby = next((node for node, answer in answers if not isinstance(answer, Failure)), None)
+        standbys = [one for one in self._cluster.nodes if one.name != primary.name]
+        answers = self._cluster.on_each(standbys, lambda one: self._cluster.run(one, ["true"]))
+        standby = next((one for one, answer in answers if not isinstance(answer, Failure)), None)
         if standby is None:
             raise Failure(
                 "RestartFailed", f"no standby answers, so {primary.name} stays the primary", SEE_STATUS
@@ -149,34 +148,15 @@ class Restarter:
         return standby
 
     def _switch_over(self, primary: Host, keeps_slots: bool) -> list[str]:
-        progress(f"Switching over from {primary.name}")
-        argv = switchover.command(
-            f"restart of {primary.name}", keeps_slots=keeps_slots, loses_unlogged=self.loses_unlogged
+        standby = self._standby(primary)
+        consent = {"keeps_slots": keeps_slots, "loses_unlogged": self.loses_unlogged}
+        lost = switchover.perform(
+            self._cluster, standby, primary.name, f"restart of {primary.name}", **consent
         )
-        done = self._cluster.run(self._standby(primary), argv, SWITCHOVER_S)
-        lost = switchover.lost_slots(done)
-        if not done.ok:
-            raise Failure("RestartFailed", f"the switchover failed: {done.stderr.strip()}", SEE_STATUS)
-        self._await_healthy(primary)
+        node.await_healthy(self._cluster, standby, primary.name)
         if self._holder() == primary.name:
             raise Failure("RestartFailed", f"{primary.name} is the primary again", SEE_STATUS)
         return lost
-
-    def _await_healthy(self, node: Host) -> None:
-        read = healthy.Progress(lambda _timeout_s: self._status(), [node.name], {})
-        for _ in poll(math.inf, POLL_S):
-            _, problems = healthy.wait(read, [node.name], routed=True, timeout_s=0)
-            if not problems:
-                return
-            if read.has_stalled(STALLED_S):
-                raise Failure(
-                    "RestartFailed", f"{node.name} has not rejoined: {', '.join(problems)}", SEE_STATUS
-                )
-
-    def _status(self) -> ClusterStatus | None:
-        with contextlib.suppress(Unreachable):
-            return pair.status_of(self._cluster)
-        return None
 
     def _holder(self) -> str:
         """Read the lease, which needs no login."""

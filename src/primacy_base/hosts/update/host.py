@@ -20,12 +20,12 @@ from typing import Any
 from ...common.errors import Failure
 from ...common.files import write_durably
 from ...common.wait import wait_until
-from .. import collations
-from ..system import is_active, must, run
+from .. import collations, service
+from ..system import PACEMAKER, POSTGRES, is_active, must, run, systemctl
 from . import minor, packages, services, slots
 from . import pending as updates
 from .packages import STATE
-from .services import PACEMAKER, POOLERS, POSTGRES, Server, systemctl
+from .services import POOLERS, Server
 
 PLAN, UNFINISHED, POOLS = STATE / "plan.json", STATE / "unfinished.json", STATE / "resize-pools"
 # What the roles hold on a database node. Any other hold is the user's.
@@ -53,7 +53,6 @@ class Request:
     accept_collations: bool
     accept_plugins: bool = False
     lower: bool = False  # the primary has lowered its settings, so a standby can follow
-    tables: list[str] = field(default_factory=list)
     logical_slots: list[slots.Slot] = field(default_factory=list)  # of any node, to be checked on this one
 
     @property
@@ -183,16 +182,14 @@ def check_slots(request: Request) -> Result:
     return {"warning": str(failure)}
 
 
-def begin(request: Request) -> Result:
-    """Record the state before the update, unless an earlier run has. `tables` are added to the record."""
+def _begin(request: Request) -> Result:
+    """Record the state before the update, unless an earlier run has."""
     server = request.server
     before = _read(UNFINISHED) or {
         "services": [unit["Id"] for unit in services.running()],
         "collations": server.collations() if server else {},
         "holds": sorted(_our_holds(request)),
-        "tables": [],
     }
-    before["tables"] = sorted({*before["tables"], *request.tables})
     write_durably(UNFINISHED, json.dumps(before), mode=0o644)
     return before
 
@@ -206,7 +203,7 @@ def _refuse_the_primary(request: Request) -> None:
 def apply(request: Request) -> Result:
     """Install the plan and restart what needs it. The role reboots, or restarts an only node."""
     _refuse_the_primary(request)
-    before, server = begin(request), request.server
+    before, server = _begin(request), request.server
     if chosen := _read(PLAN):
         packages.install(STATE, chosen, before["holds"])
         PLAN.unlink()
@@ -287,7 +284,7 @@ def _is_starting() -> bool:
 def _compare_collations(request: Request, before: dict[str, str], now: dict[str, str]) -> None:
     changed = collations.changes(before, now)
     if changed and not request.accept_collations:
-        run("failoverctl", "drain")  # again, after a reboot
+        service.try_to_drain(may_block_commits=False)  # again, after a reboot
         raise Failure(
             "CollationChanged",
             f"the update changed the version of {changed}. Indexes on text may give wrong results"
@@ -299,8 +296,8 @@ def _compare_collations(request: Request, before: dict[str, str], now: dict[str,
 
 def finish(request: Request) -> Result:
     """End the update. The drain ends first: without the record, no later run would come back for it."""
-    if request.postgres and run("failoverctl", "undrain", "--help").ok:
-        services.failoverctl("undrain")
+    if request.postgres:
+        service.undrain()
     UNFINISHED.unlink()
     packages.run("apt-get", "clean")
     run("systemctl", "start", "--no-block", "primacy-updates.service")  # so that status is up to date
@@ -325,21 +322,13 @@ def in_place(request: Request) -> Result:
     server = request.server
     if not (server and server.is_primary()):
         raise Failure("PrimaryMoved", "this node is no longer the primary.", "repeat the command.")
-    paused = services.failoverctl("pause")["changed"]
-    try:
-        if is_active("pacemaker.service"):
-            maintenance = ("crm_attribute", "--query", "--quiet", "--name", "maintenance-mode")
-            wait_until(lambda: run(*maintenance).out.strip() == "true", 30)
+    with service.paused():
         server.restart_primary()
-    finally:
-        if paused:
-            services.failoverctl("resume")
     return {}
 
 
 STEPS = {
-    step.__name__: step
-    for step in (plan, check_slots, inspect, begin, apply, verify, finish, restart, in_place)
+    step.__name__: step for step in (plan, check_slots, inspect, apply, verify, finish, restart, in_place)
 }
 
 

@@ -20,11 +20,9 @@ from ...common.psql import psql
 from ...common.wait import wait_until
 from .. import collations
 from ..healthy import poll_while_advancing
-from ..system import STALLED_S, agent_status, checked, must, nft, run, while_server_works
+from ..system import POSTGRES, STALLED_S, agent_status, checked, must, nft, run, systemctl, while_server_works
 
-POSTGRES = "primacy-postgresql.service"
 POOLERS = ("primacy-pgbouncer.service", "primacy-pgpool.service")
-PACEMAKER = ("corosync.service", "corosync-qdevice.service", "pacemaker.service")  # in the order of starting
 # A restart would take the network, the system bus or containers from other services, so the host reboots.
 ONLY_BY_REBOOT = re.compile(r"(dbus|networking|ifup@|systemd-networkd|NetworkManager|docker|containerd)")
 START_S = 120.0
@@ -61,12 +59,6 @@ def show(*units: str) -> list[dict[str, str]]:
 def running() -> list[dict[str, str]]:
     """Return the services that run continuously. Jobs such as a backup end by themselves."""
     return [u for u in show("*.service") if u["SubState"] == "running" and u["Transient"] != "yes"]
-
-
-def systemctl(verb: str, *units: str, wait: bool = True) -> None:
-    if units:
-        hint = f"see `journalctl -u {units[0]}` on this host, then repeat the command."
-        must("ServiceFailed", hint, "systemctl", verb, *([] if wait else ["--no-block"]), "--", *units)
 
 
 def require_running(units: Collection[str]) -> None:
@@ -208,8 +200,3 @@ class Server:
 def wait_for_start(is_done: Callable[[], bool], stalled_s: float) -> bool:
     """Wait while the agents report a recovery or a promotion that advances. False if none does."""
     return any(is_done() for _ in poll_while_advancing(lambda _: agent_status(), None, stalled_s, 0.1))
-
-
-def failoverctl(*args: str) -> dict[str, Any]:
-    hint = "see `primacy status --node NODE` for this node, then repeat the command."
-    return dict(json.loads(must("AgentRefused", hint, "failoverctl", *args, "--json")))

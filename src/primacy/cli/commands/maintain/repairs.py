@@ -11,13 +11,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
 
-from primacy.cli.cluster import inventory_files, operations, safeguards, switchover
+from primacy.cli.cluster import inventory_files, operations, safeguards
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.commands.maintain import due, losses
 from primacy.cli.commands.maintain.losses import Checks, Loss
 from primacy.cli.commands.maintain.run import CHECK, STALE, UPDATE_IT, Run
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import note, say, utc
+from primacy.cli.hosts import switchover
 from primacy.cli.hosts.replacement import plan, refusals
 from primacy.cli.hosts.replacement import run as replace_run
 from primacy.cli.hosts.restart import Restarter

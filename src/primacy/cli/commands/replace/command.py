@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from primacy.cli.cluster import pair, switchover
+from primacy.cli.cluster import pair
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console import arguments, consent
 from primacy.cli.console.errors import Failure, reported
@@ -57,6 +57,7 @@ def replace(cluster: Cluster, /, extra: Sequence[str], is_all: bool, yes: bool, 
     continue.
     """
     from primacy.cli.commands.replace import all_nodes  # slow to import
+    from primacy.cli.hosts import switchover
     from primacy.cli.hosts.replacement import partners, plan, run
     from primacy.cli.hosts.survey import Settings, take_survey
     from primacy.controller import aws

@@ -10,7 +10,6 @@ from primacy.cli.console.errors import Failure
 from primacy.cli.hosts.survey import Survey, should_answer
 from primacy.controller import aws, images, protection, read_cluster
 from primacy.controller.replacement import STEP, data_volume_of, host_of
-from primacy_base.common.cluster_status import MemberStatus
 from primacy_base.common.ownership import tag_of
 
 if TYPE_CHECKING:
@@ -75,11 +74,6 @@ def check_cluster(survey: Survey, host: str, role: str) -> None:
     if settings.has("isolate") and host in survey.status["fencing"]["fenced"]:
         hint = f"Stop its instance, and run `primacy unfence {host}` first."
         raise Failure(REFUSED, f"{host} is fenced, and its subnet would stay isolated", hint)
-
-
-def may_be_promoted(member: MemberStatus) -> bool:
-    is_excluded = "data" in member and member["data"]["nofailover"]
-    return member["state"] == "streaming" and not member.get("replica") and not is_excluded
 
 
 def successors(survey: Survey, node: str) -> list[str]:

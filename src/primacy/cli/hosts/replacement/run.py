@@ -7,7 +7,7 @@ into service. After it the host is missing, and site.yml launches whatever is mi
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -16,13 +16,14 @@ from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.safeguards import Safeguard
 from primacy.cli.console.errors import Failure, reported
 from primacy.cli.console.text import progress, say
-from primacy.cli.hosts import egress, node
+from primacy.cli.hosts import egress, node, switchover
 from primacy.cli.hosts.replacement import partners, plan, refusals
 from primacy.cli.hosts.replacement.plan import Plan
 from primacy.cli.hosts.survey import Survey, take_survey
 from primacy.cli.playbook.run_ansible import play
 from primacy.controller import aws, read_cluster, replacement
 from primacy_base.common.wait import wait_until
+from primacy_base.hosts.service import SEE_STATUS
 
 AGAIN = "Repeat the command to continue."
 
@@ -48,6 +49,7 @@ class _Run:
     planned: Plan
     partner: Cluster | None
     has_stopped_node: bool = False
+    moved_tables: Sequence[str] = ()
 
     def play(self, playbook: str, *, launches_spare: bool) -> None:
         planned = self.planned
@@ -74,21 +76,26 @@ class _Run:
             hint = "To replace it anyway, repeat the command."
             raise Failure(refusals.REFUSED, f"{now.host} has returned since the plan was made", hint)
         if now.switches_over:
-            node.switch_over(
+            switchover.perform(
                 self.cluster,
-                now.survey,
+                self.cluster.node(now.survey.informant),
+                now.host,
+                f"primacy replace {now.host}",
                 keeps_slots=now.request.keeps_slots,
                 loses_unlogged=now.request.loses_unlogged,
             )
             now = self._plan_again()
             if now.survey.primary in ("", now.host):
-                raise Failure("PrimaryMissing", f"no standby has taken over from {now.host}", node.SEE_STATUS)
+                raise Failure("PrimaryMissing", f"no standby has taken over from {now.host}", SEE_STATUS)
 
         if now.role == "nat" and now.old:
-            egress.move_away(now.survey, now.host)
+            self.moved_tables = egress.move_away(self.cluster, now.survey.ec2, now.host, now.survey.answering)
         if now.role == "db" and now.is_serving:
             self.has_stopped_node = True
-            node.stop(self.cluster, now.survey, now.host)
+            is_primary = now.host == now.survey.primary
+            node.stop(
+                self.cluster, now.host, is_primary=is_primary, has_balancer=now.settings.has("balancer")
+            )
             if not now.kept_volume:
                 now = self._plan_again()  # the primary may have failed meanwhile
         self._terminate(now)
@@ -111,7 +118,7 @@ class _Run:
         is_lost = bool(now.old and now.old["State"]["Name"] != "stopped" and now.host not in survey.answering)
         is_barred = is_lost and has_other_primary
         if now.old and is_barred:
-            node.retire(self.cluster, survey, now.host, now.old["InstanceId"])
+            node.retire(self.cluster, survey.informant, now.host, now.old["InstanceId"])
 
         # First, or site.yml could launch the node with an empty volume.
         replacement.mark_kept(survey.ec2, now.host, now.kept_volume, now.outdated_volumes)
@@ -126,7 +133,7 @@ class _Run:
             wait_until(lambda: not self._former(usable_only=True), replacement.CHANGE_S, aws.STEP_S)
             if has_other_primary:
                 for instance_id in self._former():
-                    node.retire(self.cluster, survey, now.host, instance_id)
+                    node.retire(self.cluster, survey.informant, now.host, instance_id)
 
     def finish(self) -> None:
         planned = self.planned
@@ -139,14 +146,15 @@ class _Run:
             raise Failure("MachinesDiffer", f"site.yml has launched no {host}", "See `primacy plan`.")
         if planned.role == "db" and not self.partner:
             partners.require_source(survey, host)
-        part = node.await_joined(self.cluster, survey, host) if planned.role == "db" else "is set up"
+        asked = survey.informant or host
+        part = node.await_joined(self.cluster, asked, host) if planned.role == "db" else "is set up"
         if planned.role == "nat":
-            egress.move_back(survey, host)
+            egress.move_back(self.cluster, survey.ec2, host, self.moved_tables)
 
         retired = {one["instance"] for one in survey.status.get("retired", ())} if survey.status else set()
         for instance_id in self._former():
             if planned.role == "db" and instance_id not in retired:  # there was no primary to ask before
-                node.retire(self.cluster, survey, host, instance_id)
+                node.retire(self.cluster, survey.informant, host, instance_id)
             say(f"EC2 has yet to terminate {instance_id}. The cluster no longer uses it.")
 
         new = survey.instances[host]
@@ -174,7 +182,7 @@ class _Run:
                     )
 
         if is_member and self.has_stopped_node:
-            start = partial(node.start, self.cluster, planned.settings, planned.host)
+            start = partial(node.start, self.cluster, planned.host)
             yield Safeguard(f"the node {planned.host}", "stopped. `primacy apply` starts it.", start)
         else:
             yield from safeguards.after_playbooks(self.cluster)
