@@ -49,11 +49,11 @@ class RestoreFailed(AgentError):
 
     remedy = (
         "The message says what recovery reached. After an in-place restore, a standby that has the old data"
-        " takes over automatically. Without one, run `primacy restore --in-place` again: with"
-        " another target, or with the one that the failed command printed, which restores the old data. If"
-        " the backup is damaged, choose an earlier one with --base-backup. If the current roles cannot be"
-        " applied, no client is admitted until you remove the cause, or accept the old ones with"
-        " `primacy restore --in-place --restore-roles`."
+        " takes over automatically. Without one, repeat it on the same node, as"
+        " `primacy ctl --node NODE restore`: with another target, or with the one that the failed command"
+        " printed, which restores the old data. If the backup is damaged, choose an earlier one with"
+        " --base-backup. If the current roles cannot be applied, no client is admitted until you remove the"
+        " cause, or accept the old ones with `primacy restore --in-place --restore-roles`."
     )
 
 

@@ -41,8 +41,8 @@ RESTORING = (
         "restore-failed",
         when=(node_facts.i_hold_the_lease, restore_facts.the_restore_failed),
         because="the restore failed, and no standby that could take over is known to have all the old data",
-        do="Start a standby, or run `primacy restore --in-place` again: `primacy status` shows the"
-        " target that restores the old data.",
+        do="Start a standby, or run `primacy ctl --node THIS_NODE restore` again: `primacy status` shows"
+        " the target that restores the old data.",
     ),
     Rule(
         "restore-rests",
