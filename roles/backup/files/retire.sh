@@ -4,7 +4,7 @@ systemctl --quiet is-enabled failover-backup.timer 2>/dev/null || exit 0
 echo "unit failover-backup.timer: at boot: enabled -> disabled"
 [ "${CHECK_MODE:-}" != True ] || exit 0
 systemctl disable --now --quiet failover-backup.timer && systemctl stop failover-backup.service || exit
-# Older releases have no restore markers, so these may fail.
+# These fail if the units were never installed, or PostgreSQL is down.
 systemctl disable --now --quiet failover-backup-ledger.timer 2>/dev/null
 systemctl disable --now --quiet failover-backup.path 2>/dev/null # only in a pair
 runuser -u postgres -- failover-backup --drop-ledger 2>/dev/null

@@ -1,6 +1,6 @@
 """The cluster's status, as an agent serves it at `/cluster` and `failoverctl status --json` prints it.
 
-The field names are released. `NotRequired` marks a field that older agents omit, or one that only some
+The field names are released. `NotRequired` marks a field that an agent of 0.4.0 omits, or one that only some
 statuses have, as its comment says.
 """
 

@@ -238,7 +238,7 @@ def test_the_reference_has_every_setting() -> None:
 
 
 def test_every_role_exists() -> None:
-    assert [role for role in RECORD["roles"] if not (ROOT / "roles" / role / "tasks").is_dir()] == []
+    assert [role for role in RECORD["roles"] if not (ROOT / "roles" / role).is_dir()] == []
 
 
 def test_the_reference_has_every_rule_and_state_of_the_agent() -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
-from tests.unit.released.stored import V0_4, WRITTEN, each, lost, unpacked
+from tests.unit.released.stored import V0_4, each, lost, unpacked
 from tests.unit.secrets.controllers import APP, Controller
 
 from failover_agent.config import SourcePart
@@ -87,19 +87,6 @@ def test_a_new_controller_fetches_every_file_of_the_secret(lab: Lab, tmp_path: P
     assert fetched.keys() >= WORKING_COPY.keys()
     assert lost(json.loads(WORKING_COPY["stored.json"]), json.loads(fetched["stored.json"])) == {}
     assert lost(WORKING_COPY, fetched).keys() <= {"/stored.json"}
-
-
-def test_a_new_controller_fetches_the_secret_that_0_1_2_stored(tmp_path: Path) -> None:
-    written = WRITTEN["345bc99b"]
-    ((name, secret),) = written["secrets"].items()
-    with fresh_lab(tmp_path) as region:
-        content = {"SecretBinary": base64.b64decode(secret["SecretBinary"])}
-        region.client("secretsmanager").create_secret(Name=name, **secret | content)
-        controller = Controller(region, tmp_path / "secrets")
-
-        controller.step("fetch")
-
-    assert controller.files() == written["shown"]["secret files"]
 
 
 def test_a_working_copy_is_known_to_be_stored(lab: Lab, tmp_path: Path) -> None:

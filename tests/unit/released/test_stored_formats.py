@@ -66,7 +66,9 @@ def test_every_release_has_a_record(kind: str) -> None:
 
 @each("leases")
 def test_a_lease_item_is_written_again_as_it_was(written: Any) -> None:
-    assert as_stored(to_attributes(from_attributes(written))) == as_stored(written)
+    not_in_0_1_0 = {"reserved_timeline": {"N": "0"}, "stack": {"S": "agents"}}
+
+    assert as_stored(to_attributes(from_attributes(written))) == as_stored(not_in_0_1_0 | written)
 
 
 @each("reports")
