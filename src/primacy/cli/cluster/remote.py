@@ -1,4 +1,4 @@
-"""Reads the answers of `primacy-node` and of `failoverctl --json`."""
+"""Reads the JSON answers of `primacy-node` and `failoverctl`."""
 
 from __future__ import annotations
 
