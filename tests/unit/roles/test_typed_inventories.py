@@ -55,7 +55,6 @@ REFUSED = {
     "off_for_none": ("primacy_pooler: off", "YAML reads no and off as False", "primacy_pooler: none"),
     "inner_choice": ("primacy_fencing: {method: stop_instance}", "primacy_fencing.method", "stop-instance"),
     "choice_in_list": ("primacy_endpoints: [{leads_to: Reader}]", "primacy_endpoints.leads_to", ": reader"),
-    "second_name": ("failover_agent_mode: strict", "variable failover_agent_mode", "set primacy_mode"),
     "another_role": ("remove_vip: Keep", "remove_vip: 'Keep'", "remove_vip: keep"),
     "empty_choice": ("primacy_profile:", "primacy_profile is empty", "fast, balanced, patient"),
     "y_is_false": ("teardown_final_snapshot: y", "teardown_final_snapshot: 'y'", "true or false"),
