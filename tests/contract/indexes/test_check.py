@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from failover_agent.adapters.postgres.server import index_check
 from failover_agent.adapters.postgres.server.index_check import MARK, marking
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.facts.indexes import FOREIGN, failure_of
@@ -158,6 +159,18 @@ def test_duplicates_and_stray_rows_keep_the_mark_until_they_are_corrected(shop: 
 
     assert short(check.run(shop.plan).rebuilt) == {"by_name", "by_nick"}
     assert (mark(shop), shop.sql("SELECT count(*) FROM parted WHERE word = 'Z'", "shop")) == ("", "1")
+
+
+def test_the_agent_gets_the_refusal_and_then_the_result_from_the_program(shop: Node) -> None:
+    schema = "CREATE TABLE names (name text); CREATE UNIQUE INDEX by_name ON names (lower(name))"
+    shop.sql(f"{schema}; INSERT INTO names VALUES ('I'), ('i')", "shop")
+    move(shop)
+
+    with pytest.raises(IndexesUnchecked, match="by_name"):
+        index_check.check(shop.plan, "", print)
+
+    shop.sql("DELETE FROM names WHERE name = 'I'", "shop")
+    assert index_check.check(shop.plan, "", print).endswith("1 rebuilt shop.public.by_name")
 
 
 def test_an_unpopulated_view_does_not_keep_the_mark(shop: Node) -> None:
