@@ -37,6 +37,7 @@ REASONS = {
     "it only follows a change that the plan lists": [
         "app_host: Apply the TCP retransmission limit",
         "backup: Stop watching for a new term",
+        "failover_agent: Have the units of 0.4.0 start primacy-node",
         "failover_agent: Install the release next to the current one",
         "failover_agent: Restart a running migration with the new release or unit",
         "host_base: Apply the changed host settings",
