@@ -160,12 +160,12 @@ def test_a_playbook_starts_the_replicas_but_not_one_that_was_stopped_manually(cl
         assert item.orders(item.ITEM.read(cluster.store)).skipped == skipped
 
 
-@pytest.mark.parametrize(("state", "is_extended"), [("clone 40%", True), ("streaming", False)])
-def test_a_hold_outlasts_a_clone(cluster, state, is_extended):
+@pytest.mark.parametrize(("job", "is_extended"), [("clone", True), ("", False)])
+def test_a_hold_outlasts_a_clone(cluster, job, is_extended):
     until = time.time() + 600
     cluster.item.update(held_until=str(until))
     status = cluster.status()
-    status["members"][-1]["state"] = state
+    status["members"][-1]["job"] = job
     cluster.status = lambda: status
     cluster.rounds(1)
     assert (item.orders(item.ITEM.read(cluster.store)).held_until > until) == is_extended

@@ -248,4 +248,4 @@ def test_every_task_that_switches_over_gives_its_playbook_as_the_reason() -> Non
     ]
 
     assert switching
-    assert [task for task in switching if "PRIMACY_REASON" not in task and "--reason" not in task] == []
+    assert [task for task in switching if "--reason" not in task] == []

@@ -15,9 +15,10 @@ AWAITED = ["db1", "db2"]
 
 
 def status(state, lag=None, work=None):
+    job = next((one for one in ("clone", "rewind", "start") if state.split()[0] == one), "")
     members = [
         {"name": "db1", "state": "running"},
-        {"name": "db2", "state": state, "lag_bytes": lag} | ({"work": work} if work else {}),
+        {"name": "db2", "state": state, "job": job, "lag_bytes": lag} | ({"work": work} if work else {}),
         {"name": "db3", "state": "silent"},  # not awaited
     ]
     return {"holder": "db1", "members": members}

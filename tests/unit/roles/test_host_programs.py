@@ -74,8 +74,8 @@ def test_a_copy_includes_lazily_imported_modules_and_no_other_program(tmp_path: 
     assert not names & {"healthy.py", "pending.py", "psql.py"}
 
 
-def status(state: str, epoch: int = 3) -> dict[str, Any]:
-    return {"epoch": epoch, "members": [{"name": "db1", "state": state}]}
+def status(state: str, epoch: int = 3, job: str = "") -> dict[str, Any]:
+    return {"epoch": epoch, "members": [{"name": "db1", "state": state, "job": job}]}
 
 
 @pytest.mark.parametrize(
@@ -101,7 +101,7 @@ def test_a_restarted_agent_must_return_to_its_state(
 
 
 def test_an_agent_that_clones_is_not_restarted(monkeypatch: pytest.MonkeyPatch) -> None:
-    answers = iter((status("clone 40 %"), status("streaming")))
+    answers = iter((status("clone 40 %", job="clone"), status("streaming")))
     monkeypatch.setattr(healthy, "agent_status", lambda: next(answers))
 
     with pytest.raises(Failure, match="AgentStillBusy"):

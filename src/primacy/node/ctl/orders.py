@@ -33,7 +33,6 @@ def _reason(_context: click.Context, _option: click.Parameter, text: str) -> str
 reason_option = click.option(
     "--reason",
     default="",
-    envvar="PRIMACY_REASON",  # for the playbooks: an older release would refuse the option
     callback=_reason,
     help="Why, for `history`. It is logged with your name: $PRIMACY_OPERATOR, $SUDO_USER or the user name.",
 )
@@ -41,6 +40,6 @@ lose_unlogged_option = click.option(
     "--lose-unlogged-rows",
     "loses_unlogged",
     is_flag=True,
-    envvar="PRIMACY_LOSE_UNLOGGED_ROWS",
+    envvar="PRIMACY_LOSE_UNLOGGED_ROWS",  # for the controller: 0.4.0 would refuse the option
     help="Accept that unlogged tables lose their rows. --yes alone does not.",
 )

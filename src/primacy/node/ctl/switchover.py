@@ -63,7 +63,6 @@ class _Consent(NamedTuple):
     "--keep-slots",
     "keeps_slots",
     is_flag=True,
-    envvar="PRIMACY_KEEP_SLOTS",
     help="Refuse if a logical replication slot would be lost.",
 )
 @lose_unlogged_option
