@@ -24,14 +24,14 @@ ANSWERING = {
     "clone-source": "primacy.node.backup.restore.clone_source",
     "count-diverged": "primacy.node.backup.extract.diverged.count",
     "drill": "primacy.node.drill.main",
-    "extract": "primacy.node.backup.extract.__main__",
+    "extract": "primacy.node.backup.extract.main",
     "go-back": "primacy.node.upgrade.go_back",
     "last-commits": "primacy.node.last_commits",
     "migrate": "primacy.node.migrate.main",
     "migrate-physical": "primacy.node.migrate.physical.main",
-    "restore": "primacy.node.backup.restore.__main__",
+    "restore": "primacy.node.backup.restore.main",
     "rotate": "primacy.node.rotation.main",
-    "upgrade": "primacy.node.upgrade.__main__",
+    "upgrade": "primacy.node.upgrade.main",
     "work": "primacy.node.work",
 }
 # These write to a log that people read, so their error is text. They return nothing.

@@ -17,8 +17,8 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from primacy.node.backup import settings as backup_settings
-from primacy.node.backup.extract import __main__ as program
 from primacy.node.backup.extract import archive, files
+from primacy.node.backup.extract import main as program
 from primacy.node.backup.extract.diverged import steps
 from primacy.node.backup.settings import Settings
 from primacy_base.common.errors import Failure

@@ -19,8 +19,8 @@ import pytest
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.errors import RestoreRefused
-from primacy.node.backup.extract import __main__ as program
 from primacy.node.backup.extract import archive, dump, files, spelling, switch
+from primacy.node.backup.extract import main as program
 from primacy.node.backup.restore import times
 from primacy.node.backup.settings import Settings
 from primacy_base.common.errors import Failure

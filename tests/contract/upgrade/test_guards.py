@@ -22,8 +22,8 @@ from failover_agent.core.facts.indexes import UPGRADED
 from failover_agent.core.model import Unknown
 from failover_agent.errors import UpgradeFailed, UpgradeRefused
 from primacy.node import databases
-from primacy.node.upgrade import __main__ as program
 from primacy.node.upgrade import carry_over, catalogs, scratch, target
+from primacy.node.upgrade import main as program
 from primacy.node.upgrade.finish import Finish
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.upgrade.linked_nodes import Node, node
