@@ -99,7 +99,7 @@ def test_a_node_without_the_program_is_refused(site: Site, monkeypatch) -> None:
     monkeypatch.setattr(lasting, "NODE_PROGRAM", str(site.folder / "missing"))
 
     with pytest.raises(Failure) as refusal:
-        lasting.require_jobs(site.cluster, site.cluster.node("db1"))
+        lasting.require_jobs(site.cluster, "db1")
 
     assert refusal.value.name == "ReleaseMissing"
 

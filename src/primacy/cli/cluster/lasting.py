@@ -44,10 +44,10 @@ def answer_of_job(outcome: Outcome) -> Json:
     return outcome.answer
 
 
-def require_jobs(cluster: Cluster, host: Host) -> None:
+def require_jobs(cluster: Cluster, host: str) -> None:
     """Raises Failure if the host cannot run jobs. For a command that would change something before one."""
     if not cluster.run(host, ("test", "-x", NODE_PROGRAM)).ok:
-        raise release_missing(host.name)
+        raise release_missing(host)
 
 
 class LastingRun:

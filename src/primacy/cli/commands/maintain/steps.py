@@ -27,7 +27,7 @@ SHOWN_LINES = 12
 def require_possible(cluster: Cluster, due: Collection[str]) -> None:
     """Refuse before the first step what would fail after it. Raises Failure."""
     if VERIFY in due:
-        lasting.require_jobs(cluster, require_primary(cluster, SEE_STATUS, STATUS_TIMEOUT_S))
+        lasting.require_jobs(cluster, require_primary(cluster, SEE_STATUS, STATUS_TIMEOUT_S).name)
 
 
 def perform(cluster: Cluster, step: str, extra: Sequence[str], closes_at: float) -> None:

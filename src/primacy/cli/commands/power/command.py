@@ -232,7 +232,7 @@ def _checked(cluster: Cluster, power: Power) -> Side:
 
     with hints.about(cluster.inventory):
         status = await_healthy(cluster, 15, "Nothing was stopped. See `primacy status`.")
-    lasting.require_jobs(cluster, cluster.host(status["holder"]))
+    lasting.require_jobs(cluster, status["holder"])
     has_migration_service = cluster.run(status["holder"], MIGRATES).ok
     if has_migration_service or any(host.group == "db_next" for host in cluster.hosts):
         operations.require(cluster, "stop", {"migration": "see `primacy migrate status`"})
