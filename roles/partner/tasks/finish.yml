@@ -17,7 +17,7 @@
 
     - name: Report the next step
       ansible.builtin.debug:
-        msg: "NextStep: {{ partner__next }}"
+        msg: "{{ partner__next }}"
       when: partner__next != ''
       vars:
         partner__attached: >-

@@ -13,7 +13,7 @@ def main(step: str, **arguments: object) -> dict[str, object]:
     try:
         return {"answer": getattr(preview, step)(**arguments), "refused": ""}
     except AgentError as error:
-        return {"answer": "", "refused": f"{error.args[0]}. HINT: {error.hint}"}
+        return {**error.answer, "answer": "", "refused": f"{error.args[0]}. HINT: {error.hint}"}
 
 
 if __name__ == "__main__":

@@ -99,7 +99,24 @@ def rotation_settings(roles: list[Item], own: Item, pair: Item, endpoints: list[
 
 
 def partner_next_step(name: str, state: str, found: Item, attached: list[str], **facts: bool) -> str:
-    """Return what the pair still needs. `attached` is the JSON status of a node that attached it just now."""
+    """Return what the pair still needs. `attached` is the JSON status of a node that attached it just now.
+
+    The name is NextApply if only a run for the partner is left, which `primacy apply` of a pair does itself.
+    """
+    if obstacle := _partner_obstacle(name, state, found, bool(attached), facts):
+        return f"NextStep: {obstacle}"
+
+    run = "Run `primacy -i PARTNER_INVENTORY apply`"
+    if attached:
+        activity = "streams" if json.loads(attached[0])["partner"]["streaming"] else "copies the database"
+        then = f"{run} once more, which verifies it and completes its monitoring."
+        return f"NextApply: {name} is attached, and {activity}. {then}"
+    if found["is_behind"]:
+        return f"NextApply: {name} has yet to apply the changes of this cluster. {run}."
+    return ""
+
+
+def _partner_obstacle(name: str, state: str, found: Item, attached: bool, facts: dict[str, bool]) -> str:
     again = f"`primacy -i PARTNER_INVENTORY apply` for {name}, and then `primacy apply` for this cluster."
     if state == "detached" and not attached:
         return (
@@ -116,17 +133,9 @@ def partner_next_step(name: str, state: str, found: Item, attached: list[str], *
         return f"this cluster is empty until {name} admits it. Run {again}"
     if not facts["has_nodes"]:
         return f"{name} has no nodes yet. Run {again}"
-    if attached:
-        activity = "streams" if json.loads(attached[0])["partner"]["streaming"] else "copies the database"
-        then = (
-            "Run `primacy -i PARTNER_INVENTORY apply` once more, which verifies it and completes its"
-            " monitoring."
-        )
-        return f"{name} is attached, and {activity}. {then}"
-    if facts["is_unattached"]:
+    if facts["is_unattached"] and not attached:
         return f"no agent of {name} answers, so it was not attached. Run {again}"
-    behind = f"{name} has yet to apply the changes of this cluster. Run `primacy -i PARTNER_INVENTORY apply`."
-    return behind if found["is_behind"] else ""
+    return ""
 
 
 def tag_texts(tags: dict[Any, Any]) -> dict[str, str]:

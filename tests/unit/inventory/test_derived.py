@@ -92,14 +92,14 @@ STREAMS, COPIES = ([json.dumps({"partner": {"streaming": value}})] for value in 
 @pytest.mark.parametrize(
     ("given", "step"),
     [
-        ({"state": "detached", "silence": "timeout"}, "the pair is detached."),
-        ({"silence": "timeout", "is_awaited": True}, "the region of far does not answer (timeout)"),
-        ({"is_awaited": True, "has_nodes": False}, "this cluster is empty until far admits it."),
-        ({"has_nodes": False, "is_unattached": True}, "far has no nodes yet."),
-        ({"state": "detached", "attached": STREAMS}, "far is attached, and streams."),
-        ({"attached": COPIES, "is_unattached": True}, "far is attached, and copies the database."),
-        ({"is_unattached": True, "is_behind": True}, "no agent of far answers"),
-        ({"is_behind": True}, "far has yet to apply"),
+        ({"state": "detached", "silence": "timeout"}, "NextStep: the pair is detached."),
+        ({"silence": "timeout", "is_awaited": True}, "NextStep: the region of far does not answer"),
+        ({"is_awaited": True, "has_nodes": False}, "NextStep: this cluster is empty until far"),
+        ({"has_nodes": False, "is_unattached": True}, "NextStep: far has no nodes yet."),
+        ({"state": "detached", "attached": STREAMS}, "NextApply: far is attached, and streams."),
+        ({"attached": COPIES, "is_unattached": True}, "NextApply: far is attached, and copies the database."),
+        ({"is_unattached": True, "is_behind": True}, "NextStep: no agent of far answers"),
+        ({"is_behind": True}, "NextApply: far has yet to apply"),
         ({}, ""),
     ],
 )

@@ -24,7 +24,7 @@ from primacy.node.backup.extract import archive
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import versions
 from primacy.node.backup.restore.plan import Plan, Refusal
-from primacy.node.backup.restore.targets import Target
+from primacy.node.backup.restore.targets import VARIABLES, Target
 from primacy.node.backup.restore.times import US
 from primacy.node.backup.served import store, upkeep, window
 from primacy.node.backup.served.periods import Period, Served, of_lifetimes
@@ -88,6 +88,7 @@ def test_a_writer_that_archives_once_more_after_a_takeover_does_not_claim_the_pa
     refusal = planned(model, target, *periods)
 
     assert (type(refusal), refusal.elsewhere, refusal.is_partners) == (Refusal, periods[1], True)
+    assert refusal.error(VARIABLES).answer == {"in_partner": True}
     assert planned(model, refusal.anyway, *periods).time_us < target.number
     assert planned(model, replace(target, timeline=1), *periods).doubt
     assert planned(model, Target("time", last.time_us), *periods).doubt

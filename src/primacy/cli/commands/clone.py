@@ -310,7 +310,7 @@ def _plan(
         preview: Any = plan_restore.main("preview", **where, typed={"time": time}, major_version=required)
     if preview["refused"]:
         message, _, hint = preview["refused"].partition(". HINT: ")
-        if "restore --from" in hint:  # the partner has that time
+        if preview.get("in_partner"):
             hint += f" For a copy, run `primacy -i PARTNER_INVENTORY clone {new} --to {time}`."
         raise Failure("RestoreRefused", message.replace("restore_to=", "--to "), hint)
 

@@ -195,6 +195,5 @@ def _discard(_message: str) -> None:
 
 def _without_next_apply(message: str) -> None:
     """Print all but the step that this command takes next."""
-    is_next_run = message.startswith("NextStep:") and ("once more" in message or "yet to apply" in message)
-    if not is_next_run:
+    if not message.startswith("NextApply:"):
         say(message)

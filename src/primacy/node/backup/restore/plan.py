@@ -101,12 +101,14 @@ class Refusal:
         if self.anyway:
             hint += f" To get this incomplete copy nevertheless, use {self.anyway.spelled(spelling)}"
 
-        return RestoreRefused.about(
+        error = RestoreRefused.about(
             f"restore with {self.target.spelled(spelling)}",
             value=self.why,
             expected=f"a target that can be restored; the nearest is {nearest}" if nearest else expected,
             hint=f"Nothing was changed. {hint}",
         )
+        error.answer = {"in_partner": self.is_partners and self.elsewhere is not None}
+        return error
 
 
 def backup_takes_s(backup: Backup, segments: int) -> float:
