@@ -53,6 +53,7 @@ DECIDING = (
     "src/primacy/cli/commands/upgrade.py",
     "src/primacy/cli/console/consent.py",
     "src/primacy_base/common/ownership.py",
+    "src/primacy_base/hosts/service.py",
     "src/primacy/controller/backup_bucket.py",
     "src/primacy/controller/copies.py",
     "src/primacy/controller/machines.py",

@@ -23,5 +23,8 @@
 - name: Put the standby back into service
   primacy.primacy.host_program:
     name: service
-    arguments: {step: put_back, node: "{{ inventory_hostname }}", sync_size: "{{ rolling__taken_out.result.sync_size }}"}
+    arguments:
+      step: put_back
+      node: "{{ inventory_hostname }}"
+      sync_size: "{{ rolling__switched.result.sync_size | default(rolling__taken_out.result.sync_size) }}"
   when: rolling__drains

@@ -98,7 +98,8 @@ def switch_over(
     node: str, reason: str, keeps_slots: bool, loses_unlogged: bool, max_wait_s: float | None = None
 ) -> Json:
     """If `node` is the primary, hand over to a standby, and wait until that serves. Runs on any node."""
-    if _status()["holder"] != node:
+    before = _status()
+    if before["holder"] != node:
         return {"changed": False, "lost_slots": []}
 
     options = ["--yes", f"--reason={reason[:LONGEST_REASON]}"]
@@ -114,7 +115,8 @@ def switch_over(
     if not status or any(healthy.problems(status, [], routed=False)):
         raise Failure("PrimaryMissing", f"no standby has taken over from {node}.", SEE_STATUS)
     _refuse_the_primary(status, node)
-    return {"changed": True, "lost_slots": outcome.get("lost_logical_slots", [])}
+    lost = outcome.get("lost_logical_slots", [])
+    return {"changed": True, "lost_slots": lost, "sync_size": len(_in_sync(before))}
 
 
 def _repeat_switchover(node: str, options: list[str], variables: Mapping[str, str], within_s: float) -> Json:
@@ -209,7 +211,7 @@ def undrain() -> Json:
 
 
 def put_back(node: str, sync_size: int = 0, routed: bool = False) -> Json:
-    """Let this node serve once it runs or streams. `sync_size` is from `take_out`."""
+    """Let this node serve once it runs or streams. `sync_size` is from `switch_over` or `take_out`."""
     await_healthy(node, routed)
     undrain()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from pathlib import Path
 
 import pytest
 
@@ -71,3 +72,17 @@ def test_a_single_node_is_updated_only_with_consent() -> None:
         update(cluster, spec, update_skip_hosts=OTHERS, update_without_standby=True)
         assert changed(old, versions(cluster)) == changed(started, starts(cluster)) == {"db1"}
         assert not cluster.wait_until_healthy(1)["paused"]
+
+
+def test_a_restart_for_backups_keeps_an_operators_pause_of_a_single_node(tmp_path: Path) -> None:
+    spec = clusters.ONE_NODE
+    with copy_of(spec) as cluster:
+        started = starts(cluster)
+        cluster.lab.execute("db1", "failoverctl", "pause")
+
+        turn_off = ("-e", "primacy_backup=false", "-e", "backup_without_standby=true")
+        cluster.play("backup.yml", spec, print, tmp_path / "backup.log", *turn_off)
+
+        assert changed(started, starts(cluster)) == {"db1"}
+        assert cluster.wait_until_healthy(1)["paused"]
+        assert "primacy-resume" not in cluster.lab.execute("db1", "systemctl", "list-timers", "--all")

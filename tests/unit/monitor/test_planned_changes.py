@@ -232,20 +232,3 @@ def test_taking_the_clients_of_a_lost_generation_promises_no_rows(
     change = green_history(generations, tmp_path)[0]
 
     assert (change["kind"], change["by"], change["lost"]["state"]) == ("blue-green", "ana", "unknown")
-
-
-def test_every_task_that_switches_over_gives_its_playbook_as_the_reason() -> None:
-    root = Path(__file__).parents[3]
-    files = [
-        *root.glob("roles/*/tasks/*.yml"),
-        *root.glob("playbooks/*.yml"),
-        *root.glob("playbooks/internal/*.yml"),
-    ]
-    tasks = [task for file in files for task in file.read_text().split("- name: ")]
-
-    switching = [
-        task for task in tasks if re.search(r"command: failoverctl (region )?switchover.* --yes", task)
-    ]
-
-    assert switching
-    assert [task for task in switching if "--reason" not in task] == []

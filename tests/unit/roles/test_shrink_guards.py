@@ -18,10 +18,13 @@ def short_waits(monkeypatch):
     Agents.shorten_waits(monkeypatch)
 
 
-def shrink(*, nodes=("db1", "db2", "db3", "db10"), holder="db1", mode="quorum", status=None, **extra):
+def shrink(
+    *, nodes=("db1", "db2", "db3", "db10"), holder="db1", mode="quorum", status=None, lock=None, **extra
+):
     agents = Agents(nodes, holder, changes=status or {})
     hosts = {node: {"primacy_instance": {"id": f"i-{node}"}, "ec2_tags": {}} for node in nodes}
     hosts[nodes[-1]]["ec2_tags"] = {"primacy:deletion-protection": "true"}
+    hosts["localhost"] = {"primacy__lock": lock or {}}
     play = Play(
         {"db": nodes, "up": nodes},
         {"primacy_node_count": 2, "failover_agent__healthy": {"mode": mode}},
@@ -30,7 +33,7 @@ def shrink(*, nodes=("db1", "db2", "db3", "db10"), holder="db1", mode="quorum", 
         host_variables=hosts,
         skipped_roles=("failover_agent", "provision"),
     )
-    play.done = agents.log
+    play.done, play.switchovers = agents.log, agents.switchovers
     return play.run_playbook("shrink.yml")
 
 
@@ -65,6 +68,12 @@ def test_the_surplus_primary_switches_over_and_only_the_surplus_is_terminated():
         "db1",
         "db2",
     ]
+
+
+def test_a_switchover_gives_its_playbook_as_the_reason():
+    play = shrink(holder="db3", lock={"playbook": "shrink.yml"})
+
+    assert "--reason=shrink.yml" in play.switchovers[0]
 
 
 @pytest.mark.parametrize("status", [{"holder": "db3"}, {"holder": ""}, {"sync": {"members": ["db3"]}}])

@@ -56,7 +56,6 @@ class _Consent(NamedTuple):
     "max_wait_s",
     type=click.FloatRange(min=0),
     metavar="SECONDS",
-    envvar="PRIMACY_MAX_WAIT",
     help="Give up if replay or the checkpoint delay the switchover for longer. Default: while they advance.",
 )
 @click.option(
