@@ -159,7 +159,8 @@ def take_out(
         if not may_block_commits:
             _require_unneeded(node)
     except Failure:
-        if not _members(before).get(node, {}).get("drained"):  # a drain that times out continues
+        was_drained = any(one["name"] == node and one.get("drained") for one in before["members"])
+        if not was_drained:  # a drain that times out continues
             _ask("undrain")
         raise
 
