@@ -33,18 +33,18 @@ def put_back(cluster: Cluster, node: str, sync_size: int) -> None:
     host_program.run_to_end(cluster, node, service.put_back, node=node, sync_size=sync_size, routed=True)
 
 
-def await_healthy(cluster: Cluster, asked: Host, node: str) -> None:
-    host_program.run_to_end(cluster, asked, service.await_healthy, node=node, routed=True)
+def await_healthy(cluster: Cluster, informant: Host, node: str) -> None:
+    host_program.run_to_end(cluster, informant, service.await_healthy, node=node, routed=True)
 
 
-def await_joined(cluster: Cluster, asked: str, node: str) -> str:
+def await_joined(cluster: Cluster, informant: str, node: str) -> str:
     """Wait until a new node is in the sync set if that has a place for it, and return what it does.
 
     It may still be cloning: in a standby cluster that its partner refuses, site.yml does not wait for that.
     """
-    return str(host_program.run_to_end(cluster, asked, service.await_joined, node=node)["part"])
+    return str(host_program.run_to_end(cluster, informant, service.await_joined, node=node)["part"])
 
 
-def retire(cluster: Cluster, asked: str, node: str, instance_id: str) -> None:
+def retire(cluster: Cluster, informant: str, node: str, instance_id: str) -> None:
     progress(f"Barring {instance_id} from the cluster")
-    host_program.run(cluster, asked, service.retire, ORDER_S, node=node, instance_id=instance_id)
+    host_program.run(cluster, informant, service.retire, ORDER_S, node=node, instance_id=instance_id)

@@ -28,13 +28,13 @@ def require_no_unlogged_loss(loss: SwitchoverLoss, consequence: str = "Nothing w
 
 
 def perform(
-    cluster: Cluster, asked: Host, primary: str, reason: str, *, keeps_slots: bool, loses_unlogged: bool
+    cluster: Cluster, informant: Host, primary: str, reason: str, *, keeps_slots: bool, loses_unlogged: bool
 ) -> list[str]:
-    """Have the node `asked` move the primary to a standby. Names and returns the slots that were lost."""
+    """Have the node `informant` move the primary to a standby. Names and returns the slots that were lost."""
     progress(f"Switching over from {primary}")
     consent = {"keeps_slots": keeps_slots, "loses_unlogged": loses_unlogged}
     outcome = host_program.run_to_end(
-        cluster, asked, service.switch_over, node=primary, reason=reason, **consent
+        cluster, informant, service.switch_over, node=primary, reason=reason, **consent
     )
 
     lost: list[str] = outcome["lost_slots"]

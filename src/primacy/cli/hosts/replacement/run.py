@@ -146,8 +146,8 @@ class _Run:
             raise Failure("MachinesDiffer", f"site.yml has launched no {host}", "See `primacy plan`.")
         if planned.role == "db" and not self.partner:
             partners.require_source(survey, host)
-        asked = survey.informant or host
-        part = node.await_joined(self.cluster, asked, host) if planned.role == "db" else "is set up"
+        informant = survey.informant or host
+        part = node.await_joined(self.cluster, informant, host) if planned.role == "db" else "is set up"
         if planned.role == "nat":
             egress.move_back(self.cluster, survey.ec2, host, self.moved_tables)
 
