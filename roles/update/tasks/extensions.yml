@@ -35,7 +35,7 @@
     - update_packages != 'none'
     - update__extensions.rc | default(0) != 0
 
-- name: Report the extensions
+- name: Report the extensions # noqa: no-handler
   ansible.builtin.debug:
     msg: "{{ (update__extensions.stdout | from_json).extensions }}"
   when: update__extensions is changed
