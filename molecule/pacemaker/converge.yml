@@ -2,9 +2,9 @@
 - name: Make Corosync's key
   hosts: localhost
   gather_facts: false
+  vars: {primacy_ha_stack: pacemaker}
   roles:
     - role: cluster_secrets
-      vars: {primacy_ha_stack: pacemaker}
 
 - name: Have Pacemaker decide
   hosts: db

@@ -104,7 +104,8 @@ def test_the_role_refuses_only_a_new_node_and_only_unless_the_change_is_accepted
     }
     inventory = {"db": {"hosts": hosts, "vars": shared}, "up": {"hosts": dict.fromkeys(hosts)}}
     tasks = ROLES / "failover_agent/tasks"
-    compare = yaml.safe_load((tasks / "main.yml").read_text())[0]
+    main = yaml.safe_load((tasks / "main.yml").read_text())
+    compare = next(task for task in main if "collations" in task.get("ansible.builtin.include_tasks", ""))
     compare["ansible.builtin.include_tasks"] = str(tasks / compare["ansible.builtin.include_tasks"])
     report = {"ansible.builtin.import_tasks": str(tasks / "report_collations.yml")}
     play = {"hosts": "db", "gather_facts": False, "tasks": [restored.role("failover_agent", compare, report)]}
