@@ -3,3 +3,4 @@
   primacy.primacy.host_program:
     name: require_forwarding
     arguments: {host: "{{ inventory_hostname }}"}
+  changed_when: false

@@ -14,7 +14,7 @@
       ansible.builtin.import_tasks: step.yml
       vars: {update__step: in_place}
 
-    - name: Cancel the timer
+    - name: Cancel the timer # noqa: no-handler
       primacy.primacy.host_program: {name: service, arguments: {step: cancel_resume}}
       delegate_to: "{{ update__standby }}"
       when: update__timer is changed
