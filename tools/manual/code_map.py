@@ -27,24 +27,31 @@ first line of each module says what it does, and `git grep -w L3` finds the code
 
 ```mermaid
 flowchart TD
-    subgraph on_controller [The controller]
-        cli[primacy.cli] --> controller[primacy.controller] --> inventory[primacy_base.inventory]
+    subgraph primacy
+        cli --> controller --> node
     end
-    subgraph on_nodes [Database nodes]
-        node[primacy.node] --> agent[failover_agent]
+    subgraph primacy_base
+        inventory --> hosts --> common
+        plan --> hosts
     end
-    subgraph on_hosts [Any host]
-        hosts[primacy_base.hosts] --> common[primacy_base.common]
-    end
-    controller --> node
+    controller --> inventory
+    cli --> plan
     node --> hosts
-    agent --> common
-    inventory --> common
+    node --> failover_agent --> common
 ```
 
 An arrow means "may import, with everything below it". `lint-imports` enforces this, and the layers within
 each package, from `pyproject.toml`. A release for the nodes contains `failover_agent`, `primacy.node`,
 `primacy_base.common`, and the modules of `primacy_base.hosts` that they import.
+
+**Ansible brings files, packages and resources into line. Steps with waits and retries are Python**, written
+once, and a playbook and a command both call them:
+
+| the step runs | it belongs in | a role calls it with |
+|---|---|---|
+| on the controller, against AWS | `primacy.controller` | `controller` |
+| on any host, whatever release that has | `primacy_base.hosts` | `host_program` |
+| on a node, with the agent's libraries or for a long time | `primacy.node` | `long_work` |
 
 `python -m manual` generates the packages' tables from their docstrings.
 

@@ -48,7 +48,7 @@ DECIDING = (
     "src/primacy/cli/hosts/*.py",
     "src/primacy/cli/hosts/replacement/*.py",
     "src/primacy/cli/commands/restore.py",
-    "src/primacy/cli/commands/ssh_key/rotation.py",
+    "src/primacy/cli/hosts/ssh_key/rotation.py",
     "src/primacy/cli/commands/teardown.py",
     "src/primacy/cli/commands/upgrade.py",
     "src/primacy/cli/console/consent.py",

@@ -20,8 +20,8 @@ from click.testing import CliRunner
 
 from ec2_lab.hosts.seed import BOOT_HOOK
 from primacy.cli.cluster import inventory
-from primacy.cli.commands.ssh_key import delivery
 from primacy.cli.hosts import restart
+from primacy.cli.hosts.ssh_key import delivery
 from primacy.cli.main import main
 from primacy.controller import aws, lock_keeper, power, read_cluster, retire_lease
 from primacy_base.common.ownership import tag_of

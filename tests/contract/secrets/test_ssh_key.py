@@ -10,8 +10,8 @@ import paramiko
 import pytest
 
 from primacy.cli.cluster.keys import openssh
-from primacy.cli.commands.ssh_key import keyring, rotation
 from primacy.cli.hosts import restart
+from primacy.cli.hosts.ssh_key import keyring, rotation
 from primacy.controller import key_pair, read_cluster
 from primacy.controller.secret_store import directory, working_copy
 from primacy.controller.secret_store.account import Account

@@ -67,7 +67,7 @@ def rotate(
     if what == "passwords":
         _passwords(cluster, roles, yes)
     elif what == "ssh-key":
-        from primacy.cli.commands.ssh_key import rotation  # imports boto3
+        from primacy.cli.hosts.ssh_key import rotation  # imports boto3
 
         rotation.rotate(cluster, restarts=restart, loses_unlogged=loses_unlogged, yes=yes)
     elif what == "authority" and (other := pair.partner_of(cluster, partner)):

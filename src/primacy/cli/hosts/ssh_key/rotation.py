@@ -14,11 +14,11 @@ from pathlib import Path
 
 from primacy.cli.cluster import operations, safeguards
 from primacy.cli.cluster.connection import Cluster, Host
-from primacy.cli.commands.ssh_key import delivery
-from primacy.cli.commands.ssh_key.keyring import Key, Keyring
 from primacy.cli.console.errors import Failure, Unreachable, not_written, reported
 from primacy.cli.console.text import note, progress, say
 from primacy.cli.hosts import restart, switchover
+from primacy.cli.hosts.ssh_key import delivery
+from primacy.cli.hosts.ssh_key.keyring import Key, Keyring
 from primacy.controller import aws, key_pair
 from primacy.controller.secret_store import working_copy
 from primacy.controller.secret_store.account import Account

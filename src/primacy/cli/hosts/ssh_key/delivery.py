@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any
 
 from primacy.cli.cluster.inventory import Host
 from primacy.cli.cluster.keys import openssh
-from primacy.cli.commands.ssh_key.keyring import Key
 from primacy.cli.console.errors import Failure, Unreachable
+from primacy.cli.hosts.ssh_key.keyring import Key
 from primacy.controller.key_pair import fingerprint
 from primacy_base.hosts import authorized_keys
 
