@@ -136,6 +136,7 @@ def shop(site: Site, region: Region, monkeypatch: pytest.MonkeyPatch) -> Iterato
     made.set_status()
     made.set_pending()
     made.install("verify", "true")
+    made.install("systemctl", "true")
     monkeypatch.setattr(lasting, "NODE_PROGRAM", str(install_work(site.folder)))
     maintenance.write(store, Record(verified_at=time.time()))
     monkeypatch.setattr(connection, "MONITOR_SOCKET", str(site.folder / "monitor"))
