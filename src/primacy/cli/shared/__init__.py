@@ -1,1 +1,1 @@
-"""What several commands are built from: a playbook's procedure, the verbs of failoverctl, and completion."""
+"""Parts of several commands: a playbook's procedure, the verbs of failoverctl, and completion."""
