@@ -69,7 +69,9 @@ class ActionModule(ActionBase):
         return answer
 
     def _show(self, lines: list[str]) -> None:
-        for line in () if self._task.no_log else lines:
+        """Print after every call, because `primacy` ends a playbook that stays silent."""
+        shown = [] if self._task.no_log else lines
+        for line in shown or [f"awaiting {self._task.args['name']}"]:
             Display().display(f"{self._host}: {line}")
 
     def _text(self, error: dict[str, Any]) -> str:

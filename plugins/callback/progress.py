@@ -8,6 +8,8 @@ from typing import Any
 from ansible.module_utils.secrets import mask_secrets
 from ansible.plugins.callback import default
 from ansible_collections.primacy.primacy.plugins.callback.preload import preload
+from ansible_collections.primacy.primacy.src.primacy_base.common.errors import Failure
+from ansible_collections.primacy.primacy.src.primacy_base.common.jobs import error_in
 from ansible_collections.primacy.primacy.src.primacy_base.common.playbook_events import emit
 
 DOCUMENTATION = """
@@ -107,8 +109,14 @@ def _lines(message: object) -> Iterator[str]:
 
 
 def _reason(result: Result) -> str:
-    """Return a failed task's message, and the end of what its program printed."""
+    """Return a failed task's message, and its program's error or else the end of what that printed."""
     message = "\n".join(_lines(_field(result, "msg") or _field(result, "censored")))
+    error = error_in(_field(result, "stdout") or "")
+    if (log := _field(result, "log")) is not None:  # of a job, whose message has the error and the hint
+        return "\n".join([*(() if error else log[-PRINTED_LINES:]), message])
+    if error:
+        return str(Failure(error["error"], error["message"], error["remedy"]))
+
     streams = (_field(result, name) for name in ("stderr", "module_stderr", "stdout", "module_stdout"))
     printed = list(_lines(next(filter(None, streams), None)))[-PRINTED_LINES:]
     return "\n".join([message, *(line for line in printed if line not in message)]).strip()

@@ -50,19 +50,15 @@ class Outcome:
     @property
     def answer(self) -> Json:
         """The JSON object that the program has printed; empty if it has printed something else."""
-        try:
-            answer = json.loads(self.output)
-        except ValueError:
-            return {}
-        return answer if isinstance(answer, dict) else {}
+        return _answer_in(self.output)
 
     @property
     def error(self) -> Json:
         """The fields of the program's error, or of one that describes its end. Empty after a success."""
         if self.status == 0:
             return {}
-        if {"error", "message", "remedy"} <= self.answer.keys():
-            return self.answer
+        if error := error_in(self.output):
+            return error
 
         name = self.job.name
         last_line = "".join(f", after: {line}" for line in self.log[-1:])
@@ -72,6 +68,20 @@ class Outcome:
         message = f"{name} ended with exit status {self.status}{last_line}"
         hint = f"Read `journalctl -t {name}` on the node, then repeat the command."
         return {"error": "RemoteCommandFailed", "message": message, "remedy": hint}
+
+
+def _answer_in(output: str) -> Json:
+    try:
+        answer = json.loads(output)
+    except ValueError:
+        return {}
+    return answer if isinstance(answer, dict) else {}
+
+
+def error_in(output: str) -> Json:
+    """Return what a program has printed, if that is an answer with the fields of an error."""
+    answer = _answer_in(output)
+    return answer if {"error", "message", "remedy"} <= answer.keys() else {}
 
 
 def run(

@@ -221,3 +221,27 @@ def test_a_role_gets_the_answer_the_error_and_the_progress(node: Node, has_speed
     )
 
     assert (done.returncode, done.stdout.count("db1: begun"), len(node.starts())) == (0, 2, 2), done.stdout
+
+
+def test_a_role_prints_while_its_job_is_silent(node: Node) -> None:
+    done = play(node.place, {"primacy.primacy.long_work": {"name": "primacy-test", "argv": ["true"]}})
+
+    assert (done.returncode, "db1: awaiting primacy-test" in done.stdout) == (0, True), done.stdout
+
+
+def test_primacy_is_told_the_cause_of_a_failed_task_and_one_hint_at_its_end(node: Node) -> None:
+    answers = ["sh", "-c", 'echo progress >&2; echo "$0"; exit 1', json.dumps(ERROR, indent=2)]
+    logs = ["sh", "-c", "echo no space >&2; echo giving up >&2; exit 1"]
+    tasks = (
+        {"ansible.builtin.command": {"argv": answers}},
+        {"primacy.primacy.long_work": {"name": "primacy-test", "argv": answers}},
+        {"primacy.primacy.long_work": {"name": "primacy-test", "argv": logs}},
+    )
+
+    play(node.place, *({"block": [task], "rescue": [{"ansible.builtin.debug": {}}]} for task in tasks))
+
+    events = map(json.loads, (node.place / "events").read_text().splitlines())
+    command, answered, logged = (event["text"] for event in events if event["kind"] == "failure")
+    assert command == "RestoreFailed: no WAL HINT: Repeat it."
+    assert answered == "RestoreFailed: on db1: no WAL HINT: Repeat it."
+    assert logged.startswith("no space\ngiving up\nRemoteCommandFailed: ")
