@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from ipaddress import ip_network
 from typing import Any, NamedTuple
 
+from . import aliases
 from .indirect import UNDEFINED, Plain, read_by, texts_in
 
 TAG = "primacy:copy-of"  # on the nodes and their volumes
@@ -78,7 +79,8 @@ class Inherited(NamedTuple):
 
 
 def inherited(values: Mapping[str, Any], plain: Plain) -> Inherited:
-    """Sort the source's READ, as Ansible renders them."""
+    """Sort the source's READ, as Ansible renders them. The copy gets today's names."""
+    values = aliases.current(values)
     kept: dict[str, Any] = {}
     indirect: list[str] = []
     for name in (name for name in _INHERITED.split() if name in values):

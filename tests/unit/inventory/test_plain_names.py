@@ -13,6 +13,7 @@ import pytest
 from ansible_collections.primacy.primacy.plugins.filter import inventory as filters
 
 from primacy.cli.cluster import inventory_files
+from primacy.controller.preflight import controller_policy
 from primacy_base.inventory import aliases, copies, definitions, features, variables
 from primacy_base.inventory.indirect import Plain
 
@@ -90,10 +91,23 @@ def test_two_values_and_a_wrong_one_are_refused(values: dict[str, Any]) -> None:
 def test_a_copy_inherits_the_egress_but_not_pacemaker_under_todays_names(values: dict[str, Any]) -> None:
     written = Plain([definitions.VariablesFile(Path(), "all", values)])
 
-    inherited = copies.inherited(aliases.current(values), written)
+    inherited = copies.inherited(values, written)
 
     assert inherited.kept == {"primacy_egress": "nat-gateway", "primacy_ha_stack": "agents"}
     assert inherited.indirect == []
+
+
+@pytest.mark.parametrize("name", ["primacy_egress", "primacy_way_out"])
+@pytest.mark.parametrize(
+    ("egress", "creates_gateways"), [("nat-gateway", True), ("nat-instances", False), ("endpoints", False)]
+)
+def test_the_controllers_policy_follows_the_egress(name: str, egress: str, creates_gateways: bool) -> None:
+    values = aliases.current({"primacy_cluster": "shop", "primacy_region": "eu-central-1", name: egress})
+
+    settings = controller_policy.Settings(values)
+
+    assert egress in settings.features()
+    assert ("CreateNatGateway" in json.dumps(controller_policy.build(settings))) is creates_gateways
 
 
 @pytest.mark.playbook

@@ -89,7 +89,7 @@ class Settings:
             "partner": self.part("partner", "cluster"),
             "writer DNS": self.part("writer_dns", "name"),
         }
-        chosen = {self.text("way_out"), self.text("secrets"), self.part("fencing", "method")}
+        chosen = {self.text("egress"), self.text("secrets"), self.part("fencing", "method")}
         return chosen | {name for name, holds in facts.items() if holds}
 
     def arns(self, service: str, *resources: str, region: str | None = None) -> list[str]:
