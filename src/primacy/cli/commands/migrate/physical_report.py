@@ -83,5 +83,4 @@ def after_abort(answer: Json, described: Json) -> Iterator[str]:
         yield "On the source's primary, in the database postgres, and unless its standbys use these roles:"
         yield f"  {pooler}DROP OWNED BY {roles}; DROP ROLE {roles};"
     yield "If this cluster has `primacy_deletion_protection`, set that to false, and run `primacy apply`."
-    yield "Then remove the cluster and its copy:"
-    yield "  primacy teardown -e teardown_final_snapshot=false"
+    yield "Then remove the cluster and its copy: `primacy teardown -e teardown_final_snapshot=false`"
