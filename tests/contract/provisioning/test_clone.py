@@ -145,7 +145,7 @@ def test_a_copy_has_a_valid_inventory_of_its_own_and_a_refresh_deletes_only_its_
     assert "primacy_data_volume_gib: 20\n" in written, "the size of the source's volume, not the declared 8"
     assert "api_networks" in yaml.safe_load((copy / "aws_ec2.yml").read_text())
     checked = subprocess.run(
-        playbook_argv("check_inventory", [str(copy)]), capture_output=True, text=True, cwd=ROOT
+        playbook_argv("internal/check_inventory", [str(copy)]), capture_output=True, text=True, cwd=ROOT
     )
     assert (checked.returncode, "Nothing reads" in checked.stderr) == (0, False), (
         checked.stdout + checked.stderr

@@ -132,7 +132,7 @@ def test_a_broken_package_stops_it_at_the_first_standby_and_later_runs_finish(ru
     assert on(cluster, nodes, "apt-mark", "showhold") == holds
 
     def kill_after_the_switchover(task: str) -> None:
-        if "Wait until this node has rejoined as a standby" in task:
+        if "Wait until all nodes follow the new primary" in task:
             raise Killed
 
     publish(cluster, "nftables")
