@@ -93,6 +93,19 @@ def test_a_standby_whose_stop_is_refused_serves_again(parts):
     assert steps(parts) == ["node.take_out", "ec2.stop_instances", "node.start"]
 
 
+@pytest.mark.parametrize(("name", "undo"), [("db2", "node.start"), ("nat-a", "egress.move_back")])
+def test_a_host_gets_its_work_back_after_ctrl_c_while_it_hands_that_over(parts, name, undo):
+    parts.node.take_out.side_effect = parts.egress.move_away.side_effect = KeyboardInterrupt
+    restarter = restart.Restarter(parts.cluster)
+    with pytest.raises(KeyboardInterrupt):
+        restarter.stop(HOSTS[name], ())
+
+    (safeguard,) = restarter.left_stopped()
+    safeguard.restore()
+
+    assert steps(parts)[1:] == [undo]
+
+
 def test_a_nat_instance_that_a_failure_has_left_stopped_gets_its_routes_back(parts):
     restarter = restart.Restarter(parts.cluster)
     restarter.stop(HOSTS["nat-a"], ())

@@ -91,12 +91,12 @@ class Restarter:
         if instance["State"]["Name"] == "running":
             if self._switches_over(host):
                 lost = self._switch_over(host, keeps_slots)
+            self._stopped.add(host)  # from here on, a failure must undo the drain or the routes
             if _is_node(host) and len(self._cluster.nodes) > 1:
                 self._take_out(host)
             if host.group == "nat":
                 self._moved_tables[host] = egress.move_away(self._cluster, self._ec2, host.name, answering)
             progress(f"Stopping {host.name}")
-            self._stopped.add(host)
             self._ec2.stop_instances(InstanceIds=[host.instance_id])
             mark = tag_list({TAG: instance["LaunchTime"].isoformat()})
             self._ec2.create_tags(Resources=[host.instance_id], Tags=mark)
