@@ -52,6 +52,7 @@ class Agents:
         in_sync = [name for name in self.nodes if name not in (self.holder, *self.drained)]
         return {
             "holder": self.holder,
+            "epoch": 1,
             "mode": "quorum",
             "paused": self.is_paused,
             "members": members,

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict
@@ -17,7 +18,7 @@ from ..common import programs
 from ..common.cluster_status import ClusterStatus, MemberStatus
 from ..common.errors import Failure
 from ..common.switchover_loss import SwitchoverLoss
-from ..common.wait import poll, wait_until
+from ..common.wait import now, poll, wait_until
 from . import healthy
 from .system import (
     PACEMAKER,
@@ -105,10 +106,8 @@ def switch_over(
     options = ["--yes", f"--reason={reason[:LONGEST_REASON]}"]
     if keeps_slots:
         options.append("--keep-slots")
-    if max_wait_s is not None:
-        options.append(f"--max-wait={max_wait_s:g}")
     variables = {"PRIMACY_LOSE_UNLOGGED_ROWS": str(loses_unlogged)}  # the previous release has no such option
-    outcome = _repeat_switchover(node, options, variables, min(REFUSED_S, max_wait_s or REFUSED_S))
+    outcome = _repeat_switchover(node, options, variables, max_wait_s)
 
     # The old primary need not rejoin, but only then can it drain.
     status, _ = healthy.wait(agent_status, [node], False, SETTLE_S)
@@ -119,23 +118,35 @@ def switch_over(
     return {"changed": True, "lost_slots": lost, "sync_size": len(_in_sync(before))}
 
 
-def _repeat_switchover(node: str, options: list[str], variables: Mapping[str, str], within_s: float) -> Json:
+def _repeat_switchover(
+    node: str, options: list[str], variables: Mapping[str, str], max_wait_s: float | None
+) -> Json:
     """A standby that has just restarted may not take over yet. If none ever may, the switchover says why."""
+    began_at, within_s = now(), min(REFUSED_S, max_wait_s or REFUSED_S)
+    outcome: Json = {}
+    tried_epoch = None
     for left_s in poll(within_s, POLL_S):
         checked = _ask("switchover", "--dry-run")
-        if _status()["holder"] != node:  # one more would move the new primary
+        status = _status()
+        if status["holder"] != node:  # one more would move the new primary
             return {}
+        if outcome and status["epoch"] != tried_epoch:  # the handover has failed, and each costs an outage
+            break
         may_begin = checked.get("possible") or checked.get("would_wait")  # for replay, while it serves
         if not may_begin and left_s > 0:
             continue
 
-        outcome = _ask("switchover", *options, variables=variables, timeout_s=programs.Stall(STALLED_S))
+        tried_epoch = status["epoch"]
+        words = ["switchover", *options]
+        if max_wait_s is not None:  # for all attempts together
+            words.append(f"--max-wait={max(math.ceil(began_at + max_wait_s - now()), 0)}")
+        outcome = _ask(*words, variables=variables, timeout_s=programs.Stall(STALLED_S))
         error = outcome.get("error")
         if not error:
             return outcome
         if error in CONSENT_HINTS:
             raise Failure(error, outcome["message"], CONSENT_HINTS[error])
-        if error == "WriterUnreachable":
+        if error == "WriterUnreachable" or now() - began_at >= within_s:
             break
     raise _refused(f"the switchover from {node}", outcome)
 

@@ -6,6 +6,7 @@ import pytest
 from tests.support.agents import Agents, refusal
 
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
+from primacy_base.common import wait
 from primacy_base.common.errors import Failure
 from primacy_base.hosts import service
 from primacy_base.hosts.system import PACEMAKER, POSTGRES
@@ -66,6 +67,30 @@ def test_a_final_refusal_is_not_repeated_and_an_answer_is_not_taken_for_success(
     agents = Agents(answers={"switchover": list(answers)})
 
     assert (switch_over(agents), agents.log) == (error, [])
+
+
+def test_a_handover_that_has_failed_is_not_repeated():
+    statuses = [Agents().status() | {"epoch": epoch} for epoch in (1, 1, 2)]
+    agents = Agents(answers={"switchover": [refusal("PeerSilent")], "status": statuses})
+
+    assert (switch_over(agents), agents.log) == ("AgentRefused", [])
+
+
+@pytest.mark.parametrize(("refused_after_s", "limits"), [(100, [3600, 3500]), (3600, [3600])])
+def test_all_attempts_together_wait_no_longer_than_allowed(monkeypatch, refused_after_s, limits):
+    class SlowRefusal(Agents):
+        def run(self, host, argv, env):
+            asked.extend(int(word.partition("=")[2]) for word in argv if word.startswith("--max-wait="))
+            return super().run(host, argv, env)
+
+    asked = []
+    monkeypatch.setattr(service, "REFUSED_S", 120)
+    for module in (service, wait):
+        monkeypatch.setattr(module, "now", lambda: refused_after_s if asked else 0)
+
+    switch_over(SlowRefusal(answers={"switchover": [refusal()]}), max_wait_s=3600)
+
+    assert asked == limits
 
 
 def test_no_other_primary_is_switched_over():
