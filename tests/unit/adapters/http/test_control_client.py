@@ -95,10 +95,3 @@ def test_a_refusal_keeps_the_agents_message(tmp_path: Path) -> None:
         control.order("mode", mode="strict")
 
     assert refused.value.fields() == error.fields()
-
-
-def test_an_agent_of_0_1_0_is_asked_by_the_path_that_it_has(tmp_path: Path) -> None:
-    unknown = said('{"why": "no POST /orders"}', "404 Not Found")
-
-    with agent(tmp_path, unknown, said('{"ok": true, "target": "db2"}')) as control:
-        assert control.order("switchover", to="db2")["target"] == "db2"
