@@ -111,11 +111,17 @@ def switch_over(
 
     # The old primary need not rejoin, but only then can it drain.
     status, _ = healthy.wait(agent_status, [node], False, SETTLE_S)
-    if not status or any(healthy.problems(status, [], routed=False)):
+    if not status or not _has_serving_holder(status):
         raise Failure("PrimaryMissing", f"no standby has taken over from {node}.", SEE_STATUS)
     _refuse_the_primary(status, node)
     lost = outcome.get("lost_logical_slots", [])
     return {"changed": True, "lost_slots": lost, "sync_size": len(_in_sync(before))}
+
+
+def _has_serving_holder(status: ClusterStatus) -> bool:
+    """A standby leader has taken over even if it cannot stream, because its partner is down."""
+    holder = _members(status).get(status["holder"])
+    return bool(holder and holder.get("leader")) or not any(healthy.problems(status, [], routed=False))
 
 
 def _repeat_switchover(

@@ -69,6 +69,17 @@ def test_a_final_refusal_is_not_repeated_and_an_answer_is_not_taken_for_success(
     assert (switch_over(agents), agents.log) == (error, [])
 
 
+@pytest.mark.parametrize(("has_leader", "error"), [(True, ""), (False, "PrimaryMissing")])
+def test_a_standby_cluster_switches_over_while_its_partner_is_down(has_leader, error):
+    members = [
+        {"name": name, "az": name, "state": "not streaming", "leader": has_leader and name == "db2"}
+        for name in ("db1", "db2")
+    ]
+    agents = Agents(changes={"members": members, "partner": {"state": "standby", "cluster": "shop"}})
+
+    assert switch_over(agents) == error
+
+
 def test_a_handover_that_has_failed_is_not_repeated():
     statuses = [Agents().status() | {"epoch": epoch} for epoch in (1, 1, 2)]
     agents = Agents(answers={"switchover": [refusal("PeerSilent")], "status": statuses})
