@@ -1,8 +1,8 @@
 ---
-# For a playbook that needs primacy-node only after it has changed something.
+# For a playbook that needs primacy-node only after it has changed something. It may add `failover_agent__other_remedy`.
 - name: Look for primacy-node
   ansible.builtin.stat:
-    path: /opt/failover-agent/current/venv/bin/primacy-node
+    path: "{{ failover_agent__home }}/current/venv/bin/primacy-node"
     get_checksum: false
   register: failover_agent__node_program
 
@@ -12,4 +12,5 @@
     quiet: true
     fail_msg: >-
       ReleaseMissing: {{ inventory_hostname }} has an earlier release of Primacy. Nothing was changed. HINT: run `primacy apply`, then
-      repeat the command. An unfinished major upgrade, or one with a standby held back, needs the release that began it.
+      repeat the command. An unfinished major upgrade, or one with a standby held back, needs the release that began it.{{
+      ' ' ~ failover_agent__other_remedy if failover_agent__other_remedy is defined else '' }}

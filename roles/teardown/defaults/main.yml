@@ -6,7 +6,7 @@ teardown_virtual_ips: "{{ primacy_endpoints | map(attribute='vip') | list }}"
 # Only a bucket that was created with the cluster may be deleted with it.
 teardown_backup: "{{ primacy_backup | bool and primacy_backup_bucket == 'create' }}"
 teardown_final_snapshot: "{{ primacy_backup | bool }}"
-teardown_snapshot_within_s: 31536000
+teardown_snapshot_within_s: 0 # no limit
 # The cluster's name, as confirmation.
 teardown_confirm: ""
 # IDs of the data volumes to delete permanently. All others are kept.

@@ -16,4 +16,4 @@ argument_specs:
         type: bool
         description: >-
           Take a final named backup before anything is deleted. Defaults to `primacy_backup`. `false`: keep only the existing backups.
-      teardown_snapshot_within_s: {type: int, description: "Time limit for the final backup, in seconds. One that stalls ends sooner."}
+      teardown_snapshot_within_s: {type: int, description: "Time limit for the final backup, in seconds. 0: it ends only if it stalls."}

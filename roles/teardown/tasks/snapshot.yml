@@ -25,6 +25,12 @@
       {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('teardown_status.unreachable', 'defined')
       | map(attribute='inventory_hostname') | list }}
 
+- name: Check that the primary has this release
+  ansible.builtin.include_role: {name: failover_agent, tasks_from: require_node_program}
+  vars:
+    failover_agent__other_remedy: "To delete the cluster without a final backup: -e teardown_final_snapshot=false"
+  when: inventory_hostname in teardown_primaries
+
 # On every node, in case a failover happens during the backup.
 - name: Lock out clients, so that the final backup contains every commit
   ansible.builtin.command:
@@ -46,12 +52,13 @@
   when: not ansible_check_mode and inventory_hostname not in teardown_primaries and teardown_shut_out.rc | default(1) != 0
 
 - name: Take the final backup, which lasts as long as a full backup
-  ansible.builtin.command: failoverctl backup create {{ now(utc=true).strftime('final-%Y%m%d-%H%M%S') }} --hurry --json
+  primacy.primacy.long_work:
+    name: primacy-final-backup
+    argv: >-
+      {{ ['timeout', teardown_snapshot_within_s,
+      'failoverctl', 'backup', 'create', now(utc=true).strftime('final-%Y%m%d-%H%M%S'), '--hurry', '--json'] }}
   register: teardown_snapshot
-  changed_when: true
-  failed_when: false
-  async: "{{ teardown_snapshot_within_s }}" # the SSH connection need not last that long
-  poll: 5
+  ignore_errors: true # `failed_when` would not cover a failure to start the program
   ignore_unreachable: true
   any_errors_fatal: false
   when: inventory_hostname in teardown_primaries and not ansible_check_mode and teardown_shut_out.rc | default(1) == 0
@@ -72,8 +79,7 @@
     that: teardown_snapshot.rc | default(1) == 0
     quiet: true
     fail_msg: >-
-      NoLastSnapshot: {{ inventory_hostname }} could not take the final backup: {{ teardown_result.message |
-      default(teardown_snapshot.stderr | default('', true) or teardown_snapshot.msg | default('', true)) }}
+      NoLastSnapshot: {{ inventory_hostname }} could not take the final backup: {{ teardown__why_no_snapshot }}
       {{ teardown_shut_out.stderr | default(teardown_shut_out.msg | default('')) }} Nothing was deleted. HINT: {{ teardown_result.remedy |
       default('check `primacy backup status`.') }}
       To delete the cluster without a final backup: -e teardown_final_snapshot=false

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from tests.support.node_jobs import install_work
 
 pytestmark = pytest.mark.playbook
 
@@ -18,8 +19,8 @@ PLAY = f"""
   gather_facts: false
   any_errors_fatal: true
   roles: [{ROLE.parent}/primacy]
-  vars_files: [{ROLE}/vars/main.yml]
-  vars: {{primacy_cluster: shop, teardown_snapshot_within_s: 60, primacy_other_hosts: []}}
+  vars_files: [{ROLE}/defaults/main.yml, {ROLE}/vars/main.yml]
+  vars: {{primacy_cluster: shop, primacy_other_hosts: []}}
   environment:
     PATH: "{{{{ place }}}}/{{{{ inventory_hostname }}}}:{{{{ lookup('ansible.builtin.env', 'PATH') }}}}"
   tasks:
@@ -44,6 +45,9 @@ def node(place: Path, name: str, states: dict[str, str], made: dict[str, str] | 
         '[ "$1 $2" = "backup create" ] && echo "$3" > "$here/made" && echo "{\\"name\\": \\"$3\\"}"\n'
     )
     program.chmod(0o755)
+    (place / name / "current/venv").mkdir(parents=True)
+    (place / name / "current/venv/bin").symlink_to(place / name)
+    install_work(place / name)
     (place / name / "pg_hba.conf").write_text(HBA)
     (place / name / "runuser").write_text(
         '#!/bin/sh\ncase "$*" in *hba_file) echo "$(dirname "$0")/pg_hba.conf";; *) echo 0;; esac\n'
@@ -51,7 +55,7 @@ def node(place: Path, name: str, states: dict[str, str], made: dict[str, str] | 
     (place / name / "runuser").chmod(0o755)
 
 
-def play(place: Path, *nodes: str) -> tuple[bool, str]:
+def play(place: Path, *nodes: str, **variables: object) -> tuple[bool, str]:
     """A node that `node` has not set up is unreachable."""
     (place / "play.yml").write_text(PLAY)
     unreachable = "ansible_connection=ssh ansible_ssh_executable=" + str(place / "ssh")
@@ -60,18 +64,19 @@ def play(place: Path, *nodes: str) -> tuple[bool, str]:
     lines = [name if (place / name).is_dir() else f"{name} {unreachable}" for name in nodes]
     (place / "hosts").write_text("\n".join(lines))
     (place / "files").symlink_to(ROLE / "files")
+    variables["failover_agent__home"] = "{{ place }}/{{ inventory_hostname }}"
     done = subprocess.run(
         [
             *(str(Path(sys.executable).parent / "ansible-playbook"), "-i", str(place / "hosts")),
             *("-c", "local", "-e", f"ansible_python_interpreter={sys.executable}", "-e", f"place={place}"),
-            str(place / "play.yml"),
+            *("-e", json.dumps(variables), str(place / "play.yml")),
         ],
         env={
             **os.environ,
             "ANSIBLE_FORCE_COLOR": "0",
             "ANSIBLE_INVENTORY_ENABLED": "ini",
             "ANSIBLE_SSH_RETRIES": "0",
-            "ANSIBLE_ASYNC_DIR": str(place / "async"),
+            "ANSIBLE_ROLES_PATH": str(ROLE.parent),
         },
         stdin=subprocess.DEVNULL,
         capture_output=True,
@@ -118,6 +123,44 @@ def test_a_failed_final_backup_stops_the_play_with_a_remedy(
     assert why in said
     assert "-e teardown_final_snapshot=false" in said
     assert (tmp_path / "db1/pg_hba.conf").read_text() == HBA
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("program", "script", "limit_s", "why"),
+    [
+        ("primacy-node", "echo no memory >&2; exit 1", 0, "no memory"),
+        ("failoverctl", '[ "$1" = status ] && exec cat "${0%/*}/status"; exec sleep 200', 1, "than the 1 s"),
+    ],
+)
+def test_clients_return_if_the_backup_cannot_start_or_exceeds_the_users_limit(
+    tmp_path: Path, program: str, script: str, limit_s: int, why: str
+) -> None:
+    node(tmp_path, "db1", {"db1": "running"})
+    (tmp_path / "db1" / program).write_text(f"#!/bin/sh\n{script}\n")
+
+    done, said = play(tmp_path, "db1", teardown_snapshot_within_s=limit_s)
+
+    assert not done
+    assert why in " ".join(said.split()).rpartition("NoLastSnapshot")[2]
+    assert (tmp_path / "db1/pg_hba.conf").read_text() == HBA
+
+
+def test_a_primary_of_the_previous_release_is_refused_with_both_remedies(tmp_path: Path) -> None:
+    states = {"db1": "streaming", "db2": "running"}
+    node(tmp_path, "db1", states)
+    node(tmp_path, "db2", states)
+    (tmp_path / "db2/primacy-node").unlink()
+
+    done, said = play(tmp_path, "db1", "db2")
+
+    refusal = " ".join(said.split()).rpartition("ReleaseMissing: db2")[2]
+    assert (done, "primacy apply" in refusal, "-e teardown_final_snapshot=false" in refusal) == (
+        False,
+        True,
+        True,
+    )
+    assert [(tmp_path / name / "pg_hba.conf").read_text() for name in states] == [HBA, HBA]
 
 
 def test_an_unreachable_standby_is_named_and_does_not_prevent_the_backup(tmp_path: Path) -> None:

@@ -17,10 +17,10 @@ pytestmark = pytest.mark.guard
 
 # What may run before the last refusal.
 HARMLESS = {
-    *("assert", "debug", "set_fact", "command", "protection", "network"),
+    *("assert", "debug", "set_fact", "stat", "command", "long_work", "protection", "network"),
     *("ec2_instance_info", "ec2_vol_info", "ec2_vpc_nacl_info", "ec2_vpc_net_info"),
 }
-FINAL_BACKUP = "failoverctl backup create"
+BACKED_UP = {"rc": 0, "answer": {"name": "final"}}
 NETWORK = {"cut_off": [], "kept": [], "left_by": []}
 
 
@@ -95,7 +95,7 @@ def teardown(region, *, nodes=("db1", "db2"), up=None, modules=None, status=None
 
     def command(call):
         members = [{"name": "db1", "state": "streaming"}, {"name": "db2", "state": "running"}]
-        return {"rc": 0, "stdout": json.dumps({"members": members, "name": "final"} | (status or {}))}
+        return {"rc": 0, "stdout": json.dumps({"members": members} | (status or {}))}
 
     resources = [
         ("instance", region.ids["shop db1"], "ours"),
@@ -123,6 +123,8 @@ def teardown(region, *, nodes=("db1", "db2"), up=None, modules=None, status=None
                 "vpcs": region.described(call, "describe_vpcs", "Vpcs[]", "VpcId")
             },
             "command": command,
+            "stat": {"stat": {"exists": True}},
+            "long_work": BACKED_UP,
             "protection": {"result": {"problems": []}},
             "network": {"result": NETWORK},
             "ownership": {"result": {"resources": listed}},
@@ -143,8 +145,7 @@ def assert_refused(play, error):
 
 
 def final_backups(play):
-    commands = [call for call in play.called("command") if str(call.args).startswith(FINAL_BACKUP)]
-    return [call.host for call in commands]
+    return [call.host for call in play.called("long_work") if "backup" in call.arg("argv")]
 
 
 @pytest.fixture(scope="module")
@@ -198,21 +199,38 @@ def test_a_retained_subnet_is_not_left_isolated(region):
     assert_refused(teardown(region, **named), "StillIsolated")
 
 
-@pytest.mark.parametrize("failing", [FINAL_BACKUP, "shut-out"])
-def test_nothing_is_deleted_without_a_complete_final_backup_and_clients_return(region, failing):
+@pytest.mark.parametrize("is_dry", [False, True])
+def test_a_primary_of_the_previous_release_is_refused_before_clients_are_locked_out(region, is_dry):
+    play = teardown(region, modules={"stat": {"stat": {"exists": False}}}, ansible_check_mode=is_dry)
+
+    assert_refused(play, "ReleaseMissing")
+    assert {call.args for call in play.called("command")} == {"failoverctl status --json"}
+
+
+def test_the_previous_release_is_torn_down_without_a_final_backup(region):
+    play = teardown(region, modules={"stat": {"stat": {"exists": False}}}, teardown_final_snapshot=False)
+
+    assert (play.error, len(play.called("terminate_instances"))) == ("", 1)
+
+
+@pytest.mark.parametrize(
+    ("shut_out_rc", "backup"),
+    [(1, BACKED_UP), (0, {"rc": 1}), (0, {"rc": None}), (0, {"failed": True, "msg": "not started"})],
+)
+def test_nothing_is_deleted_without_a_complete_final_backup_and_clients_return(region, shut_out_rc, backup):
     def command(call):
         status = {"members": [{"name": "db2", "state": "running"}]}
         words = call.args if isinstance(call.args, str) else call.arg("argv")[-1]
-        return {"rc": int(words.startswith(failing)), "stdout": json.dumps(status)}
+        return {"rc": shut_out_rc if words == "shut-out" else 0, "stdout": json.dumps(status)}
 
-    play = teardown(region, modules={"command": command})
+    play = teardown(region, modules={"command": command, "long_work": backup})
 
     assert_refused(play, "NoLastSnapshot")
     assert [call.arg("argv")[-1] for call in play.called("command")[-2:]] == ["let-in", "let-in"]
 
 
 def test_clients_are_locked_out_of_all_nodes_before_the_primary_takes_the_final_backup(ordinary):
-    *_, first, second, backup = ordinary.called("command")
+    *_, first, second, backup = ordinary.called("command", "long_work")
 
     assert [(call.host, call.arg("argv")[-1]) for call in (first, second)] == [
         ("db1", "shut-out"),
