@@ -93,6 +93,10 @@ class Shop:
         assert host in self.running() & self.listed
         if host in self.unreachable:
             raise Unreachable(host, "no answer")
+        if argv == commands.IS_OPEN_WITHOUT_PROGRAM:
+            return Result(host, int(self.has_node_program or not self.admits_clients), b"", "")
+        if argv[0] == NODE_PROGRAM and not self.has_node_program:
+            return Result(host, 127, b"", f"{NODE_PROGRAM}: not found")
         if argv[0] == NODE_PROGRAM:
             return Result(host, 0, json.dumps(self.last_commits(argv)).encode(), "")
         if argv[0] == "failoverctl":
@@ -389,6 +393,18 @@ def test_a_cluster_of_an_earlier_release_is_refused_unchanged(shop: Shop) -> Non
     shop.has_node_program = False
 
     assert (shop.primacy("stop", "--yes"), is_as_before(shop)) == ("ReleaseMissing", True)
+
+
+@pytest.mark.parametrize("has_booted", [True, False])
+def test_the_previous_release_starts_and_warns_only_if_its_primary_is_still_closed(
+    shop: Shop, has_booted: bool
+) -> None:
+    assert shop.primacy("stop", "--yes") == ""
+    shop.has_node_program = False
+    shop.admits_clients = has_booted
+
+    assert (shop.primacy("start"), shop.running(), shop.is_paused) == ("", RUNNING, False)
+    assert ("may be refused" in shop.output) is not has_booted
 
 
 def test_unarchived_commits_are_named_at_the_end(shop: Shop) -> None:

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from failover_agent.paths import STOP_FILE
 from primacy.cli.cluster import lasting, operations, pair, safeguards
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.remote import NODE_PROGRAM, answer_of
@@ -66,6 +67,8 @@ if test -e {TIMER}; then systemctl disable -q --now failover-monitor.timer; rm {
 MIGRATES = ("systemctl", "is-enabled", "-q", "failover-migration.service")
 LAST_COMMITS = (NODE_PROGRAM, "last-commits")
 REOPEN_S = 120.0
+# A node of 0.4.0 lacks the program, and does not need it: what that release has closed ends with the boot.
+IS_OPEN_WITHOUT_PROGRAM = ("test", "!", "-e", NODE_PROGRAM, "-a", "!", "-e", str(STOP_FILE))
 
 
 @click.command(short_help="Stop all of the cluster's instances, without alerts.")
@@ -286,12 +289,16 @@ def _say_stopped(side: Side, start_again: str) -> None:
 
 def _admit_clients(side: Side) -> None:
     """Undo `_archive_last_commits`, on a primary that may not have been powered off."""
-    if side.record.is_quiet and side.record.primary in running_nodes(side):
-        try:
-            done = side.cluster.run(side.record.primary, (*LAST_COMMITS, "reopen"), REOPEN_S)
+    primary = side.record.primary
+    if not side.record.is_quiet or primary not in running_nodes(side):
+        return
+
+    try:
+        if not side.cluster.run(primary, IS_OPEN_WITHOUT_PROGRAM).ok:
+            done = side.cluster.run(primary, (*LAST_COMMITS, "reopen"), REOPEN_S)
             answer_of(done, "the admission of clients")
-        except Failure as failure:
-            note(f"connections and writes may be refused for 10 minutes: {failure.message}")
+    except Failure as failure:
+        note(f"connections and writes may be refused for 10 minutes: {failure.message}")
 
 
 def _power_off(side: Side) -> None:
