@@ -1,6 +1,6 @@
 ---
 failover_agent__declared_mode: "{{ primacy_mode | default('', true) }}" # empty: quorum, but a running cluster stays strict
-# Older agents accept only this value. The lease records the stack that is actually in control (roles/pacemaker).
+# The agent accepts only this value. The lease records the stack that is actually in control (roles/pacemaker).
 failover_agent__stack: "{{ primacy_ha_stack | regex_replace('^(agents|pacemaker)$', 'pgpool') }}"
 
 failover_agent__home: /opt/failover-agent

@@ -40,7 +40,7 @@ class NoPrimary(AgentError):
 class StillWaiting(AgentError):
     """A change of primary is waiting for replay, logical slots, a checkpoint or the promotion.
 
-    Only a `failoverctl` of an earlier release shows this as an error. The current one keeps waiting.
+    `failoverctl` shows it as progress, and keeps waiting.
     """
 
     remedy = "Check `primacy status`. If the old primary still serves, run the command again."

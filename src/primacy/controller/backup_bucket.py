@@ -84,7 +84,7 @@ def _resource(s3: S3Client, bucket: str) -> Resource:
 
 
 def _create(s3: S3Client, region: str, bucket: str, owner: Owner) -> None:
-    """Tags in the creating call need s3:TagResource, which a released controller's policy lacks."""
+    """Tags in the creating call need s3:TagResource, which is required only with `primacy_tags`."""
     plain: CreateBucketRequestTypeDef = {"Bucket": bucket}
     tagged: CreateBucketConfigurationTypeDef = {"Tags": tag_list(owner.tags())}
     if region != "us-east-1":

@@ -83,7 +83,7 @@ class Power:
 
     def record(self, stop: Stop) -> None:
         fields = asdict(stop)
-        is_resumed = fields.pop("is_resumed")  # earlier releases fail on an unknown field in the JSON
+        is_resumed = fields.pop("is_resumed")  # stored beside the JSON, where 0.4.0 reads it too
         self._client("dynamodb").update_item(
             TableName=self._table,
             Key=self._key,

@@ -33,7 +33,7 @@ class WriterCheck:
             waited_s = self.now() - began
             try:
                 answer = self.control.order("await-writer", primary=primary, writer=cluster, sick=self.sick)
-            except Refused:  # an older agent
+            except Refused:  # that says nothing about the writer's address
                 self.show(NOT_CHECKED)
                 return None
 

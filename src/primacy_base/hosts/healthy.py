@@ -20,7 +20,7 @@ from .system import agent_status
 HEALTHY = ("running", "streaming", "delayed")  # states of a member
 Read = Callable[[float], ClusterStatus | None]  # takes a timeout in seconds
 READ_S = 10.0
-STEP_S = 1800.0  # for one percent of a copy, where an older agent reports nothing else
+STEP_S = 1800.0  # for one step of a copy, start or promotion, if its `work` shows no progress
 NO_ANSWER = "the agent does not answer"
 
 

@@ -218,7 +218,7 @@ def servers():
 @pytest.fixture
 def site(servers, tmp_path, monkeypatch):
     site = Site(*servers)
-    plan = {"time_us": 0, "takes_s": 1, "doubts": [], "stanza": "shop", "target": {}}
+    plan = {"time_us": 0, "takes_s": 1, "doubts": [], "existing": [], "stanza": "shop", "target": {}}
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(command, "choose", lambda _: Mock(node=Mock(postgres_port=5432)))
     monkeypatch.setattr(command, "_ask", lambda *_: plan)

@@ -131,6 +131,7 @@ def test_the_node_with_the_wal_plans_as_root_and_the_instance_gets_its_files(
 ) -> None:
     plan = {"stanza": "shop", "target": {"lsn": "0/9"}, "fork_target": {"lsn": "0/5"}, "doubts": []}
     plan |= {"time_us": 0, "takes_s": 1, "directory": "/db2", "files": ["diverged.json", "segment"]}
+    plan |= {"existing": []}
     ask = Mock(return_value=plan)
     temporary = Mock(path=lambda name: f"/srv/{name}")
     dump = Mock(side_effect=Failure("ExtractFailed", "the test ends here"))

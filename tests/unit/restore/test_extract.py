@@ -127,8 +127,9 @@ def test_a_table_that_still_exists_causes_a_warning_before_the_launch(tmp_path, 
 
 @pytest.mark.parametrize(("left", "status"), [("undo.sql.gz", 0), ("dependents.sql", 1), ("dump", 1)])
 def test_only_an_earlier_undo_script_does_not_stop_an_extraction(tmp_path, monkeypatch, left, status):
+    plan = {"time_us": 0, "takes_s": 1, "doubts": [], "existing": []}
     monkeypatch.setattr(command, "choose", Mock())
-    monkeypatch.setattr(command, "_ask", Mock(return_value={"time_us": 0, "takes_s": 1, "doubts": []}))
+    monkeypatch.setattr(command, "_ask", Mock(return_value=plan))
     (tmp_path / f"nightly.{left}").touch()
     words = ["-d", "app", "--to", "now", "-o", str(tmp_path / "nightly.dump"), "--dry-run"]
 
@@ -148,7 +149,7 @@ def test_an_earlier_undo_script_is_kept_under_another_name(tmp_path):
 
 def test_the_names_go_with_the_plan_and_its_warnings_come_before_the_launch(tmp_path, monkeypatch):
     def ask(_cluster, _node, _step, request):
-        return {"time_us": 0, "takes_s": 1, "doubts": [f"no {request['names']['tables'][0]}"]}
+        return {"time_us": 0, "takes_s": 1, "doubts": [f"no {request['names']['tables'][0]}"], "existing": []}
 
     monkeypatch.setattr(command, "choose", Mock())
     monkeypatch.setattr(command, "_ask", ask)

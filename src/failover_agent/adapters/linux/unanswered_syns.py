@@ -1,9 +1,9 @@
 """Refuses a connection whose SYN was passed on to another node, unless its handshake ends at once (R3).
 
-That node may be dead or have an older agent, or a security group may drop the SYN or its answer. The client
-would then wait a second, whereas a refused one tries again. The kernel logs each such SYN, and the client's
-next packet, to this thread. A distant client that has connected meanwhile ignores the reset, whose sequence
-number is outside its window.
+That node may be dead, or a security group may drop the SYN or its answer. The client would then wait a
+second, whereas a refused one tries again. The kernel logs each such SYN, and the client's next packet, to
+this thread. A distant client that has connected meanwhile ignores the reset, whose sequence number is outside
+its window.
 
 The constants are from linux/netfilter/nfnetlink_log.h, a stable kernel interface.
 """

@@ -2,7 +2,7 @@
 
 PostgreSQL reserves no WAL senders, and lets any of them acknowledge commits under a listed name. Members
 stream under names that no client has by accident, so a client is terminated only if it has copied one, or
-while an older agent's standby needs its bare name listed.
+while a standby with an agent of 0.4.0 needs its bare name listed.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ PAUSE_S = 0.02  # between two attempts
 
 @dataclass(slots=True)
 class Reach:
-    """The nodes' results. A node that does not answer, or has an older agent, is in no mapping."""
+    """The nodes' results. A node that does not answer is in no mapping."""
 
     waited_s: dict[str, float] = field(default_factory=dict)  # by node: until its successful attempt began
     misrouted: dict[str, str] = field(default_factory=dict)  # by node: why its last attempt failed

@@ -21,7 +21,7 @@ from failover_agent.runtime.work import LongWork
 from primacy_base.common.progress import Watch
 from primacy_base.common.units import duration, size
 
-# For a client of an earlier release, which does not continue. It waits for 100 s.
+# Limits of one request, which is not answered after its client's timeout. IN_ALL_S is the default.
 BEFORE_HANDOVER_S = 50.0
 IN_ALL_S = 95.0
 RETRY_S = 2.0

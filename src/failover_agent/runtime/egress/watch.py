@@ -151,7 +151,7 @@ class EgressWatch:
         return any(map(self._port.connects_to, peers))
 
     def _ways(self, own_egress: bool | Unknown) -> dict[str, bool | Unknown]:
-        """Return each node's egress state. Older agents do not report one."""
+        """Return each node's egress state. A node with a bad network reports none."""
         ways = {self.seen.me: own_egress}
         for name, peer in self._peers.reports().items():
             reported = peer.report.egress if isinstance(peer, PeerReport) else ""

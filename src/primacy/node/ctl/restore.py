@@ -243,7 +243,7 @@ def _delayed_standbys(control: ControlClient, cluster: ClusterStatus) -> Iterato
                 yield DelayedStandby(
                     name, position["replayed_lsn"], position["received_lsn"], position["left_bytes"]
                 )
-            except (AgentError, KeyError) as error:  # KeyError: an agent of release 0.1.1
+            except AgentError as error:
                 click.echo(f"{name} does not report its position: {error.args[0]}", err=True)
 
 

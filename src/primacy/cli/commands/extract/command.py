@@ -184,7 +184,7 @@ def _extract(cluster: Cluster, options: Options) -> None:
     progress(f"{estimate}, plus the instance's setup, the dump, the rehearsal and the download.")
     report.doubts(plan["doubts"])
     if not (options.as_schema or options.replaces or options.columns):
-        report.existing(plan.get("existing", []))  # a node of an earlier release does not tell
+        report.existing(plan["existing"])
     if options.dry_run:
         progress(consent.NOTHING_CHANGED)
         return
@@ -211,14 +211,7 @@ def _node_and_plan(cluster: Cluster, target: Json, typed: Json, options: Options
     """Return the node that has planned the restore, and its plan."""
     if "diverged" not in target:
         node = choose(cluster).node
-        plan = _plan(cluster, node, {"target": target, "names": typed}, options)
-        if options.generation not in (None, generation_of(cluster, plan)):
-            message = f"{node.name} has an earlier release, which reads only its own generation's backups"
-            hint = (
-                "Run `primacy apply`. During an upgrade, use --old-generation or --next-generation instead."
-            )
-            raise Failure("RestoreRefused", message, hint)
-        return node, plan
+        return node, _plan(cluster, node, {"target": target, "names": typed}, options)
 
     node, directory = diverged.find(cluster, target["diverged"])
     plan = _ask(cluster, node, "plan-diverged", {"directory": directory, "names": typed}, user="root")
@@ -265,7 +258,7 @@ def _dump_and_download(
         dumped = instance.dump(request, screen)
 
         screen.phase(f"Download {units.size(sum(file['bytes'] for file in dumped['files'].values()))}")
-        # Older jobs do not delete the script of their last run, which could then be loaded by mistake.
+        # A scheduled job may have left the script of its last run, which could then be loaded by mistake.
         download.move_aside(paths[SCRIPT], screen)
         written = {}
         for name, expected in dumped["files"].items():

@@ -24,7 +24,7 @@ ENABLE = ("sh", "-c", 'systemctl is-enabled -q "$0" || systemctl enable "$0" && 
 BACKUP_UNIT = "failover-backup.service"
 BACKUP_JOB = ("systemctl", "show", "--property=Job", "--value", BACKUP_UNIT)  # empty unless it runs
 BACKUP_POLL_S = 3.0
-CALL_S = 7200.0  # of a check, which is then followed further. An earlier release gets no more
+CALL_S = 7200.0  # of a check, which is then followed further
 ANSWER_S = 60.0
 FAILOVER_S = 180.0
 AGAIN_S = 1.0

@@ -108,7 +108,7 @@ def _stays(gone: Active) -> bool:
 
 
 def saved(active: Active) -> dict[str, Any]:
-    """Return a raised alert as the state file has it, which monitors of earlier releases read too."""
+    """Return a raised alert as the state file has it."""
     return {name: value for name, value in asdict(active).items() if name != "window"}
 
 

@@ -1,5 +1,5 @@
 // The sections about the cluster itself: nodes, endpoints, changes of primary and backups. Each returns { note, body }.
-// Agents of earlier releases lack some fields of the status.
+// Some fields of the status are optional: see `NotRequired` in cluster_status.py.
 "use strict";
 
 const HEALTHY = ["running", "streaming", "delayed"];
