@@ -48,7 +48,8 @@ def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster
 
     def on_task(name):
         print(name)
-        if name.startswith("restore : Restore and verify") and not cut:
+        # The task before the restore: Ansible names a task only when that has a result.
+        if name == "failover_agent : Activate the release" and not cut:
             cut.extend(cut_ssh_during_the_restore(cluster.lab))
 
     new.play("restore.yml", NEW, on_task, tmp_path / "restore.log", *words)

@@ -250,8 +250,8 @@ def test_a_plan_that_fails_in_a_loop_gives_the_first_failed_items_reason(
 
 def write_inventory(place: Path, in_vault: str) -> Path:
     """Its settings come from an encrypted file, an encrypted value, a lookup, and plain text."""
-    (place / "password").write_text("open")
-    vault = VaultLib([("default", VaultSecret(b"open"))])
+    (place / "password").write_text("abracadabra")
+    vault = VaultLib([("default", VaultSecret(b"abracadabra"))])
     variables = place / "inventory/group_vars/all"
     variables.mkdir(parents=True)
     shutil.copy(ROOT / "inventory/example/controller.yml", place / "inventory")
