@@ -1,7 +1,7 @@
 """The previous release's cluster is taken over by either playbook and may go back. Its units keep running.
 
-upgrade_agent.yml leaves the released units of rotation and storage autoscaling, which then start this
-release's programs. Going back after site.yml does the opposite. The release's backup is restored
+Both playbooks have the released units start `primacy-node`, which must also work after going back.
+The release's backup is restored
 through WAL that both have archived.
 """
 

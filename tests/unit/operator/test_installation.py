@@ -93,7 +93,7 @@ def test_short_values_in_a_vault_file_do_not_corrupt_what_is_read(tmp_path, monk
 def test_the_command_and_the_playbooks_warn_only_after_the_collection_has_changed(tmp_path):
     collection = installed.collection(installed.tarball(ROOT, tmp_path), tmp_path / "collections")
     site_packages = tmp_path / "site-packages"
-    for package in ("primacy", "failover_agent"):
+    for package in ("primacy", "primacy_base", "failover_agent"):
         shutil.copytree(ROOT / "src" / package, site_packages / package)
     # Without a cluster's name, the inventory is refused before any request.
     write(tmp_path, {"inventory/aws_ec2.yml": "plugin: primacy.primacy.cluster\n"})
