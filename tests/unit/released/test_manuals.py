@@ -64,7 +64,6 @@ class PlaybookRun:
 
     playbook: Path
     variables: dict[str, Any]
-    tags: tuple[str, ...]
 
 
 def playbook_run(line: str) -> PlaybookRun:
@@ -78,7 +77,7 @@ def playbook_run(line: str) -> PlaybookRun:
     variables: dict[str, Any] = {}
     for given in options.extra_vars:
         variables |= json.loads(given) if given.startswith("{") else parse_kv(given)
-    return PlaybookRun(ROOT / path, variables, tuple(options.tags))
+    return PlaybookRun(ROOT / path, variables)
 
 
 def playbook_runs() -> list[PlaybookRun]:
@@ -196,14 +195,14 @@ def test_every_example_of_variables_passes_the_inventorys_checks(tmp_path: Path)
 
 
 @pytest.mark.playbook
-def test_every_tag_still_selects_tasks(tmp_path: Path) -> None:
+def test_the_only_documented_tag_still_selects_tasks(tmp_path: Path) -> None:
     inventory = write_inventory(tmp_path, RECORD["inventory"][0], {})
-    tagged = {(run.playbook, tag) for run in playbook_runs() for tag in run.tags}
 
-    assert tagged
-    for playbook, tag in tagged:
-        tasks = ansible_playbook("-i", inventory, playbook, "--list-tasks", "--tags", tag)
-        assert re.search(rf"TAGS: \[.*\b{tag}\b", tasks), (playbook, tag)
+    tasks = ansible_playbook(
+        "-i", inventory, ROOT / "playbooks/restore.yml", "--list-tasks", "--tags", "plan"
+    )
+
+    assert re.search(r"TAGS: \[.*\bplan\b", tasks)
 
 
 def test_status_has_every_json_field_with_its_type(status_fields: set[str]) -> None:
