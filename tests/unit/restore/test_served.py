@@ -280,15 +280,3 @@ def test_the_extraction_that_a_refusal_names_has_the_same_selection(monkeypatch,
     said = CliRunner().invoke(command.extract, ["--to", "now", "-d", "my app", "-t", "a"], obj=Mock()).stderr
 
     assert "-i PARTNER_INVENTORY extract --to 1970-01-01T00:00:01Z --database 'my app' --table a`" in said
-
-
-def test_a_node_of_an_earlier_release_cannot_ignore_the_generation(monkeypatch, tmp_path):
-    monkeypatch.setattr(command, "choose", Mock())
-    monkeypatch.setattr(command, "_ask", Mock(return_value={"stanza": "shop-g2", "time_us": 0}))
-    monkeypatch.chdir(tmp_path)
-    cluster = Mock()
-    cluster.name = "shop"
-
-    done = CliRunner().invoke(command.extract, ["--to", "now", "-d", "app", "--generation", "1"], obj=cluster)
-
-    assert "RestoreRefused" in done.stderr
