@@ -47,7 +47,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 # Roles whose variables are all validated. For the other roles, only names, choices, booleans and numbers are.
-VALIDATED = ("primacy", "postgresql", "failover_agent", "pgpool", "pgbouncer")
+VALIDATED = ("settings", "postgresql", "failover_agent", "pgpool", "pgbouncer")
 Variables = Mapping[str, Any]
 
 

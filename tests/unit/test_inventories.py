@@ -39,7 +39,7 @@ def test_the_examples_connection_file_has_the_labs_ssh_options_and_overrides_no_
 def test_no_default_of_ours_wins_over_what_an_inventory_sets() -> None:
     """Ansible puts `group_vars/all` beside the playbooks above the inventory's."""
     beside = yaml.safe_load((INVENTORIES.parent / "playbooks/group_vars/all/derived.yml").read_text())
-    specs = yaml.safe_load((INVENTORIES.parent / "roles/primacy/meta/argument_specs.yml").read_text())
+    specs = yaml.safe_load((INVENTORIES.parent / "roles/settings/meta/argument_specs.yml").read_text())
 
     settings = {name for entry in specs["argument_specs"].values() for name in entry["options"]}
     assert settings & set(beside) == set()

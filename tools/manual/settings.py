@@ -27,7 +27,7 @@ from primacy_base.inventory.defaults import data_dir, literals
 ROOT = Path(__file__).parents[2]
 THRESHOLDS = ROOT / "src/primacy_base/inventory/thresholds.txt"
 ROLES = ROOT / "roles"
-FIRST = ("primacy", "failover_agent", "postgresql")  # the others follow by name
+FIRST = ("settings", "failover_agent", "postgresql")  # the others follow by name
 INTERNAL = ("file_set", "rolling", "unit_set")
 AGENTS = "Restarts the agents one at a time; PostgreSQL keeps running."
 NOTHING = "Restarts nothing."
@@ -126,14 +126,14 @@ def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
         return
     defaults = yaml.safe_load((ROLES / "primacy/defaults/main/settings.yml").read_text())
     defaults |= {name: literals()[name] for name in aliases.SETTINGS}
-    if role != "primacy":
+    if role != "settings":
         shared = {name: value for name, value in defaults.items() if name in options}
         own = ROLES / role / "defaults/main.yml"
         defaults = shared | (yaml.safe_load(own.read_text()) if own.exists() else {})
     for name, option in options.items():
-        # Where a default of `primacy` follows from other settings, its argument spec says so in words.
-        default = option.get("default") if role == "primacy" else _default(name, defaults)
-        if role == "primacy" and default is None:
+        # Where a shared default follows from other settings, its argument spec says so in words.
+        default = option.get("default") if role == "settings" else _default(name, defaults)
+        if role == "settings" and default is None:
             default = (name in defaults and _default(name, defaults)) or ""
         if default is None:
             continue

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 ROLES = sorted(path for path in (Path(__file__).parents[3] / "roles").iterdir() if path.is_dir())
-WITHOUT_TASKS = {("primacy", "inventory"), ("file_set", "module")}
+WITHOUT_TASKS = {("settings", "inventory"), ("primacy", "variables"), ("file_set", "module")}
 
 
 @pytest.mark.parametrize("role", ROLES, ids=lambda role: role.name)
