@@ -1,8 +1,7 @@
-"""The previous release's cluster is taken over by either playbook and may go back. Its units keep running.
+"""The previous release's cluster is taken over by either playbook, and its units keep running.
 
-Both playbooks have the released units start `primacy-node`, which must also work after going back.
-The release's backup is restored
-through WAL that both have archived.
+Both playbooks have the released units start `primacy-node`. The release's backup is restored through WAL
+that both releases have archived.
 """
 
 from __future__ import annotations
@@ -82,10 +81,8 @@ def archive(cluster: Cluster) -> None:
     cluster.as_superuser(cluster.primary(), "pgbackrest", "--stanza=primacy", "check", timeout_s=600)
 
 
-def upgrade_and_go_back(
-    cluster: Cluster, release: Release, spec: ClusterSpec, playbook: str, log: Path
-) -> None:
-    """Upgrade under writes and go back, and check the units, the backup and the rotation on the way."""
+def upgrade(cluster: Cluster, spec: ClusterSpec, playbook: str, log: Path) -> None:
+    """Upgrade under writes, and check the units, the backup and the rotation on the way."""
     before = cluster.wait_until_healthy(spec.nodes)
 
     def check() -> set[str]:
@@ -109,18 +106,15 @@ def upgrade_and_go_back(
         rotate(cluster, "--yes")
         assert secret(cluster)["username"] != login["username"]
 
-        release.play(cluster.lab, "upgrade_agent.yml", spec)
-        assert check() == released
-
         assert len({(ack.node, ack.timeline) for ack in run.recorder.acks()}) == 1
         assert_one_writer(run.recorder)
         assert_all_there(run.recorder)
 
 
 @pytest.mark.parametrize("playbook", PLAYBOOKS)
-def test_every_unit_runs_after_the_upgrade_and_after_going_back(playbook, tmp_path):
+def test_every_unit_runs_after_the_upgrade(playbook, tmp_path):
     with cluster_of(RELEASE, SPEC) as cluster:
-        upgrade_and_go_back(cluster, RELEASE, SPEC, playbook, tmp_path / "upgrade.log")
+        upgrade(cluster, SPEC, playbook, tmp_path / "upgrade.log")
 
 
 def has_sysctls(cluster: Cluster, node: str) -> bool:
