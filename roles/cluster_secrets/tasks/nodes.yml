@@ -22,7 +22,7 @@
       exporters: >-
         {{ dict(cluster_secrets_exporters | map(attribute='name') | zip(cluster_secrets_exporters | map(attribute='address') | batch(1))) }}
       scrapers: "{{ {'primacy-scraper': []} if cluster_secrets_exporters else {} }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
       instances: "{{ cluster_secrets_instances }}"
       days: "{{ cluster_secrets_node_days | int }}"
       renew_days: "{{ cluster_secrets_renew_days | int }}"

@@ -6,7 +6,7 @@ cluster_secrets__request:
   directory: "{{ primacy_secrets_dir | expanduser | realpath }}"
   iam_prefix: "{{ primacy_iam_prefix }}"
   iam_path: "{{ primacy_iam_path }}"
-  check_mode: "{{ ansible_check_mode }}"
+  dry: "{{ ansible_check_mode }}"
 # The defaults are those of roles/postgresql.
 cluster_secrets__roles: >-
   {{ postgresql_roles

@@ -42,7 +42,7 @@ monitor__cloudwatch_urls:
 monitor__cloudwatch_request:
   region: "{{ primacy_region }}"
   cluster: "{{ primacy_cluster }}"
-  check: "{{ ansible_check_mode }}"
+  dry: "{{ ansible_check_mode }}"
   retention_days: "{{ monitor_log_retention_days | int }}"
   topic: "{{ primacy_topic_arn }}"
   nodes: "{{ groups['db'] | default([]) }}"

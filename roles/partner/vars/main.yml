@@ -36,7 +36,7 @@ partner__request:
   # The existing subnets and route tables that the inventory names.
   named: "{{ primacy_private_subnet_ids + primacy_shared_route_table_ids }}"
   directory: "{{ primacy_secrets_dir | expanduser | realpath }}"
-  check_mode: "{{ ansible_check_mode }}"
+  dry: "{{ ansible_check_mode }}"
   partner: "{{ primacy_partner }}"
   state: "{{ partner__state }}"
   upgrade: "{{ upgrade_pair_part | default('') }}"

@@ -13,7 +13,7 @@
       bucket: "{{ provision_backup_bucket_name }}"
       kms_key: "{{ primacy_backup_kms_key }}"
       version_days: "{{ primacy_backup_version_days | int }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false
   when: primacy_backup_bucket == 'create'

@@ -7,7 +7,7 @@
       cluster: "{{ primacy_cluster | string }}"
       bucket: "{{ provision_backup_bucket_name }}"
       copy: "{{ provision_backup_copy }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
       is_preflight: "{{ provision__only_checks_copy | default(false) }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision_copied

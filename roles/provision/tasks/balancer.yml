@@ -11,7 +11,7 @@
       secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"
       side: "{{ provision__side }}"
       args: "{{ provision__balancer[1:] | map('string') | list }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision__balanced
   check_mode: false

@@ -11,7 +11,7 @@
       subnets: "{{ provision_connect_subnets | select('in', provision_subnet_ids) | map('extract', provision_subnet_ids) | list }}"
       avoided: "{{ primacy_avoided_azs }}"
       has_jump_hosts: "{{ primacy_ssh_cidrs is truthy }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision_connect
   check_mode: false

@@ -9,5 +9,5 @@
   vars:
     provision_request: >-
       {{ {'region': primacy_region, 'cluster': primacy_cluster | string, 'size_gib': primacy_data_volume_gib | int,
-      'autoscaling': primacy_data_volume_max_gib | int > 0, 'check_mode': ansible_check_mode}
+      'autoscaling': primacy_data_volume_max_gib | int > 0, 'dry': ansible_check_mode}
       | combine(provision_data_volume_speed) }}

@@ -12,7 +12,7 @@
       region: "{{ primacy_region }}"
       cluster: "{{ primacy_cluster | string }}"
       policy: "{{ lookup('ansible.builtin.template', 'key-policy.json.j2') | from_json | to_json }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision__key
   check_mode: false

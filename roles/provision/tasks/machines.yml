@@ -36,7 +36,7 @@
       # Isolation needs a subnet with nothing else in it.
       usable_zones: "{{ [] if provision_fencing_method == 'isolate' else provision_usable_azs }}"
       replacing: "{{ replace_request | default({}) }}"
-      check_mode: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
 
 # EC2 responds before an instance is running, and lists its volumes later still. verify.yml reports what is missing in the end.
 - name: Wait until no instance is pending and every node has its data volume

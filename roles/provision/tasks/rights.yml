@@ -23,4 +23,4 @@
       path: "{{ primacy_iam_path }}"
       boundary: "{{ primacy_iam_boundary | default('', true) }}"
       policies: "{{ primacy_iam_policies | default([], true) }}"
-      check_mode: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"

@@ -8,6 +8,6 @@
       cluster: "{{ primacy_cluster | string }}"
       table: "{{ primacy_store_table | string }}"
       template: "{{ lookup('ansible.builtin.file', 'store.yml') }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false

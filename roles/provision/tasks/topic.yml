@@ -8,7 +8,7 @@
       region: "{{ primacy_region }}"
       cluster: "{{ primacy_cluster | string }}"
       endpoints: "{{ primacy_sns_subscriptions if provision__topic_step == 'create' else [] }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision__topic
   check_mode: false

@@ -16,7 +16,7 @@
     request:
       region: "{{ primacy_region }}"
       instance_ids: ["{{ primacy_instance.id }}"]
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   check_mode: false
   delegate_to: localhost
   become: false

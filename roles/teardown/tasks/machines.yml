@@ -19,7 +19,7 @@
       region: "{{ primacy_region }}"
       instance_ids: "{{ teardown_instance_ids }}"
       waits: false
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   check_mode: false
   when: teardown_instance_ids | length > 0
   vars: &ours

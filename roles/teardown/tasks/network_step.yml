@@ -16,7 +16,7 @@
       named: "{{ [primacy_vpc_id] + teardown_named_ids }}"
       private: "{{ primacy_private_subnet_ids }}"
       virtual_ips: "{{ teardown_virtual_ips }}"
-      check: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
 
 - name: Record the step's outcome
   ansible.builtin.set_fact:

@@ -20,7 +20,7 @@
       names: >-
         {{ teardown_ours | selectattr('kind', 'equalto', 'IAM role') | map(attribute='name') | select('search', '-(db|mon|host)$')
         | reverse | list }}
-      check_mode: "{{ ansible_check_mode }}"
+      dry: "{{ ansible_check_mode }}"
   check_mode: false
 
 - name: Delete the EC2 key pair

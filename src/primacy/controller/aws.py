@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import re
+import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, cast
@@ -42,6 +43,7 @@ Client = ClientFactory[...]  # takes a service, and a region other than the clus
 P = ParamSpec("P")
 T = TypeVar("T")
 Page = TypeVar("Page")
+_BUILDING = threading.RLock()  # clients are thread-safe, but the sessions that build them are not
 STEP_S, VISIBLE_WITHIN_S = 2.0, 120.0  # AWS sends no notification
 NOT_TERMINATED: FilterTypeDef = {
     "Name": "instance-state-name",
@@ -84,17 +86,22 @@ def default_session() -> Session:
 @by_service
 def client(service: str, region: str, config: Config = PATIENT) -> object:
     mfa.refuse_prompt()
-    return boto3.client(service, region_name=region, config=config)  # type: ignore[call-overload]
+    with _BUILDING:
+        return boto3.client(service, region_name=region, config=config)  # type: ignore[call-overload]
 
 
 def clients(source: Session, config: Config = PATIENT) -> Client:
-    """Return a factory that builds each client of a session once. Only the clients are thread-safe."""
+    """Return a factory that builds each client of a session once. Threads may share it."""
 
     @functools.cache
     def build(service: str, region: str | None = None, **credentials: str) -> object:
         return source.client(service, region_name=region, config=config, **credentials)  # type: ignore[call-overload]
 
-    return by_service(build)
+    def locked(service: str, region: str | None = None, **credentials: str) -> object:
+        with _BUILDING:
+            return build(service, region, **credentials)
+
+    return by_service(locked)
 
 
 def code_of(error: Exception) -> str:

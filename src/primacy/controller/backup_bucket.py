@@ -110,26 +110,26 @@ def settle(
     kms_key: str,
     *,
     version_days: int = 0,
-    check: bool = False,
+    dry: bool = False,
 ) -> Iterator[str]:
-    """Apply and yield each change. With `check`, only yield it. Raises Taken."""
+    """Apply and yield each change. With `dry`, only yield it. Raises Taken."""
     existing = find(s3, bucket)
     refuse_foreign(owner, existing)
 
     if existing is None:
         diff.creation(f"bucket {bucket}", f"present in {region}")
-        if check:
+        if dry:
             yield "bucket"
             return
         _create(s3, region, bucket, owner)
         yield "bucket"
     elif missing := existing.missing_tags(owner):
         diff.change(f"bucket {bucket}", "tags", {key: existing.tags.get(key) for key in missing}, missing)
-        if check or complete_tags(existing, owner):
+        if dry or complete_tags(existing, owner):
             yield "tags"
 
     for name, make in _missing_settings(s3, bucket, kms_key, version_days):
-        if not check:
+        if not dry:
             once_visible(make)
         yield name
 
@@ -222,11 +222,11 @@ def unless_missing(call: Callable[[], T]) -> T | None:
 
 
 def main(
-    region: str, bucket: str, cluster: str, kms_key: str, check: bool = False, version_days: int = 0
+    region: str, bucket: str, cluster: str, kms_key: str, dry: bool = False, version_days: int = 0
 ) -> dict[str, object]:
     owner = Owner.from_environment(cluster, region)
     s3 = aws.client("s3", region)
-    changes = settle(s3, region, bucket, owner, kms_key, version_days=version_days, check=check)
+    changes = settle(s3, region, bucket, owner, kms_key, version_days=version_days, dry=dry)
     return {"changed": list(changes)}
 
 

@@ -80,7 +80,7 @@ class CatchUp:
         self._await_replication()
         yield from self._close_holes(self._compare(pending_s=0))
 
-    def repair(self, *, check: bool) -> Iterator[str]:
+    def repair(self, *, dry: bool) -> Iterator[str]:
         """Copy the objects that S3 has failed on or passed over, at any age, and those that are overdue."""
         comparison = self._compare(REPLICATED_WITHIN_S)
         if missing := comparison.missing:
@@ -89,11 +89,11 @@ class CatchUp:
             )
             hint = (
                 "`primacy apply` copies them."
-                if check
+                if dry
                 else "they are copied now, so restore_as_of sees them only at a later time."
             )
             program.warn(Failure("BackupCopyAtRisk", why, hint))
-        if check:
+        if dry:
             yield from self._reported(len(missing))
             return
 

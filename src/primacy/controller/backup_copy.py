@@ -117,9 +117,9 @@ def excusing_outage(client: Client, bucket: str, region: str) -> Iterator[list[s
 
 
 def replicate(
-    client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], *, check: bool = False
+    client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], *, dry: bool = False
 ) -> Iterator[str]:
-    """Apply and yield each change. With `check`, only yield it. Raises Taken."""
+    """Apply and yield each change. With `dry`, only yield it. Raises Taken."""
     s3 = client("s3")
     is_wanted = bool(copy.get("region"))
     refuse_foreign(owner, backup_bucket.find(s3, bucket))
@@ -137,19 +137,19 @@ def replicate(
         )
 
     if is_wanted:
-        yield from _start(client, owner, bucket, copy, before, check=check)
+        yield from _start(client, owner, bucket, copy, before, dry=dry)
     elif own:
         role = before["Role"].rpartition("/")[2]
-        yield from _stop(client, owner, bucket, _target(own), role, check=check)
+        yield from _stop(client, owner, bucket, _target(own), role, dry=dry)
 
 
 def _stop(
-    client: Client, owner: Owner, bucket: str, target: Target, role: str, *, check: bool
+    client: Client, owner: Owner, bucket: str, target: Target, role: str, *, dry: bool
 ) -> Iterator[str]:
     """Complete the copy, and then end its replication."""
     diff.change(f"bucket {bucket}", "copied to", target.bucket, None)
     diff.deletion(f"IAM role {role}")
-    if check:
+    if dry:
         yield "replication ended"
         return
 
@@ -187,7 +187,7 @@ def _start(
     copy: Mapping[str, str],
     before: ReplicationConfigurationOutputTypeDef,
     *,
-    check: bool,
+    dry: bool,
 ) -> Iterator[str]:
     """Set up the copy's bucket, the role and the rule, and then copy what the rule does not cover."""
     s3 = client("s3")
@@ -216,15 +216,15 @@ def _start(
     if is_ours:
         days = int(copy.get("version_days", 0))
         key = copy["kms_key"]
-        changes += settle(other, copy["region"], target.bucket, owner, key, version_days=days, check=check)
+        changes += settle(other, copy["region"], target.bucket, owner, key, version_days=days, dry=dry)
     source = {"bucket": bucket, "region": owner.region, "kms_key": copy["source_kms_key"]}
-    changes += backup_role.settle(iam, owner, copy, backup_role.policy_for(source, copy), check=check)
+    changes += backup_role.settle(iam, owner, copy, backup_role.policy_for(source, copy), dry=dry)
     yield from changes
 
-    if check and is_new_target:
+    if dry and is_new_target:
         yield "replication"
         return
-    if check and (not existing_role or (is_ours and not existing_copy)):  # nothing to compare with
+    if dry and (not existing_role or (is_ours and not existing_copy)):  # nothing to compare with
         return
 
     arn = once_visible(iam.get_role, RoleName=role)["Role"]["Arn"]
@@ -235,15 +235,15 @@ def _start(
     needs_rule = is_new_target or is_disabled or before["Role"] != arn
     if needs_rule:
         diff.change(f"bucket {bucket}", "replication role", before["Role"] or None, arn)
-        if check:
+        if dry:
             yield "replication"
             return
         yield from _put_rule(client, owner, bucket, rule, arn, before["Role"])
 
     # After the rule, so that each object is either in this listing or replicated by S3.
     catch_up = CatchUp(s3, bucket, other, target)
-    is_changed = not check and (needs_rule or changes)
-    yield from catch_up.after_change() if is_changed else catch_up.repair(check=check)
+    is_changed = not dry and (needs_rule or changes)
+    yield from catch_up.after_change() if is_changed else catch_up.repair(dry=dry)
 
 
 def _covers_backups(rule: ReplicationRuleOutputTypeDef) -> bool:
@@ -303,7 +303,7 @@ def _target(rule: ReplicationRuleOutputTypeDef) -> Target:
 
 
 def _to_another_account(
-    client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], *, check: bool, is_preflight: bool
+    client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], *, dry: bool, is_preflight: bool
 ) -> Iterator[str]:
     """Once replication is set up, the other account can cause a warning, but cannot stop a run."""
     s3 = client("s3")
@@ -320,7 +320,7 @@ def _to_another_account(
     try:
         for risk in other.check(account, int(copy["retention_days"])):
             program.warn(risk)
-        yield from replicate(client, owner, bucket, copy, check=check)
+        yield from replicate(client, owner, bucket, copy, dry=dry)
     except (Failure, *aws.ERRORS) as error:
         if not is_set_up:
             raise
@@ -332,19 +332,19 @@ def main(
     bucket: str,
     cluster: str,
     copy: Mapping[str, str],
-    check: bool = False,
+    dry: bool = False,
     is_preflight: bool = False,
 ) -> dict[str, object]:
     """With `is_preflight`, only refuse another account's bucket that cannot take the copy."""
     owner = Owner.from_environment(cluster, region)
     client = aws.clients(aws.session(region))
     if copy.get("account"):
-        changes = _to_another_account(client, owner, bucket, copy, check=check, is_preflight=is_preflight)
+        changes = _to_another_account(client, owner, bucket, copy, dry=dry, is_preflight=is_preflight)
         return {"changed": list(changes), "notes": []}
 
     changed: list[str] = []
     with excusing_outage(client, bucket, copy.get("region", "")) as notes:
-        changed.extend(replicate(client, owner, bucket, copy, check=check))
+        changed.extend(replicate(client, owner, bucket, copy, dry=dry))
     return {"changed": changed, "notes": notes}
 
 

@@ -47,7 +47,7 @@ def find(iam: IAMClient, name: str) -> Resource | None:
 
 
 def settle(
-    iam: IAMClient, owner: Owner, copy: Mapping[str, str], wanted: dict[str, Any], *, check: bool = False
+    iam: IAMClient, owner: Owner, copy: Mapping[str, str], wanted: dict[str, Any], *, dry: bool = False
 ) -> Iterator[str]:
     """Apply and yield each change. An existing role keeps its path, which IAM cannot change. Raises Taken."""
     name = name_of(copy["iam_prefix"])
@@ -56,18 +56,18 @@ def settle(
 
     if role is None:
         diff.creation(f"IAM role {name}")
-        if check:
+        if dry:
             yield "role"
             return
         _create(iam, owner, name, copy)
         yield "role"
     elif copy["iam_boundary"]:
-        yield from _settle_boundary(iam, name, copy["iam_boundary"], check=check)
+        yield from _settle_boundary(iam, name, copy["iam_boundary"], dry=dry)
 
     present = _policy(iam, name)
     if present != wanted:
         diff.change(f"IAM role {name}", f"policy {POLICY}", present, wanted)
-        if not check:
+        if not dry:
             once_visible(
                 iam.put_role_policy, RoleName=name, PolicyName=POLICY, PolicyDocument=json.dumps(wanted)
             )
@@ -89,12 +89,12 @@ def _create(iam: IAMClient, owner: Owner, name: str, copy: Mapping[str, str]) ->
     iam.get_waiter("role_exists").wait(RoleName=name)
 
 
-def _settle_boundary(iam: IAMClient, name: str, boundary: str, *, check: bool) -> Iterator[str]:
+def _settle_boundary(iam: IAMClient, name: str, boundary: str, *, dry: bool) -> Iterator[str]:
     role = iam.get_role(RoleName=name)["Role"]
     present = role.get("PermissionsBoundary", {}).get("PermissionsBoundaryArn")
     if present != boundary:
         diff.change(f"IAM role {name}", "permissions boundary", present, boundary)
-        if not check:
+        if not dry:
             iam.put_role_permissions_boundary(RoleName=name, PermissionsBoundary=boundary)
         yield "boundary"
 

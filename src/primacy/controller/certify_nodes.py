@@ -149,7 +149,7 @@ def issue(wanted: Wanted, authority: Authority, days: int, host_key: str) -> Non
 def main(**request: Any) -> list[str]:
     folder, until = Path(request["folder"]), datetime.now(UTC) + timedelta(days=request["renew_days"])
     authority = read_authority(folder)
-    is_dry = request.get("check", False)
+    is_dry = request.get("dry", False)
     for name in () if is_dry else request["nodes"]:
         leave_to_postgresql(folder, name)
     issued, host_keys = [], request.get("host_keys", {})

@@ -48,7 +48,7 @@ REMEDY = "choose another primacy_cluster, or remove cloudwatch from primacy_moni
 class Request:
     region: str
     cluster: str
-    check: bool = False  # Ansible's check mode
+    dry: bool = False  # Ansible's check mode
     has_partner: bool = False
     retention_days: int = 30
     topic: str = ""
@@ -107,7 +107,7 @@ class CloudWatch:
             self._owner, *map(self._alarm, found.values()), None if board is None else self._board(board)
         )
         tags = tag_list(self._owner.tags())
-        if not request.check:
+        if not request.dry:
             self._await_data()
         if not request.topic:
             self.notes.append("Nobody is notified if all nodes are down. HINT: set primacy_sns_topic.")
@@ -211,7 +211,7 @@ class CloudWatch:
     def _changes(self, what: str) -> bool:
         """Record a change, and tell whether to make it."""
         self.changed.append(what)
-        return not self._request.check
+        return not self._request.dry
 
     def _await_data(self) -> None:
         """A node sends LogDelay only after CloudWatch Logs has accepted both of its logs."""

@@ -48,9 +48,7 @@ def id_of(endpoint: Ec2InstanceConnectEndpointTypeDef) -> str:
     return str(endpoint["InstanceConnectEndpointId"])
 
 
-def create(
-    ec2: EC2Client, owner: Owner, vpc_id: str, *subnets: str, check: bool = False
-) -> dict[str, object]:
+def create(ec2: EC2Client, owner: Owner, vpc_id: str, *subnets: str, dry: bool = False) -> dict[str, object]:
     """Start to create an endpoint, unless the VPC has one. One of ours that failed is replaced."""
     found = endpoints(ec2, vpc_id)
     if any(one["State"] in USABLE for one in found):
@@ -58,7 +56,7 @@ def create(
     if coming := [id_of(one) for one in found if one["State"] == CREATING]:
         return {"changed": False, "awaited": coming}
     diff.creation(f"Instance Connect Endpoint {owner.cluster}-connect")
-    if check:
+    if dry:
         return {"changed": True, "awaited": []}
     for one in found:
         if one["State"] != DELETING and is_ours(one, owner):
@@ -108,7 +106,7 @@ def evacuate(ec2: EC2Client, owner: Owner, request: dict[str, Any]) -> dict[str,
             return {"changed": False, "awaited": []}
 
         diff.change(f"Instance Connect Endpoint {owner.cluster}-connect", "zone", zone, "another")
-        if request.get("check"):
+        if request.get("dry"):
             return {"changed": True, "awaited": []}
         if not request.get("has_jump_hosts"):
             _await_deletion(ec2, name, where_it_is)
@@ -221,7 +219,7 @@ def main(step: str, region: str, **request: Any) -> object:
     owner = Owner.from_environment(request["cluster"], region)
     if result := evacuate(ec2, owner, request):
         return result
-    return create(ec2, owner, request["vpc_id"], *request["subnets"], check=request.get("check", False))
+    return create(ec2, owner, request["vpc_id"], *request["subnets"], dry=request.get("dry", False))
 
 
 if __name__ == "__main__":

@@ -29,7 +29,7 @@ class Request:
     iops: int = 0  # 0: leave it as it is
     throughput: int = 0
     autoscaling: bool = False  # the nodes' policy needs tags on the volumes
-    check_mode: bool = False
+    dry: bool = False
 
 
 def of_nodes(ec2: EC2Client, *clusters: str) -> list[tuple[str, VolumeTypeDef]]:
@@ -68,13 +68,13 @@ def apply(ec2: EC2Client, request: Request) -> dict[str, object]:
                 old_tags = {key: tag_of(volume, key) or None for key in tags}
                 diff.change(f"volume {name}", "tags", old_tags, tags)
                 changed.append(f"{name}: tags")
-                if not request.check_mode:
+                if not request.dry:
                     ec2.create_tags(Resources=[volume_id], Tags=tag_list(missing_tags))
             if differing:
                 for key, value in differing.items():
                     diff.change(f"volume {name}", key, volume.get(key), value)
                 changed.append(f"{name}: {differing}")
-                if not request.check_mode:
+                if not request.dry:
                     ec2.modify_volume(**modification)  # one request: EBS allows four a day
                     modified[volume_id] = name
         except ClientError as error:

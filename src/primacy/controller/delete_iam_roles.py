@@ -49,10 +49,10 @@ def _is_conflict(error: Exception) -> bool:
     "compare your permissions with `primacy iam-policy`, and repeat the command.",
     "could not delete the instances' IAM roles",
 )
-def main(region: str, names: Sequence[str], check_mode: bool) -> dict[str, list[str]]:
+def main(region: str, names: Sequence[str], dry: bool) -> dict[str, list[str]]:
     iam = aws.client("iam", region)
     existing = [name for name in names if aws.unless(partial(iam.get_role, RoleName=name), MISSING)]
-    if not check_mode:
+    if not dry:
         for name in existing:
             delete_role(iam, name)
     return {"changed": existing}

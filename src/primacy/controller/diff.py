@@ -1,13 +1,15 @@
 """Collects what a controller program changes, and what it leaves although the inventory differs.
 
 `program.run` adds both to the result, for `--diff` and `primacy plan`. Never pass a secret.
+Each thread has its own records; `threads.each` passes them on to its caller.
 """
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:  # some programs do not use AWS
     from botocore.hooks import BaseEventHooks
@@ -22,14 +24,26 @@ OF_CREDENTIALS = (
     "sts",
 )  # botocore calls these services through the same session
 
-_changes: list[dict[str, object]] = []
-_drift: list[dict[str, str]] = []
+Records = dict[str, list[dict[str, Any]]]  # by the field of the result: `diff` or `drift`
+
+
+class _OfThread(threading.local):
+    def __init__(self) -> None:
+        self.records: Records = {}
+
+
+_own = _OfThread()
+
+
+def add(records: Records) -> None:
+    for field, entries in records.items():
+        _own.records.setdefault(field, []).extend(entries)
 
 
 def change(name: str, attribute: str, old: object, new: object) -> None:
     """Record that an attribute of the object `name` changes. None is a value that is not set."""
     headers = {"before_header": name, "after_header": name}
-    _changes.append({**headers, "before": {attribute: old}, "after": {attribute: new}})
+    add({"diff": [{**headers, "before": {attribute: old}, "after": {attribute: new}}]})
 
 
 def creation(name: str, detail: str = PRESENT) -> None:
@@ -42,15 +56,13 @@ def deletion(name: str) -> None:
 
 def drift(name: str, attribute: str, value: str, remedy: str) -> None:
     """Record something that the inventory does not have, and that stays."""
-    _drift.append({"object": name, "attribute": attribute, "value": value, "remedy": remedy})
+    add({"drift": [{"object": name, "attribute": attribute, "value": value, "remedy": remedy}]})
 
 
-def take() -> dict[str, object]:
+def take() -> Records:
     """Return the fields for the program's result, and forget them."""
-    fields: dict[str, object] = {"diff": list(_changes), "drift": list(_drift)}
-    _changes.clear()
-    _drift.clear()
-    return {name: value for name, value in fields.items() if value}
+    records, _own.records = _own.records, {}
+    return records
 
 
 class _WouldChange(BaseException):
@@ -62,6 +74,7 @@ def until_first_change(name: str, *hooks: BaseEventHooks) -> Iterator[list[str]]
     """Preview steps that depend on one another's results. Yields a list that gets `name` if one is due.
 
     `hooks` are the events of the steps' clients, or of the session that builds them. They may only read.
+    Threads within such a block each enter one of their own, without `hooks`.
     """
 
     def refuse(model: OperationModel, **_: object) -> None:

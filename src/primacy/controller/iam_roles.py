@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from primacy.controller import aws, diff, program
+from primacy.controller import aws, diff, program, threads
 from primacy.controller.aws import items, once_visible, unless
 from primacy.controller.ownership import attached
 from primacy.controller.ownership.iam import REMEDY, find_profile, find_role, inline_policy
@@ -36,14 +36,15 @@ class Request:
     path: str = "/"
     boundary: str = ""  # empty: a role keeps the one that it has
     policies: Sequence[str] = ()
-    check_mode: bool = False
+    dry: bool = False
 
 
 def apply(iam: IAMClient, owner: Owner, request: Request) -> list[str]:
     """Return what was changed. A foreign role or another path is refused before any change."""
-    changes = [change for name in request.roles for change in _needed(iam, owner, request, name)]
-    changes += [change for name in request.unneeded for change in _unneeded(iam, owner, request, name)]
-    if not request.check_mode:
+    plans = [_needed(iam, owner, request, name) for name in request.roles]
+    plans += [_unneeded(iam, owner, request, name) for name in request.unneeded]
+    changes = [change for plan in threads.each(list, plans) for change in plan]
+    if not request.dry:
         for _, make in changes:
             once_visible(make)
     return [text for text, _ in changes]
@@ -73,7 +74,7 @@ def _needed(iam: IAMClient, owner: Owner, request: Request, name: str) -> Iterat
         diff.change(f"IAM role {name}", "trust policy", role["AssumeRolePolicyDocument"], request.trust)
         yield f"{name}: trust", partial(iam.update_assume_role_policy, RoleName=name, PolicyDocument=trust)
     yield from _inline(iam, name, request.roles[name]["inline"], exists=bool(role))
-    if role and request.check_mode:
+    if role and request.dry:
         _report_other_policies(iam, request, name, role)
     yield from _governed(iam, request, name, role)
     if not profile:
@@ -131,7 +132,8 @@ def _require_ours(owner: Owner, request: Request, found: RoleTypeDef | InstanceP
 
 def _inline(iam: IAMClient, role: str, wanted: Mapping[str, Document], *, exists: bool) -> Iterator[Change]:
     """Those that shrink come first, so that the sum never exceeds both the old one and the new one."""
-    has = {name: (exists and inline_policy(iam, role, name)) or {} for name in wanted}
+    documents = threads.each(lambda name: (exists and inline_policy(iam, role, name)) or {}, wanted)
+    has = dict(zip(wanted, documents, strict=True))
     for name in sorted(wanted, key=lambda name: len(_plain(wanted[name])) - len(_plain(has[name]))):
         if _plain(wanted[name]) == _plain(has[name]):
             continue

@@ -117,11 +117,11 @@ def _describe_stack(stacks: CloudFormationClient, table: str) -> StackTypeDef | 
     return found["Stacks"][0] if found else None
 
 
-def settle(client: Client, owner: Owner, name: str, template: str, *, check: bool = False) -> Iterator[str]:
+def settle(client: Client, owner: Owner, name: str, template: str, *, dry: bool = False) -> Iterator[str]:
     """Apply and yield each change. Raises Taken."""
     table, stack = find(client, name)
     refuse_foreign(owner, table, stack)
-    if check:
+    if dry:
         yield from _preview(owner, name, table, stack)
         return
     stacks = client("cloudformation")
@@ -197,7 +197,7 @@ def _wait(stacks: CloudFormationClient, change: Literal["create", "update", "del
     waiters[change].wait(StackName=stack_name(table), WaiterConfig=EVERY_2_S)
 
 
-def main(region: str, table: str, cluster: str, template: str, check: bool) -> dict[str, object]:
+def main(region: str, table: str, cluster: str, template: str, dry: bool) -> dict[str, object]:
     owner = Owner.from_environment(cluster, region)
     hint = (
         "compare your permissions with `primacy iam-policy`. `aws cloudformation describe-stack-events"
@@ -207,7 +207,7 @@ def main(region: str, table: str, cluster: str, template: str, check: bool) -> d
         client = aws.clients(aws.session(region))
         changed: list[str] = []
         with excusing_outage(client, table):
-            changed += settle(client, owner, table, template, check=check)
+            changed += settle(client, owner, table, template, dry=dry)
         return {"changed": changed}
 
 

@@ -84,7 +84,7 @@ class Request:
     protects_nodes: bool = False
     usable_zones: Sequence[str] = ()  # for an instance whose own has no capacity
     replacing: Replacing = field(default_factory=Replacing)
-    check_mode: bool = False
+    dry: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,7 +184,7 @@ class Machines:
 
     def _make(self, changes: Iterator[Change]) -> list[str]:
         due = list(changes)
-        if not self.request.check_mode:
+        if not self.request.dry:
             for _, make in due:
                 make()
         return [text for text, _ in due]

@@ -147,9 +147,9 @@ class Balancer:
         secrets_dir: Path,
         side: str = "reader",
         *,
-        check: bool = False,
+        dry: bool = False,
     ) -> None:
-        self._only_checks = check
+        self._only_checks = dry
         self._elb = elb
         self._ec2 = ec2
         self._name = name_of(cluster, side)
@@ -364,12 +364,12 @@ def main(
     secrets_dir: str,
     args: list[str],
     side: str = "reader",
-    check: bool = False,
+    dry: bool = False,
 ) -> dict[str, object]:
     """Call the method `step` of Balancer."""
     elb = aws.client("elbv2", region)
     ec2 = aws.client("ec2", region)
-    balancer = Balancer(elb, ec2, cluster, Path(secrets_dir), side, check=check)
+    balancer = Balancer(elb, ec2, cluster, Path(secrets_dir), side, dry=dry)
     getattr(balancer, step)(*args)
     return {"changed": balancer.changed}
 

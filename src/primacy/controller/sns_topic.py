@@ -110,11 +110,11 @@ class Topic:
 
 
 @aws.failing_as("TopicRefused", "compare your permissions with `primacy iam-policy`.")
-def main(step: str, region: str, cluster: str, check: bool, endpoints: Sequence[str] = ()) -> dict[str, Any]:
+def main(step: str, region: str, cluster: str, dry: bool, endpoints: Sequence[str] = ()) -> dict[str, Any]:
     topic = Topic(aws.clients(aws.session(region)), Owner.from_environment(cluster, region))
     wanted = [endpoint.strip() for endpoint in endpoints]
     changes = list(topic.removals() if step == "remove" else topic.additions(wanted))
-    if not check:
+    if not dry:
         for _, make in changes:
             aws.once_visible(make)
 

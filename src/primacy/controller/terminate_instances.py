@@ -17,7 +17,7 @@ TERMINATE_S = 900.0
 
 @aws.failing_as("AwsCallFailed", "remove the cause, and run this again.")
 def main(
-    region: str, instance_ids: Sequence[str], waits: bool = True, check: bool = False
+    region: str, instance_ids: Sequence[str], waits: bool = True, dry: bool = False
 ) -> dict[str, object]:
     ec2 = aws.client("ec2", region)
 
@@ -26,7 +26,7 @@ def main(
         return [one["InstanceId"] for one in aws.instances(ec2, Filters=filters)] if instance_ids else []
 
     present = remaining()
-    if check or not present:
+    if dry or not present:
         return {"changed": present}
 
     ec2.terminate_instances(InstanceIds=present, Force=True)

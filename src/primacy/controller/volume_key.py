@@ -12,20 +12,20 @@ if TYPE_CHECKING:
     from mypy_boto3_kms import KMSClient
 
 
-def settle(kms: KMSClient, owner: Owner, policy: str, *, check: bool = False) -> dict[str, object]:
+def settle(kms: KMSClient, owner: Owner, policy: str, *, dry: bool = False) -> dict[str, object]:
     """Raises Taken."""
     key = keys.for_volumes(owner.cluster)
     found = keys.look_up(kms, owner, key)
     if found is None:
         diff.creation(f"KMS key {key.alias}")
-        return {"changed": True, "key_arn": "" if check else keys.create(kms, owner, key, policy)["Arn"]}
+        return {"changed": True, "key_arn": "" if dry else keys.create(kms, owner, key, policy)["Arn"]}
     key_id = found["KeyId"]
     is_enabled = found["KeyState"] == "Enabled"
     needs_repair = not is_enabled or not kms.get_key_rotation_status(KeyId=key_id)["KeyRotationEnabled"]
     if needs_repair:
         state = "Enabled, not rotated" if is_enabled else found["KeyState"]
         diff.change(f"KMS key {key.alias}", "state", state, "Enabled, rotated")
-    if needs_repair and not check:
+    if needs_repair and not dry:
         if found["KeyState"] == "PendingDeletion":
             kms.cancel_key_deletion(KeyId=key_id)
         if not is_enabled:
@@ -34,10 +34,10 @@ def settle(kms: KMSClient, owner: Owner, policy: str, *, check: bool = False) ->
     return {"changed": needs_repair, "key_arn": found["Arn"]}
 
 
-def main(region: str, cluster: str, policy: str, check: bool) -> dict[str, object]:
+def main(region: str, cluster: str, policy: str, dry: bool) -> dict[str, object]:
     hint = "compare your permissions with `primacy iam-policy`, and repeat the command."
     with aws.failing_as("KmsKeyUnavailable", hint, f"cannot set up {keys.for_volumes(cluster).alias}"):
-        return settle(aws.client("kms", region), Owner.from_environment(cluster, region), policy, check=check)
+        return settle(aws.client("kms", region), Owner.from_environment(cluster, region), policy, dry=dry)
 
 
 if __name__ == "__main__":

@@ -50,7 +50,7 @@ def test_a_new_vpc_is_awaited(account: Account) -> None:
     refuse(account.ec2, "CreateSecurityGroup", "InvalidVpcID.NotFound")
     wanted = [{"name": "db", "description": "db", "rules": []}]
 
-    assert groups.apply(Vpc(account.ec2, account.lab.vpc), SHOP, wanted, check=False)["ids"]["db"]
+    assert groups.apply(Vpc(account.ec2, account.lab.vpc), SHOP, wanted, dry=False)["ids"]["db"]
 
 
 def test_a_stopped_node_moves_to_another_profile_and_stays_stopped(account: Account) -> None:
@@ -92,7 +92,7 @@ def test_an_issuers_zone_of_another_account_is_skipped(account: Account) -> None
     route53.create_hosted_zone(Name=ISSUER, CallerReference="theirs", **here)
     refuse(route53, "GetHostedZone", "AccessDenied", when=bool)
 
-    assert issuer_zones.apply(route53, vpc, SHOP, [f"https://{ISSUER}"], check=False) == []
+    assert issuer_zones.apply(route53, vpc, SHOP, [f"https://{ISSUER}"], dry=False) == []
     assert list(issuer_zones.remove(route53, vpc)) == []
 
 

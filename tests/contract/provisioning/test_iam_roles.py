@@ -85,7 +85,7 @@ def test_the_same_name_in_a_second_region_needs_a_prefix(account: Account) -> No
 
 def test_tags_path_and_boundary_are_in_the_creating_calls(account: Account) -> None:
     settings = {"path": "/databases/", "boundary": account.policy("boundary")}
-    assert account.roles(**settings, check_mode=True)
+    assert account.roles(**settings, dry=True)
     assert account.calls("CreateRole") == []
 
     account.roles(**settings)

@@ -25,7 +25,7 @@ def groups(account: Account, name: str) -> set[str]:
 
 def test_everything_has_its_tags_from_the_creating_call(account: Account) -> None:
     account.roles()
-    assert account.machines(check_mode=True)
+    assert account.machines(dry=True)
     assert account.calls("RunInstances") == []
 
     account.machines()

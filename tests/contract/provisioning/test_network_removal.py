@@ -255,8 +255,8 @@ def test_check_mode_deletes_nothing(lab: Lab, ec2: Any) -> None:
     shop = Cluster(lab, ec2, "shop", "nat-instances").build()
     was = contents(ec2, shop.vpc)
 
-    assert shop.step("routes", virtual_ips=[], check=True)["changed"]
-    assert f"VPC {shop.vpc}" in shop.step("remove", check=True)["deleted"]
+    assert shop.step("routes", virtual_ips=[], dry=True)["changed"]
+    assert f"VPC {shop.vpc}" in shop.step("remove", dry=True)["deleted"]
     assert contents(ec2, shop.vpc) == was
 
 

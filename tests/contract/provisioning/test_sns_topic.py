@@ -24,8 +24,8 @@ def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Region]:
         yield made
 
 
-def step(name: str, *, check: bool = False) -> dict[str, Any]:
-    return sns_topic.main(name, "eu-central-1", "shop", check, ENDPOINTS if name == "create" else ())
+def step(name: str, *, dry: bool = False) -> dict[str, Any]:
+    return sns_topic.main(name, "eu-central-1", "shop", dry, ENDPOINTS if name == "create" else ())
 
 
 def topics(region: Region) -> list[str]:
@@ -33,7 +33,7 @@ def topics(region: Region) -> list[str]:
 
 
 def test_check_mode_names_what_a_run_then_does_once_and_shows_no_token(region: Region) -> None:
-    checked = step("create", check=True)
+    checked = step("create", dry=True)
     assert topics(region) == []
 
     made = step("create")

@@ -38,8 +38,8 @@ class Buckets:
         policy["Statement"] = [one for one in policy["Statement"] if one["Sid"] != without]
         self.second.put_bucket_policy(Bucket=self.copy, Policy=json.dumps(policy))
 
-    def replicate(self, check=False, **changed):
+    def replicate(self, dry=False, **changed):
         copy = {"region": REGION, "bucket": self.copy, "account": SECOND_ACCOUNT, "retention_days": "7"}
         copy |= {"kms_key": "", "source_kms_key": ""}
         copy |= {"iam_prefix": self.owner.cluster, "iam_path": "/", "iam_boundary": ""}
-        return backup_copy.main(REGION, self.own, self.owner.cluster, copy | changed, check)["changed"]
+        return backup_copy.main(REGION, self.own, self.owner.cluster, copy | changed, dry)["changed"]

@@ -160,7 +160,7 @@ def test_a_hole_among_replicated_objects_alerts_until_an_immediate_apply_closes_
     assert segment(2) in shop.alert()
     assert segment(2) in shop.alert("the next primary")
     assert shop.alert("without a copy", has_copy=False) == ""
-    assert shop.apply(check=True) == ["1 objects"]
+    assert shop.apply(dry=True) == ["1 objects"]
     assert segment(2) in shop.alert()
 
     assert shop.apply() == ["1 objects"]
@@ -337,7 +337,7 @@ def test_an_object_that_expires_between_the_two_listings_is_no_hole(shop, monkey
     monkeypatch.setattr(backup_catch_up, "REPLICATED_WITHIN_S", 0)
     monkeypatch.setattr(backup_catch_up, "_objects", then_expire)
 
-    assert shop.apply(check=True) == []
+    assert shop.apply(dry=True) == []
 
 
 def test_an_apply_warns_while_the_cause_lasts_and_still_closes_the_hole(shop, monkeypatch, capsys):

@@ -44,7 +44,7 @@ def write(client, bucket):
 
 @pytest.mark.parametrize("path", ["/", "/teams/db/"])
 def test_old_and_new_objects_arrive_and_neither_account_can_delete_them(buckets, path, capsys):
-    assert "replication" in buckets.replicate(iam_path=path, check=True)
+    assert "replication" in buckets.replicate(iam_path=path, dry=True)
     assert objects(buckets.second, buckets.copy) == {}
 
     buckets.replicate(iam_path=path)

@@ -54,7 +54,7 @@ def test_the_size_is_a_minimum_for_running_and_stopped_nodes_and_a_second_run_ch
 def test_check_mode_reports_and_changes_nothing(lab: Lab) -> None:
     before = found(lab)
 
-    assert apply(lab.client("ec2"), replace(REQUEST, check_mode=True))["changed"]
+    assert apply(lab.client("ec2"), replace(REQUEST, dry=True))["changed"]
     assert found(lab) == before
 
 

@@ -40,7 +40,7 @@ class Account:
         self.subnets = (lab.subnet, other["Subnet"]["SubnetId"])
 
     def run(self, verb: str, *words: str) -> list[str]:
-        balancer = Balancer(self.elb, self.ec2, "shop", self.secrets, self.side, check=self.only_checks)
+        balancer = Balancer(self.elb, self.ec2, "shop", self.secrets, self.side, dry=self.only_checks)
         getattr(balancer, verb)(*words)
         return balancer.changed
 

@@ -125,7 +125,7 @@ def test_each_step_changes_what_check_mode_announced_and_nothing_the_second_time
         ("remove", {"in_use": False}, 2),
         ("remove", {"in_use": False, "delete_logs": True}, 3),
     ):
-        announced = step(lab, name, settings, check=True, **changes)
+        announced = step(lab, name, settings, dry=True, **changes)
 
         assert len(announced) == count, (name, changes)
         assert step(lab, name, settings, **changes) == announced

@@ -25,12 +25,12 @@ def test_a_role_goes_without_its_neighbour_and_the_users_policy(account: Account
     iam.attach_role_policy(RoleName="shop-db", PolicyArn=theirs)
     iam.create_role(RoleName="shop-db-eu", AssumeRolePolicyDocument=json.dumps(TRUST))
 
-    def roles_after(check_mode):
-        delete_iam_roles.main(REGION, ["shop-db", "shop-mon"], check_mode)
+    def roles_after(dry):
+        delete_iam_roles.main(REGION, ["shop-db", "shop-mon"], dry)
         return {role["RoleName"] for role in iam.list_roles()["Roles"]}
 
-    assert roles_after(check_mode=True) == {"shop-db", "shop-db-eu"}
-    assert roles_after(check_mode=False) == {"shop-db-eu"}
+    assert roles_after(dry=True) == {"shop-db", "shop-db-eu"}
+    assert roles_after(dry=False) == {"shop-db-eu"}
     assert iam.get_policy(PolicyArn=theirs)
 
 

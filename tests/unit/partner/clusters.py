@@ -49,7 +49,7 @@ class Cluster:
 
     def step(self, name: str, /, **more: object) -> dict[str, Any]:
         wish = {"directory": str(self.root), "partner": self.named, "state": self.state, "own": self.own}
-        wish |= {"check_mode": False, "silence": "", "client_cidrs": [], "name": "", "cluster": self.name}
+        wish |= {"dry": False, "silence": "", "client_cidrs": [], "name": "", "cluster": self.name}
         return run(name, wish | {"region": self.region, "vpc_id": self.vpc, "tables": [self.table]} | more)
 
     def refusal(self, name: str = "record", /, **more: object) -> str:

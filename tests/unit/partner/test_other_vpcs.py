@@ -116,4 +116,4 @@ def test_a_vpc_in_which_the_name_would_not_resolve_is_refused_also_in_check_mode
 
     for vpc, reason in reasons.items():
         with pytest.raises(Failure, match=f"WriterDnsRefused.*{vpc}.*{reason}"):
-            shop.step("check-vpcs", name=NAME, vpc_ids=[vpc], check_mode=True)
+            shop.step("check-vpcs", name=NAME, vpc_ids=[vpc], dry=True)

@@ -122,7 +122,7 @@ def test_a_playbook_forces_a_termination_that_hangs_and_touches_nothing_else(
     monkeypatch.setattr(aws, "STEP_S", 0.1)
     monkeypatch.setattr(terminate_instances, "TERMINATE_S", 30)
     assert terminate_instances.main("eu-central-1", []) == {"changed": []}
-    assert terminate_instances.main("eu-central-1", named, check=True) == {"changed": named}
+    assert terminate_instances.main("eu-central-1", named, dry=True) == {"changed": named}
     assert shop.states(hung) == {"running"}
 
     shop.lab.api.region.api_fault("hung-stops", 1)

@@ -95,7 +95,7 @@ def shop(client):
 
 
 def test_a_new_bucket_is_private_and_expires_only_old_versions(shop):
-    assert shop.settle(check=True) == ["bucket"]
+    assert shop.settle(dry=True) == ["bucket"]
     assert backup_bucket.find(shop.s3, shop.bucket) is None
 
     shop.settle("the-key")
@@ -128,7 +128,7 @@ def test_old_versions_expire_sooner_only_if_the_inventory_says_so_and_other_rule
     )
 
     shop.settle()
-    shop.settle(version_days=3, check=True)
+    shop.settle(version_days=3, dry=True)
     assert shop.expiries() == {"primacy": 30, "theirs": 30}
 
     shop.settle(version_days=3)
@@ -155,7 +155,7 @@ def test_manual_changes_stay_and_are_reported_and_a_check_shows_its_changes(shop
     shop.s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Suspended"})
     diff.take()
 
-    assert shop.settle("the-key", version_days=3, check=True) == ["encryption", "lifecycle", "versions"]
+    assert shop.settle("the-key", version_days=3, dry=True) == ["encryption", "lifecycle", "versions"]
 
     report = diff.take()
     assert [one["attribute"] for one in report["drift"]] == ["public access block", "policy"]
@@ -240,7 +240,7 @@ def test_a_new_role_replaces_the_former_one_but_not_in_a_check(shop):
         Tags=tag_list(shop.owner.tags()),
     )
 
-    assert shop.replicate(iam_prefix=other_prefix, check=True) == ["role's policy", "replication"]
+    assert shop.replicate(iam_prefix=other_prefix, dry=True) == ["role's policy", "replication"]
     assert backup_role.find(iam, shop.role)
 
     assert shop.replicate(iam_prefix=other_prefix) == ["role's policy", "role deleted", "replication"]
@@ -254,7 +254,7 @@ def test_a_teardown_completes_the_copy_and_keeps_both_buckets(shop):
     shop.edit_replication(Status="Disabled")
     shop.s3.put_object(Bucket=shop.bucket, Key=BACKUP)
     shop.s3.put_object(Bucket=shop.bucket, Key="of-another-program")
-    assert shop.replicate(region="", check=True) == ["replication ended"]
+    assert shop.replicate(region="", dry=True) == ["replication ended"]
     assert shop.keys(shop.copy) == []
 
     assert shop.remove() == ["1 objects", "role deleted", "replication ended"]
@@ -305,7 +305,7 @@ def test_a_check_copies_nothing_and_catalogs_are_copied_last(shop):
     catalog = "primacy/backup/a.info"
     for key in (catalog, BACKUP):
         shop.s3.put_object(Bucket=shop.bucket, Key=key)
-    assert shop.replicate(check=True) == ["bucket", "role", "replication"]
+    assert shop.replicate(dry=True) == ["bucket", "role", "replication"]
     assert backup_bucket.find(shop.s3, shop.copy) is None
     assert backup_role.find(shop.client("iam"), shop.role) is None
     copied = []

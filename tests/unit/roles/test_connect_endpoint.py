@@ -184,7 +184,7 @@ def test_an_endpoint_is_deleted_only_if_it_is_ours_and_must_and_can_move(region:
     build(region, other if reason == "other zone" else region.lab.subnet)
     subnets = [] if reason == "no other subnet" else [other]
 
-    evacuate(region, *subnets, check=reason == "check mode")
+    evacuate(region, *subnets, dry=reason == "check mode")
 
     assert states(region.ec2) == ["create-complete"]
 

@@ -294,8 +294,8 @@ def test_a_dry_run_tells_the_programs_that_ignore_check_mode_to_change_nothing(r
 
     assert (play.error, final_backups(play), play.called("forget_cluster", "backup_removal")) == ("", [], [])
     told = play.called("network", "reader_balancer", "terminate_instances")
-    assert {call.arg("request", "check") for call in told} == {True}
-    assert [call.arg("request", "check_mode") for call in play.called("delete_iam_roles")] == [True]
+    assert {call.arg("request", "dry") for call in told} == {True}
+    assert [call.arg("request", "dry") for call in play.called("delete_iam_roles")] == [True]
 
 
 def test_volumes_and_network_stay_while_an_instance_is_left(region):

@@ -47,8 +47,8 @@ class Controller:
     def files(self) -> dict[str, str]:
         return {n: e.content.decode() for n, e in directory.read(self.root).items() if e.content is not None}
 
-    def step(self, name: str, *roles: dict[str, Any], check_mode: bool = False, **more: str) -> bool:
-        wish = {"check_mode": check_mode, "checks_permissions": False, "roles": roles, **more}
+    def step(self, name: str, *roles: dict[str, Any], dry: bool = False, **more: str) -> bool:
+        wish = {"dry": dry, "checks_permissions": False, "roles": roles, **more}
         with opened(Account(self.session, "main"), self.root) as copy:
             return run(name, copy, wish | {"endpoints": [{"vip": "172.16.52.1", "port": 5432}]})
 

@@ -46,7 +46,7 @@ def test_secret_and_parameter_have_the_shape_of_rds_and_follow_the_directory(
 
 def test_check_mode_says_whether_a_login_is_outdated_and_leaves_it(first: Controller) -> None:
     def is_outdated() -> bool:
-        return first.step("publish", WITH_A_PARAMETER, check_mode=True)
+        return first.step("publish", WITH_A_PARAMETER, dry=True)
 
     assert is_outdated()
     assert first.step("publish", WITH_A_PARAMETER)

@@ -46,7 +46,7 @@ def test_an_edit_and_a_deletion_reach_the_other_controller(first: Controller, se
     first.write({"passwords/app": "two\n"})
     (first.root / "ca.crt").unlink()
 
-    assert (first.step("fetch", check_mode=True), first.step("fetch")) == (False, True)
+    assert (first.step("fetch", dry=True), first.step("fetch")) == (False, True)
     second.step("fetch")
     assert second.files() == {"ca.key": "key", "passwords/app": "two\n", "ssh/id_ed25519": "ssh"}
 

@@ -79,7 +79,7 @@ provision_network_request:
   cluster: "{{ primacy_cluster | string }}"
   region: "{{ primacy_region }}"
   vpc_id: "{{ provision_vpc.vpc.id }}"
-  check: "{{ ansible_check_mode }}"
+  dry: "{{ ansible_check_mode }}"
 
 # Excludes tables that only other subnets use: those get the routes to the virtual IPs and nothing else.
 provision_node_table_ids: >-

@@ -1,4 +1,4 @@
-"""Run one step on a cluster's network. With `check` in the request, nothing is changed."""
+"""Run one step on a cluster's network. With `dry` in the request, nothing is changed."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ def run(client: Client, owner: Owner, step: str, request: dict[str, Any]) -> dic
     if step not in STEPS:
         raise ValueError(step)
     vpc = Vpc(client("ec2"), request["vpc_id"])
-    check = request.get("check", False)
+    dry = request.get("dry", False)
 
     if step == "list":
         return _list(vpc, owner)
     if step == "groups":
-        return groups.apply(vpc, owner, request["groups"], check=check)
+        return groups.apply(vpc, owner, request["groups"], dry=dry)
     if step == "admit":
-        return groups.admit(vpc, owner, request["group"], check=check)
+        return groups.admit(vpc, owner, request["group"], dry=dry)
     if step == "gateway-endpoints":
-        return _apply(endpoints.gateway_changes(vpc, owner, request["tables"]), check=check)
+        return _apply(endpoints.gateway_changes(vpc, owner, request["tables"]), dry=dry)
     if step == "interface-endpoints":
-        return _interface_endpoints(client, vpc, owner, request, check=check)
+        return _interface_endpoints(client, vpc, owner, request, dry=dry)
 
     # The steps of a teardown.
     if not vpc.all(VPC):  # a named VPC may have been deleted since an earlier one
@@ -39,20 +39,20 @@ def run(client: Client, owner: Owner, step: str, request: dict[str, Any]) -> dic
     if step == "cut-off":
         return {"changed": False, "cut_off": routes.cut_off(dependents)}
     if step == "routes":
-        deleted = routes.delete(dependents, request["named"], request["virtual_ips"], check=check)
+        deleted = routes.delete(dependents, request["named"], request["virtual_ips"], dry=dry)
         return {"changed": bool(deleted), "deleted": deleted}
-    return removal.remove(dependents, client, check=check)
+    return removal.remove(dependents, client, dry=dry)
 
 
 def _interface_endpoints(
-    client: Client, vpc: Vpc, owner: Owner, request: dict[str, Any], *, check: bool
+    client: Client, vpc: Vpc, owner: Owner, request: dict[str, Any], *, dry: bool
 ) -> dict[str, Any]:
     wanted = (request["services"], request["subnets"], request["group"])
-    result = _apply(endpoints.interface_changes(vpc, owner, *wanted), check=check)
+    result = _apply(endpoints.interface_changes(vpc, owner, *wanted), dry=dry)
 
     issuers = request.get("issuers")
     if issuers:
-        zones = issuer_zones.apply(client("route53"), vpc, owner, issuers, check=check)
+        zones = issuer_zones.apply(client("route53"), vpc, owner, issuers, dry=dry)
         result["zones"] = zones
         result["changed"] |= bool(zones)
     return result
@@ -75,11 +75,11 @@ def _list(vpc: Vpc, owner: Owner) -> dict[str, Any]:
     }
 
 
-def _apply(changes: Iterable[endpoints.Change], *, check: bool) -> dict[str, Any]:
+def _apply(changes: Iterable[endpoints.Change], *, dry: bool) -> dict[str, Any]:
     services = []
     for service, change in changes:
         services.append(service)
-        if not check:
+        if not dry:
             change()
     return {"changed": bool(services), "services": services}
 

@@ -111,8 +111,8 @@ def _existing(ec2: EC2Client, group_id: str) -> dict[Rule, Part]:
     return found
 
 
-def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> dict[str, Any]:
-    """Return {"changed", "ids", "revoked"}. With `check`, change nothing; a missing group has no ID."""
+def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, dry: bool) -> dict[str, Any]:
+    """Return {"changed", "ids", "revoked"}. With `dry`, change nothing; a missing group has no ID."""
     ids = {}
     revoked = []
     changed = False
@@ -122,7 +122,7 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
         _report(f"security group {name}", planned)
         group_id = planned.group_id
         stale = sorted(planned.stale)
-        if not check:
+        if not dry:
             group_id = (
                 group_id
                 or once_visible(
@@ -140,7 +140,7 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
     return {"changed": changed, "ids": ids, "revoked": revoked}
 
 
-def admit(vpc: Vpc, owner: Owner, group: Wanted, *, check: bool) -> dict[str, Any]:
+def admit(vpc: Vpc, owner: Owner, group: Wanted, *, dry: bool) -> dict[str, Any]:
     """Add the rules that an existing group lacks, and revoke none. Raises Failure if there is no group."""
     name = f"{owner.cluster}-{group['name']}"
     planned = replace(plan(vpc, owner, group, vpc.blocks()), stale={}, extra={})
@@ -148,7 +148,7 @@ def admit(vpc: Vpc, owner: Owner, group: Wanted, *, check: bool) -> dict[str, An
         raise Failure("NeedsWholeApply", f"the security group {name} is missing.", "run `primacy apply`.")
 
     _report(f"security group {name}", planned)
-    if not check:
+    if not dry:
         _change_rules(vpc.ec2, owner, planned.group_id, planned)
     return {"changed": bool(planned.missing)}
 

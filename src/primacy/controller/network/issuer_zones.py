@@ -38,9 +38,7 @@ SERVICE = "sts-oidc"
 REFERENCE = "primacy-issuer-"
 
 
-def apply(
-    route53: Route53Client, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check: bool
-) -> list[str]:
+def apply(route53: Route53Client, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, dry: bool) -> list[str]:
     """Point each issuer's name to the endpoint, and return the names that changed. Others' zones stay."""
     zones = {f"{name}.": zone for name, zone in aws.zones_of(route53, _reference_to(vpc))}
     changed = []
@@ -49,7 +47,7 @@ def apply(
         zone = found["HostedZone"] if found else None
         if name in zones and not zone:
             continue
-        if check:
+        if dry:
             if not zone or not _record(route53, zone):
                 diff.creation(f"alias record {name}")
                 changed.append(name)

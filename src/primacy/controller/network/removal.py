@@ -48,13 +48,13 @@ RELEASED_WITHIN_S = 120.0  # their interfaces and addresses may outlast them
 _IN_USE = ("DependencyViolation", "InvalidIPAddress.InUse", "InvalidNetworkInterface.InUse", "AuthFailure")
 
 
-def remove(dependents: Dependents, client: Client, *, check: bool) -> dict[str, Any]:
-    """Return {"changed", "deleted", "kept"}. With `check`, change nothing."""
+def remove(dependents: Dependents, client: Client, *, dry: bool) -> dict[str, Any]:
+    """Return {"changed", "deleted", "kept"}. With `dry`, change nothing."""
     kept = dependents.kept | _addresses_in_use(dependents)
     doomed = _in_order(dependents.held - kept.keys())
     changed = bool(doomed)
 
-    if not check:
+    if not dry:
         changed |= _hand_over(dependents)
 
         # Before any deletion, because a zone outlives its VPC and is found through it.

@@ -24,7 +24,7 @@ def cut_off(dependents: Dependents) -> list[str]:
 
 
 def delete(
-    dependents: Dependents, named: Collection[str], virtual_ips: Collection[str], *, check: bool
+    dependents: Dependents, named: Collection[str], virtual_ips: Collection[str], *, dry: bool
 ) -> list[tuple[str, str]]:
     """Delete the routes to the cluster's instances, and return each one's table and destination.
 
@@ -32,7 +32,7 @@ def delete(
     blackhole routes. A neighbour may use the same addresses in other tables, which are left alone.
     """
     routes = list(_routes_of_cluster(dependents, named, virtual_ips))
-    if not check:
+    if not dry:
         for table_id, destination in routes:
             dependents.vpc.ec2.delete_route(RouteTableId=table_id, DestinationCidrBlock=destination)
     return routes

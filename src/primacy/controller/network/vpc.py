@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal
 
-from primacy.controller import aws
+from primacy.controller import aws, threads
 from primacy.controller.aws import items, where
 from primacy_base.common.ownership import CLUSTER, REGION, USER, Owner, Standing, Tags, tag_list, tags_from
 
@@ -169,9 +169,9 @@ class Vpc:
 
     def all(self, *kinds: str) -> list[Part]:
         """Return the resources of these kinds, or of every kind. Addresses are those of the region."""
-        for kind in kinds or _IDS:
-            if kind not in self._parts:
-                self._parts[kind] = self._list(kind)
+        missing = [kind for kind in kinds or _IDS if kind not in self._parts]
+        for stage in ([one for one in missing if one != CONNECT], [one for one in missing if one == CONNECT]):
+            self._parts.update(zip(stage, threads.each(self._list, stage), strict=True))  # see `_list`
         return [part for kind in kinds or _IDS for part in self._parts[kind]]
 
     def _list(self, kind: str) -> list[Part]:

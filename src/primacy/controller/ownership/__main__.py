@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from primacy.controller import aws, diff, program
+from primacy.controller import aws, diff, program, threads
 from primacy.controller.aws import Client
 from primacy.controller.ownership import iam, network, services
 from primacy.controller.ownership.guard import Taken, complete_tags
@@ -17,7 +17,8 @@ FINDERS = {"network": network.resources, "iam": iam.resources, "services": servi
 
 
 def run(client: Client, owner: Owner, request: dict[str, Any], *, tags: bool) -> dict[str, Any]:
-    found = [one for part, finder in FINDERS.items() for one in finder(client, owner, request[part])]
+    parts = threads.each(lambda part: list(FINDERS[part](client, owner, request[part])), FINDERS)
+    found = [one for part in parts for one in part]
     problems = [str(Taken(one, owner)) for one in found if one.standing(owner) is Standing.FOREIGN]
     untagged = [one for one in found if one.missing_tags(owner)] if not problems else []
     for one in untagged:
@@ -25,6 +26,7 @@ def run(client: Client, owner: Owner, request: dict[str, Any], *, tags: bool) ->
         diff.change(f"{one.kind} {one.name}", "tags", {key: one.tags.get(key) for key in missing}, missing)
     if tags:
         untagged = [one for one in untagged if complete_tags(one, owner)]
+    found.sort(key=lambda one: (one.kind, one.name))  # AWS lists them in any order
     return {
         "problems": problems,
         "untagged": [f"{one.kind} {one.name}" for one in untagged],

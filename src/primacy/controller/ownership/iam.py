@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
-from primacy.controller import aws
+from primacy.controller import aws, threads
 from primacy.controller.aws import Client, code_of, unless, where
 from primacy_base.common.ownership import (
     CLUSTER,
@@ -39,12 +39,19 @@ RELEASED_POLICIES = {"db": ("failover-agent", "dynamodb"), "mon": ("alertmanager
 def resources(client: Client, owner: Owner, request: dict[str, Any]) -> Iterator[Resource]:
     """`request` has the `prefix` of the names, and the suffixes of the `roles` that the inventory needs."""
     remedy = REMEDY.format(cluster=owner.cluster, region=owner.region)
-    yield from _roles(client("iam"), owner, request, remedy)
-    ec2 = client("ec2")
-    by_name = [where("key-name", request["prefix"])]
-    for key in ec2.describe_key_pairs(Filters=by_name)["KeyPairs"]:
+    iam, ec2 = client("iam"), client("ec2")
+    finders = (
+        _roles(iam, owner, request, remedy),
+        _key_pairs(ec2, request["prefix"], remedy),
+        _instances(ec2, owner),
+    )
+    for found in threads.each(list, finders):
+        yield from found
+
+
+def _key_pairs(ec2: EC2Client, name: str, remedy: str) -> Iterator[Resource]:
+    for key in ec2.describe_key_pairs(Filters=[where("key-name", name)])["KeyPairs"]:
         yield _in_ec2(ec2, "key pair", key["KeyName"], key["KeyPairId"], key.get("Tags"), remedy=remedy)
-    yield from _instances(ec2, owner)
 
 
 def find_role(iam: IAMClient, name: str) -> RoleTypeDef | None:

@@ -49,12 +49,12 @@ def resources(client: Client, owner: Owner, request: Request) -> Iterator[Resour
         )
 
     vpc = Vpc.of_cluster(ec2, owner, request["vpc_id"])
+    inside = vpc.all(VPC, SUBNET, TABLE, ACL, GROUP, GATEWAY, NAT, ENDPOINT, CONNECT) if vpc else []
     for part, remedy in _clashes(ec2, vpc, owner, request):
         yield resource(part, part.creator_tags, remedy=remedy)
     if not vpc or not vpc.all(VPC):
         return
     named = {request["vpc_id"], *request["private"], *request["public"], *request["shared"]}
-    inside = vpc.all(VPC, SUBNET, TABLE, ACL, GROUP, GATEWAY, NAT, ENDPOINT, CONNECT)
     for part in (*inside, *created_by(ec2, ADDRESS, owner)):
         if part.is_from(owner) and part.id not in named:
             yield resource(part, part.creator_tags)

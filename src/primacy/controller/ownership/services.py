@@ -10,7 +10,15 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from primacy.controller import aws, backup_bucket, backup_role, cloudwatch, lease_table, reader_balancer
+from primacy.controller import (
+    aws,
+    backup_bucket,
+    backup_role,
+    cloudwatch,
+    lease_table,
+    reader_balancer,
+    threads,
+)
 from primacy.controller.aws import Client, where
 from primacy.controller.backup_copy import excusing_outage, find_copy
 from primacy.controller.ownership import keys
@@ -25,9 +33,9 @@ Found = Iterator[Resource | None]
 
 
 def resources(client: Client, owner: Owner, request: Request) -> Iterator[Resource]:
-    for feature, finder in _FINDERS.items():
-        if request.get(feature):
-            yield from filter(None, finder(client, owner, request))
+    finders = (finder(client, owner, request) for name, finder in _FINDERS.items() if request.get(name))
+    for found in threads.each(list, finders):
+        yield from filter(None, found)
 
 
 def _table(client: Client, _owner: Owner, request: Request) -> Found:
@@ -55,7 +63,8 @@ def _secrets(client: Client, owner: Owner, request: Request) -> Found:
     yield keys.find(client("kms"), keys.for_secrets(owner.cluster))
     yield find_secret(manager, f"primacy/{owner.cluster}/controller", owner)
     policies = published.list_policies(client("iam"))
-    for role in request.get("roles", ()):
+
+    def of_role(role: Request) -> Found:
         secret = f"primacy/{owner.cluster}/roles/{role['name']}"
         yield find_secret(manager, secret, owner)
         name = published.policy_name(request.get("iam_prefix") or owner.cluster, role["name"])
@@ -63,6 +72,9 @@ def _secrets(client: Client, owner: Owner, request: Request) -> Found:
         yield policy.resource if policy else None
         if role.get("has_parameter"):
             yield published.find_parameter(client("ssm"), owner, secret, policy)
+
+    for found in threads.each(list, map(of_role, request.get("roles", ()))):
+        yield from found
 
 
 def _cloudwatch(client: Client, owner: Owner, _request: Request) -> Found:

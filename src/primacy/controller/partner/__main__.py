@@ -187,10 +187,10 @@ def _preview(step: str, request: Request, root: Path) -> dict[str, Any]:
 def run(step: str, request: Request) -> dict[str, Any]:
     root = Path(request["directory"])
     if step in ("check", "record"):
-        return record(request, root, writes=step == "record" and not request["check_mode"])
+        return record(request, root, writes=step == "record" and not request["dry"])
     if step == "check-vpcs":
         return check_vpcs(request, root)
-    if request["check_mode"]:
+    if request["dry"]:
         return _preview(step, request, root)
     steps: dict[str, Step] = {"connect": connect, "name": name, "leave": leave, "teardown": tear_down}
     return steps[step](request, root)

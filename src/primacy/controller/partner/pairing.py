@@ -174,7 +174,7 @@ def _first_files(
     _require_answer(name, partner)
     is_second = request["partner"].get("first") == name and not own["brings_data"]
     if is_second and not (other and partner.nodes["members"]):
-        if request["check_mode"]:  # `primacy apply` builds or prepares the partner first
+        if request["dry"]:  # `primacy apply` builds or prepares the partner first
             return {}
         hint = "run `primacy apply --partner PARTNER_INVENTORY`, which builds both clusters"
         raise Refused(f"{name} is not ready to be copied", hint)

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from typing import Any
 
-from primacy.controller import aws
+from primacy.controller import aws, threads
 from primacy.controller.preflight import (
     backups,
     caller,
@@ -26,7 +25,6 @@ from primacy.controller.preflight.shared_network import SharedNetwork
 def run_checks(request: dict[str, Any]) -> dict[str, object]:
     """Run the checks for the request from roles/preflight/tasks/account.yml."""
     client = aws.clients(aws.session(request["region"]), aws.BRIEF)
-    # The factory keeps each client, and must build it before the threads start.
     ec2 = client("ec2")
     iam = client("iam")
     quotas = client("service-quotas")
@@ -68,9 +66,8 @@ def run_checks(request: dict[str, Any]) -> dict[str, object]:
     }
     if bucket:
         checks["the backup bucket"] = bucket.check
-    with ThreadPoolExecutor(len(checks)) as threads:
-        for found in threads.map(lambda item: _run(*item), checks.items()):
-            findings += found
+    for found in threads.each(lambda item: _run(*item), checks.items()):
+        findings += found
     return _result(findings)
 
 

@@ -1,6 +1,6 @@
 """Run one step for roles/cluster_secrets. The result never contains a secret.
 
-The request has `region`, `cluster`, `directory`, `check_mode`, and for the steps that need them `roles`,
+The request has `region`, `cluster`, `directory`, `dry`, and for the steps that need them `roles`,
 `endpoints`, `writer_name`, `writer_balancer`, `host_choice`, `iam_prefix`, `iam_path`, `checks_permissions`,
 the fields of `applications.Server`, and the arguments of `applications.check`.
 """
@@ -28,14 +28,14 @@ def run(step: str, copy: WorkingCopy, request: dict[str, Any]) -> bool:
     if step in needs and request["checks_permissions"]:
         moves.check_permissions(copy.account, needs[step])
     if step == "fetch":  # an edited password, or what an interrupted run left, is stored before it is used
-        return copy.fetch() and not request["check_mode"] and copy.store()
-    if request["check_mode"] and step != "publish":
+        return copy.fetch() and not request["dry"] and copy.store()
+    if request["dry"] and step != "publish":
         return False
     if step == "publish":
         names = applications.Names(
             request.get("iam_prefix") or copy.account.cluster, request.get("iam_path") or "/"
         )
-        if request["check_mode"]:
+        if request["dry"]:
             return _preview_publishing(copy, roles, _server(request), names)
         # An outdated copy would publish an old password over a new one.
         copy.check_current()
@@ -53,16 +53,20 @@ def _preview_publishing(
     hooks = [
         one.meta.events for one in (client("secretsmanager"), client("ssm"), client("iam"), client("kms"))
     ]
-    outdated = []
-    for role in roles:
+    publish = applications.publisher(copy.account, copy.root, roles, server, names)
+
+    def is_outdated(role: applications.Role) -> bool:
         name = f"published login of {role.name}"
         if not (copy.root / "passwords" / role.password_file).is_file():  # check mode has generated none
             diff.creation(name)
-            outdated.append(name)
-            continue
-        with diff.until_first_change(name, *hooks) as changed:
-            applications.publish(copy.account, copy.root, [role], server, names)
-        outdated += changed
+            return True
+        with diff.until_first_change(name) as changed:
+            publish(role)
+        return bool(changed)
+
+    outdated = []
+    with diff.until_first_change("published logins", *hooks):
+        outdated = applications.names_where(is_outdated, roles)
     return bool(outdated)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import threading
 import uuid
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypedDict
@@ -59,6 +60,7 @@ class Account:
         self.owner = Owner.from_environment(cluster, self.region)
         self.tags = tag_list(self.owner.tags())
         self._key_arn = ""
+        self._key_lock = threading.Lock()  # two threads would each create a key
         self.client = aws.clients(session, config)
 
     def secret(self, name: str) -> Secret:
@@ -74,12 +76,13 @@ class Account:
 
     def key(self) -> str:
         """Return the ARN of the secrets' KMS key, which is created if it is missing and is never deleted."""
-        if not self._key_arn:
-            kms = self.client("kms")
-            key = keys.for_secrets(self.cluster)
-            found = keys.look_up(kms, self.owner, key)
-            found = found or keys.create(kms, self.owner, key, json.dumps(self._key_policy()))
-            self._key_arn = found["Arn"]
+        with self._key_lock:
+            if not self._key_arn:
+                kms = self.client("kms")
+                key = keys.for_secrets(self.cluster)
+                found = keys.look_up(kms, self.owner, key)
+                found = found or keys.create(kms, self.owner, key, json.dumps(self._key_policy()))
+                self._key_arn = found["Arn"]
         return self._key_arn
 
     def _key_policy(self) -> dict[str, object]:

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import ipaddress
 import json
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from primacy.controller import threads
 from primacy.controller.aws import DENIED, items, unless
 from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.controller.secret_store import Refused, published
-from primacy.controller.secret_store.account import CURRENT, PENDING, PREVIOUS, Account, Secret
+from primacy.controller.secret_store.account import CURRENT, PENDING, PREVIOUS, Account, Secret, Version
 from primacy.controller.secret_store.published import Policy
 
 if TYPE_CHECKING:
@@ -63,27 +64,32 @@ def check(account: Account, roles: list[Role], without_login: Collection[str]) -
 
     `without_login` are the roles with NOLOGIN. Raises Refused if a secret would be left without a login.
     """
-    ending = []
-    for role in roles:
+
+    def ends_its_rotation(role: Role) -> bool:
         can_log_in = role.name not in without_login
         if role.rotates and can_log_in:
-            continue
+            return False
 
         secret = account.secret(f"roles/{role.name}")
         current = secret.read()
         user = json.loads(current.value)["username"] if current else ""
         is_ending = not role.rotates and user in (f"{role.name}_a", f"{role.name}_b")
-        if is_ending and can_log_in:
-            ending.append(role.name)
-        elif is_ending:
+        if is_ending and not can_log_in:
             hint = (
                 "remove NOLOGIN, so that the secret can name the role itself again (docs/how-to/rotation.md)."
             )
             raise _login_in_use(role, "has NOLOGIN and no rotate_days", user, secret, hint)
-        elif role.rotates and user == role.name:
+        if role.rotates and user == role.name:
             hint = "remove NOLOGIN, and add it again after `primacy apply` has rotated once."
             raise _login_in_use(role, "has NOLOGIN", user, secret, hint)
-    return ending
+        return is_ending
+
+    return names_where(ends_its_rotation, roles)
+
+
+def names_where(holds: Callable[[Role], bool], roles: list[Role]) -> list[str]:
+    """Call `holds` for all roles concurrently, and return the names of those for which it is true."""
+    return [role.name for role, is_true in zip(roles, threads.each(holds, roles), strict=True) if is_true]
 
 
 def _login_in_use(role: Role, what: str, user: str, secret: Secret, hint: str) -> Refused:
@@ -98,11 +104,14 @@ def roles_keeping_the_vip(account: Account, roles: list[Role]) -> list[str]:
 
     Earlier releases published the virtual IP in any case. A role without a secret follows the others.
     """
+
+    def read(role: Role) -> Version | None:
+        secret = account.secret(f"roles/{role.name}")
+        return secret.read() if secret.describe() else None  # refuses a foreign one
+
     keeping = []
     unpublished = []
-    for role in roles:
-        secret = account.secret(f"roles/{role.name}")
-        current = secret.read() if secret.describe() else None  # refuses a foreign one
+    for role, current in zip(roles, threads.each(read, roles), strict=True):
         if current is None:
             unpublished.append(role.name)
         elif _prefers_the_vip(json.loads(current.value)):
@@ -124,14 +133,21 @@ def publish(account: Account, root: Path, roles: list[Role], server: Server, nam
 
     A secret keeps its login unless the server is known to admit the directory's.
     """
+    return names_where(publisher(account, root, roles, server, names), roles)
+
+
+def publisher(
+    account: Account, root: Path, roles: list[Role], server: Server, names: Names
+) -> Callable[[Role], bool]:
+    """Look up what the roles share. Returns a function that publishes one, and says if anything differed."""
     iam = account.client("iam")
     owner = account.owner
-    changed = []
     policies = published.list_policies(iam)
     keeping = roles_keeping_the_vip(account, roles) if server.kept_host else []
-    for role in roles:
+
+    def publish_one(role: Role) -> bool:
         if not (root / "passwords" / role.password_file).is_file():
-            continue  # declared since site.yml last ran, so PostgreSQL does not have it either
+            return False  # declared since site.yml last ran, so PostgreSQL does not have it either
         login = {
             "engine": "postgres",
             "host": server.kept_host if role.name in keeping else server.host,
@@ -148,7 +164,7 @@ def publish(account: Account, root: Path, roles: list[Role], server: Server, nam
             if current := secret.read():
                 login |= {key: json.loads(current.value)[key] for key in ("username", "password")}
             elif is_locked_out:
-                continue
+                return False
         policy = published.find_policy(
             iam, policies.get(published.policy_name(names.prefix, role.name).lower())
         )
@@ -162,9 +178,9 @@ def publish(account: Account, root: Path, roles: list[Role], server: Server, nam
         ]
         if role.has_parameter:  # after the policy, which records that there may be one
             steps.append(_write_parameter(account, secret, json.dumps(login), is_new=parameter is None))
-        if any(steps):
-            changed.append(role.name)
-    return changed
+        return any(steps)
+
+    return publish_one
 
 
 def withdraw(account: Account) -> bool:
