@@ -7,21 +7,16 @@
   become: true
   gather_facts: false
   tasks:
-    - name: Install and configure the agent
+    - name: Install and configure the agent, and check whether it needs a restart
       ansible.builtin.include_role:
         name: failover_agent
         rolespec_validate: false
       vars:
         failover_agent_restart: false
 
-    - name: Check whether the agent needs a restart
-      ansible.builtin.include_role:
-        name: failover_agent
-        tasks_from: due
-
     - name: Group the nodes whose agent needs a restart
       ansible.builtin.group_by:
-        key: agents_{{ 'due' if 'due:' in failover_agent__due.stdout else 'current' }}
+        key: agents_{{ 'due' if failover_agent__due.result.changed else 'current' }}
       changed_when: false
 
 - name: Stop if a host was lost

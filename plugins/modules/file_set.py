@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import difflib
+import glob
 import grp
+import hashlib
 import os
 import pwd
 import shlex
@@ -54,6 +56,13 @@ options:
       name: {description: The unit., type: str, required: true}
       restart: {description: Restart it if a file has changed., type: bool, default: false}
       wait: {description: Wait until it has started., type: bool, default: true}
+      reads:
+        description:
+          - Patterns for the files that it reads at its start. A link to a directory counts by its target.
+          - It is restarted if they differ from C(record), so also after an interrupted run.
+        type: list
+        elements: str
+      record: {description: The file for the digest of C(reads) at the unit's last start., type: path}
   changed_before:
     description: An earlier task has changed a file of these units.
     type: bool
@@ -70,6 +79,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changed_paths: {description: The paths that were changed., type: list, elements: str, returned: always}
+started: {description: The units that were not running., type: list, elements: str, returned: success}
 """
 
 ENTRY = {
@@ -88,6 +98,8 @@ UNIT = {
     "name": {"type": "str", "required": True},
     "restart": {"type": "bool", "default": False},
     "wait": {"type": "bool", "default": True},
+    "reads": {"type": "list", "elements": "str"},
+    "record": {"type": "path"},
 }
 VALIDATE_TIMEOUT_S = 60
 
@@ -230,35 +242,75 @@ class FileSet:
         self.diffs.append(_diff(str(path), before, after))
 
 
-def start_units(
-    run: Callable[[list[str]], tuple[int, str, str]], units: list[dict[str, Any]], *, stale: bool, dry: bool
-) -> list[dict[str, object]]:
-    """Enable and start the units, and return the diff. `stale`: their files have changed. Raises Refused."""
-    diffs = []
+class Units:
+    """Enables and starts systemd units, unless `dry` is set."""
 
-    def order(*args: str) -> None:
-        status, out, err = (0, "", "") if dry else run(["systemctl", *args])
+    def __init__(self, run: Callable[[list[str]], tuple[int, str, str]], dry: bool) -> None:
+        self.run = run
+        self.dry = dry
+        self.started: list[str] = []
+        self.diffs: list[dict[str, object]] = []
+
+    def settle(self, units: list[dict[str, Any]], *, stale: bool) -> None:
+        """`stale`: their files have changed. Raises Refused or OSError."""
+        if units and stale:
+            self._order("daemon-reload")
+        for unit in units:
+            name = unit["name"]
+            if (at_boot := self._ask("is-enabled", name)) not in ("enabled", "static"):
+                self._order("enable", name)
+                self.diffs.append(_diff(f"unit {name}", {"at boot": at_boot}, {"at boot": "enabled"}))
+
+            state = self._ask("is-active", name)
+            if unit.get("record"):
+                self._renew(unit, state, has_reloaded=stale)
+            elif state not in ("active", "activating"):
+                self._start("start", unit, state)
+            elif stale and unit["restart"]:
+                self._start("restart", unit, "outdated")
+
+    def _renew(self, unit: dict[str, Any], state: str, *, has_reloaded: bool) -> None:
+        record, digest = Path(unit["record"]), _digest(unit["reads"])
+        if state == "active" and _read(record) == digest:
+            return
+        if not has_reloaded:  # an interrupted run may have written the unit
+            self._order("daemon-reload")
+        self._start("restart", unit, "outdated" if state == "active" else state)
+        if not self.dry:
+            record.write_bytes(digest)
+            self.run(["sync", "-f", str(record)])  # with the unit's links, which must survive a power loss
+
+    def _start(self, verb: str, unit: dict[str, Any], state: str) -> None:
+        name = unit["name"]
+        try:
+            self._order(verb, *(() if unit["wait"] else ("--no-block",)), name)
+        except Refused as refused:
+            journal = self.run(["journalctl", "--lines=20", "--no-pager", "--unit", name])[1]
+            raise Refused(f"{refused}{journal}") from refused
+        if state != "outdated":
+            self.started.append(name)
+        after = "restarted" if state == "outdated" else "active"
+        self.diffs.append(_diff(f"unit {name}", {"state": state}, {"state": after}))
+
+    def _order(self, *args: str) -> None:
+        status, out, err = (0, "", "") if self.dry else self.run(["systemctl", *args])
         if status != 0:
             raise Refused(f"`systemctl {' '.join(args)}` exited with {status}: {out}{err}")
 
-    def ask(question: str, name: str) -> str:
-        return run(["systemctl", question, name])[1].strip() or "not-found"
+    def _ask(self, question: str, name: str) -> str:
+        return self.run(["systemctl", question, name])[1].strip() or "not-found"
 
-    if units and stale:
-        order("daemon-reload")
-    for unit in units:
-        name = unit["name"]
-        options = () if unit["wait"] else ("--no-block",)
-        if (at_boot := ask("is-enabled", name)) not in ("enabled", "static"):
-            order("enable", name)
-            diffs.append(_diff(f"unit {name}", {"at boot": at_boot}, {"at boot": "enabled"}))
-        if (state := ask("is-active", name)) not in ("active", "activating"):
-            order("start", *options, name)
-            diffs.append(_diff(f"unit {name}", {"state": state}, {"state": "active"}))
-        elif stale and unit["restart"]:
-            order("restart", *options, name)
-            diffs.append(_diff(f"unit {name}", {"state": "outdated"}, {"state": "restarted"}))
-    return diffs
+
+def _digest(patterns: list[str]) -> bytes:
+    """Return what `cat FILES | sha256sum` prints."""
+    digest = hashlib.sha256()
+    for pattern in patterns:
+        for path in map(Path, sorted(glob.glob(pattern))):  # noqa: PTH207  # it leaves out hidden files
+            if path.is_file():
+                digest.update(path.read_bytes())
+            elif path.is_symlink():
+                digest.update(f"{path.resolve()}\n".encode())
+    return f"{digest.hexdigest()}  -\n".encode()
 
 
 def _diff(name: str, before: object, after: object) -> dict[str, object]:
@@ -302,7 +354,13 @@ def main() -> None:
         argument_spec={
             "entries": {"type": "list", "elements": "dict", "required": True, "options": ENTRY},
             "root": {"type": "path"},
-            "units": {"type": "list", "elements": "dict", "default": [], "options": UNIT},
+            "units": {
+                "type": "list",
+                "elements": "dict",
+                "default": [],
+                "options": UNIT,
+                "required_together": [("reads", "record")],
+            },
             "changed_before": {"type": "bool", "default": False},
         },
         supports_check_mode=True,
@@ -321,13 +379,14 @@ def main() -> None:
         except (Refused, OSError, subprocess.TimeoutExpired) as refused:
             module.fail_json(msg=f"{entry['path']}: {refused}", changed_paths=files.changed)
     stale = bool(files.changed) or module.params["changed_before"]
+    units = Units(module.run_command, dry=module.check_mode)
     try:
-        started = start_units(module.run_command, module.params["units"], stale=stale, dry=module.check_mode)
-    except Refused as refused:
+        units.settle(module.params["units"], stale=stale)
+    except (Refused, OSError) as refused:
         module.fail_json(msg=str(refused), changed_paths=files.changed)
-    diffs = files.diffs + started
-    has_reloaded = stale and bool(module.params["units"])
-    module.exit_json(changed=bool(diffs) or has_reloaded, changed_paths=files.changed, diff=diffs)
+    diffs = files.diffs + units.diffs
+    changed = bool(diffs) or (stale and bool(module.params["units"]))
+    module.exit_json(changed=changed, changed_paths=files.changed, started=units.started, diff=diffs)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,9 @@
 - name: Configure the connection services
   ansible.builtin.import_tasks: service.yml
 
-- name: Verify the client programs
-  ansible.builtin.import_tasks: verify.yml
-  when: not ansible_check_mode
+# The playbook tests an actual connection later, once the cluster is up.
+- name: Verify that the client programs and services are installed
+  primacy.primacy.host_program:
+    name: verify_clients
+    arguments: {host: "{{ inventory_hostname }}", services: "{{ app_host_endpoints | map(attribute='name') | map('string') }}"}
+  changed_when: false

@@ -1,11 +1,13 @@
 ---
-- name: Mask the server that comes with pgbench
+- name: Mask the server that comes with pgbench, and set the TCP retransmission limit
   file_set:
-    entries: "{{ app_host__masks }}"
+    entries: "{{ app_host__masks + [app_host__sysctl] }}"
+  notify: Apply the TCP retransmission limit
 
 - name: Install psql, pgbench and psycopg
   ansible.builtin.apt:
     name: "{{ app_host__packages }}"
     install_recommends: false
+    cache_valid_time: 3600
     lock_timeout: 900 # tasks/begin.yml may still hold the lock
   when: app_host__packages is not subset(primacy__found_packages)

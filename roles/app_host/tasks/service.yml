@@ -12,12 +12,3 @@
         content: "{{ lookup('ansible.builtin.template', 'pg_service.conf.j2') }}"
   no_log: true
   register: app_host__logins
-
-- name: Set the TCP retransmission limit
-  file_set:
-    entries:
-      - path: /etc/sysctl.d/70-primacy-client.conf
-        content: |
-          # Written by Primacy; docs/how-to/connect.md says what it is for.
-          -net.ipv4.tcp_retries2 = {{ app_host_tcp_retries2 }}
-  notify: Apply the TCP retransmission limit

@@ -11,6 +11,7 @@
   ansible.builtin.apt:
     name: pgbackrest
     install_recommends: false
+    cache_valid_time: 3600
   when: "'pgbackrest' not in primacy__found_packages"
 
 - name: Write the backup configuration and units, and start the timers

@@ -4,6 +4,7 @@
   ansible.builtin.apt:
     name: pgbackrest
     install_recommends: false
+    cache_valid_time: 3600
 
 - name: Write the repository configuration
   file_set:

@@ -15,7 +15,7 @@
     - {kind: servers, at: "{{ primacy_private_ip }}:{{ postgresql_port }}", runs: "{{ 'db' in group_names }}"}
     - kind: poolers
       at: "{{ primacy_private_ip }}:{{ primacy_pool_port }}"
-      runs: "{{ pgpool__started is defined and pgpool__started is not skipped or pgbouncer__started is defined }}"
+      runs: "{{ pgpool__written is defined and pgpool__written is not skipped or pgbouncer__written is defined }}"
   loop_control: {label: "{{ item.kind }}"}
   when: item.runs | bool
   vars: &keys

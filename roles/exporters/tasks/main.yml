@@ -15,20 +15,19 @@
     home: /nonexistent
     create_home: false
     shell: /usr/sbin/nologin
+  when: "'primacy_exporter' not in primacy__found_users"
 
 # Before the packages, which start their units at once.
 - name: Override the packaged units
   file_set:
-    entries:
-      - {path: "/etc/systemd/system/prometheus-{{ item }}-exporter.service.d", state: directory}
-      - path: /etc/systemd/system/prometheus-{{ item }}-exporter.service.d/60-primacy.conf
-        content: "{{ lookup('ansible.builtin.template', 'override.conf.j2') }}"
-  loop: "{{ exporters__ports | list }}"
+    entries: "{{ exporters__overrides }}"
 
 - name: Install the exporters
   ansible.builtin.apt:
     name: "{{ exporters__packages }}"
     install_recommends: false
+    cache_valid_time: 3600
+  when: exporters__packages is not subset(primacy__found_packages)
 
 - name: Install the exporters' certificate and key
   file_set:
@@ -47,12 +46,6 @@
   no_log: true
   register: exporters__delivered
   when: not ansible_check_mode or (exporters__certificate ~ '.crt') is file # check mode issues no certificates
-
-# On a database node, the monitor exports them.
-- name: Export the metrics of pending updates, and of a pool host's pooler
-  file_set:
-    entries: "{{ [exporters__updates] + ([exporters__pool] if inventory_hostname in primacy_pool_hosts else []) }}"
-  when: not exporters__on_node
 
 - name: Start the exporters, and verify them
   ansible.builtin.import_tasks: start.yml

@@ -13,3 +13,21 @@ exporters__web:
   client_auth_type: RequireAndVerifyClientCert
 exporters__pool: {path: /var/lib/prometheus/node-exporter/pool.prom, link: /run/primacy-pool-watch/pool.prom}
 exporters__updates: {path: /var/lib/prometheus/node-exporter/updates.prom, link: /var/lib/primacy-updates/updates.prom}
+# On a database node, the monitor exports the metrics of pending updates and of the pooler.
+exporters__links: >-
+  {{ [] if exporters__on_node else [exporters__updates] + ([exporters__pool] if inventory_hostname in primacy_pool_hosts else []) }}
+exporters__overrides: >-
+  {%- set entries = [] -%}
+  {%- for exporter in exporters__ports -%}
+  {%- set directory = '/etc/systemd/system/prometheus-' ~ exporter ~ '-exporter.service.d' -%}
+  {%- set text = lookup('ansible.builtin.template', 'override.conf.j2', template_vars={'exporter': exporter}) -%}
+  {{- entries.extend([{'path': directory, 'state': 'directory'}, {'path': directory ~ '/60-primacy.conf', 'content': text}]) -}}
+  {%- endfor -%}
+  {{ entries }}
+exporters__units: >-
+  {%- set units = [] -%}
+  {%- for name in exporters__packages -%}
+  {{- units.append({'name': name, 'record': exporters__folder ~ '/.' ~ name ~ '.started-with',
+  'reads': [exporters__folder ~ '/*', '/etc/systemd/system/' ~ name ~ '.service.d/60-primacy.conf']}) -}}
+  {%- endfor -%}
+  {{ units }}

@@ -37,10 +37,5 @@
     - name: Close the gate, then start the agent
       ansible.builtin.import_tasks: start.yml
 
-    - name: Restart the agent if its files have changed
-      ansible.builtin.include_tasks: restart.yml
-      when: failover_agent_restart | bool and not ansible_check_mode
-
-    - name: Verify the agent
-      ansible.builtin.import_tasks: verify.yml
-      when: failover_agent_restart | bool and not ansible_check_mode
+- name: Restart and verify the agent, or only check whether it needs a restart
+  ansible.builtin.include_tasks: "{{ 'finish' if failover_agent_restart | bool else 'due' }}.yml"

@@ -12,7 +12,7 @@
   ansible.builtin.include_tasks: due.yml
 
 - name: Restart the agent
-  when: "'due:' in failover_agent__due.stdout"
+  when: failover_agent__due.result.changed
   vars:
     failover_agent__read: "{{ rolling__status if rolling_role is defined else failover_agent__before }}"
     failover_agent__was: "{{ failover_agent__read | primacy.primacy.before_restart(inventory_hostname) }}"

@@ -1,16 +1,18 @@
 ---
-- name: Write the units for draining and migrations, close the gate, and start the agent
+- name: Give the bootstrap token to a new cluster's node
+  ansible.builtin.include_tasks: bootstrap.yml
+  when: primacy_bootstrap_token is truthy
+
+- name: Write the gate's rules and the systemd units, remove a used bootstrap token, close the gate, and start the agent
   file_set:
-    entries:
-      - path: /etc/systemd/system/failover-drain.service
-        content: "{{ lookup('ansible.builtin.template', 'failover-drain.service.j2') }}"
-      - path: /etc/systemd/system/failover-migration.service
-        content: "{{ lookup('ansible.builtin.file', 'failover-migration.service') }}\n"
+    entries: >-
+      {{ failover_agent__unit_files + failover_agent__helper_units
+      + ([] if primacy_bootstrap_token else [{'path': failover_agent__token, 'state': 'absent'}]) }}
     units:
       - {name: failover-gate.service}
       - {name: failover-drain.service, wait: false} # ordered after PostgreSQL, which may be in a long recovery
       - {name: failover-agent.service}
-    changed_before: "{{ failover_agent__units is changed }}"
+    changed_before: "{{ failover_agent__units.changed | default(false) }}"
   register: failover_agent__started
 
 - name: Restart a running migration with the new release or unit # noqa: command-instead-of-module no-handler

@@ -6,6 +6,7 @@ failover_agent__stack: "{{ primacy_ha_stack | regex_replace('^(agents|pacemaker)
 failover_agent__home: /opt/failover-agent
 failover_agent__config: /etc/failover-agent/agent.yml
 failover_agent__release_dir: "{{ failover_agent__home }}/releases/{{ failover_agent__wheel.release }}"
+failover_agent__node_program_path: "{{ failover_agent__home }}/current/venv/bin/primacy-node"
 failover_agent__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
 # The output of build_wheel.py: {release, wheel, constraints, built}.
 failover_agent__wheel: "{{ failover_agent__built.stdout | from_json }}"
@@ -101,12 +102,24 @@ failover_agent__partner: >-
   'members': primacy_pair.members, 'witness': primacy_witness or none}} if primacy_pair | default({}) else {} }}
 failover_agent__source: "{{ {'source': primacy_source.agent} if primacy_source | default({}) else {} }}"
 failover_agent__source_ca: "{{ primacy_source.files if primacy_source | default({}) else [] }}"
-# Removed once the controller has recorded the cluster (L6).
-failover_agent__token:
-  path: /etc/primacy/secrets/bootstrap-token
-  state: "{{ 'file' if primacy_bootstrap_token else 'absent' }}"
-  content: "{{ primacy_bootstrap_token }}\n"
-  mode: "0600"
+# The rules are not loaded when they are written: that would close an open gate until the next lease renewal. The agent maintains the
+# live table.
+failover_agent__unit_files:
+  - path: /etc/failover-agent/gate.nft
+    content: "{{ '' if failover_agent__gate is skipped else failover_agent__gate.result }}\n"
+    keep: "{{ failover_agent__gate is skipped }}"
+    mode: "0600"
+    validate: /usr/sbin/nft -c -f %s
+  - path: /etc/systemd/system/failover-gate.service
+    content: "{{ lookup('ansible.builtin.template', 'failover-gate.service.j2') }}"
+  - path: /etc/systemd/system/failover-agent.service
+    content: "{{ lookup('ansible.builtin.template', 'failover-agent.service.j2') }}"
+failover_agent__helper_units:
+  - path: /etc/systemd/system/failover-drain.service
+    content: "{{ lookup('ansible.builtin.template', 'failover-drain.service.j2') }}"
+  - path: /etc/systemd/system/failover-migration.service
+    content: "{{ lookup('ansible.builtin.file', 'failover-migration.service') }}\n"
+failover_agent__token: /etc/primacy/secrets/bootstrap-token
 failover_agent__secrets:
   - {path: /etc/primacy/secrets, state: directory, mode: "0700"}
   - path: /etc/primacy/secrets/replication

@@ -12,25 +12,15 @@
   ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
 
 - name: Refuse another distribution
-  ansible.builtin.import_tasks: distribution.yml
+  ansible.builtin.include_tasks: distribution.yml
+  when: ansible_facts.distribution | default('') != 'Debian'
 
 - name: Configure the operating system
   ansible.builtin.import_tasks: settings.yml
 
-- name: Authorize further SSH keys
-  ansible.builtin.import_tasks: ssh_keys.yml
+- name: Authorize further SSH keys, and inspect the host
+  ansible.builtin.import_tasks: inspect.yml
 
-- name: Add PostgreSQL's apt repository, if the inventory asks for it
-  ansible.builtin.include_tasks: pgdg.yml
-  when: host_base__has_pgdg
-
-- name: Read what is installed and available, in check mode
-  ansible.builtin.include_tasks: preview.yml
-  when: ansible_check_mode
-
-- name: Install the base packages
-  ansible.builtin.import_tasks: packages.yml
-
-- name: Verify the host settings
-  ansible.builtin.import_tasks: verify.yml
-  when: not ansible_check_mode
+- name: Install missing packages, and add PostgreSQL's apt repository if the inventory asks for it
+  ansible.builtin.include_tasks: packages.yml
+  when: host_base__wanted is not subset(primacy__found_packages) or host_base__has_pgdg or host_base__previews_new_host

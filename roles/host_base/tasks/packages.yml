@@ -1,11 +1,24 @@
 ---
-# host_base__ahead lists packages that later roles need. apt starts slowly, so one call installs them all.
+# A run without these tasks leaves apt's lists as they are, so every other role's apt task sets cache_valid_time.
+- name: Add PostgreSQL's apt repository
+  ansible.builtin.include_tasks: pgdg.yml
+  when: host_base__has_pgdg
+
+# A new host has no package lists, so check mode would find no packages.
+- name: Update the package lists in check mode
+  ansible.builtin.apt:
+    update_cache: true
+    lock_timeout: "{{ host_base__apt_lock_s }}"
+  check_mode: false
+  changed_when: false
+  when: host_base__previews_new_host
+
 - name: Install the packages for this host
   ansible.builtin.apt:
     name: "{{ host_base__wanted }}"
     install_recommends: false
     update_cache: true
     lock_timeout: "{{ host_base__apt_lock_s }}"
-  when: host_base__wanted is not subset(primacy__found_packages) # which only check mode knows by now
-  vars:
-    host_base__wanted: "{{ host_base_packages + host_base__ahead | default([]) + (['chrony'] if host_base_time_servers else []) }}"
+
+- name: Read what is installed now
+  ansible.builtin.import_tasks: inspect.yml

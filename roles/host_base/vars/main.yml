@@ -2,6 +2,9 @@
 host_base__sysctl_file: /etc/sysctl.d/60-primacy.conf
 # Masking apt's timers does not end an unattended upgrade that one of them has already started.
 host_base__apt_lock_s: 900
+# host_base__ahead lists packages that later roles need. apt starts slowly, so one call installs them all.
+host_base__wanted: "{{ host_base_packages + host_base__ahead | default([]) + (['chrony'] if host_base_time_servers else []) }}"
+host_base__previews_new_host: "{{ ansible_check_mode and '/etc/systemd/system/primacy-updates.timer' not in primacy__found_paths }}"
 host_base__files:
   - {path: /etc/hostname, content: "{{ inventory_hostname }}\n"}
   - {path: /etc/hosts, content: "{{ lookup('ansible.builtin.template', 'hosts.j2') }}"}

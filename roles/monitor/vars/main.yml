@@ -2,6 +2,44 @@
 monitor__folder: /etc/failover-monitor
 monitor__program: /opt/failover-agent/current/bin/failover-monitor
 monitor__certificate: "{{ primacy_secrets_dir }}/monitors/{{ inventory_hostname }}"
+monitor__files:
+  - {path: "{{ monitor__folder }}", state: directory}
+  - path: "{{ monitor__folder }}/monitor.yml"
+    content: "{{ monitor__settings }}"
+    validate: "{{ '' if ansible_check_mode else monitor__program ~ ' --check --config %s' }}"
+  - path: "{{ monitor__folder }}/maintenance-window"
+    state: "{{ 'file' if primacy_maintenance_window | primacy.primacy.window_text else 'absent' }}"
+    content: "{{ primacy_maintenance_window | primacy.primacy.window_text }}\n"
+  - path: "{{ monitor__folder }}/auto-replace"
+    state: "{{ 'file' if primacy_auto_replace | bool else 'absent' }}"
+    content: "on\n"
+  - path: "{{ monitor__folder }}/pooler-port"
+    state: "{{ 'file' if primacy_pool_hosts | intersect(groups['db'] | default([])) else 'absent' }}"
+    content: "{{ primacy_pool_port | int }}\n"
+  - path: /etc/systemd/system/failover-monitor.service
+    content: "{{ lookup('ansible.builtin.template', 'failover-monitor.service.j2') }}"
+monitor__unit:
+  name: failover-monitor.service
+  reads: [/opt/failover-agent/current, "{{ monitor__folder }}/*", /etc/systemd/system/failover-monitor.*]
+  record: /var/lib/failover-monitor.started-with
+# Each starts the service of the same name.
+monitor__triggers: >-
+  {{ ['failover-schedule.timer', 'failover-verify.timer', 'failover-housekeeping.timer', 'failover-checksums.path']
+  + (['failover-replica-drain.path'] if inventory_hostname in primacy_replica_hosts else []) }}
+monitor__job_files: >-
+  {%- set entries = [] -%}
+  {%- for trigger in monitor__triggers -%}
+  {%- for unit in [trigger | splitext | first ~ '.service', trigger] -%}
+  {{- entries.append({'path': '/etc/systemd/system/' ~ unit, 'content': lookup('ansible.builtin.file', unit, rstrip=false)}) -}}
+  {%- endfor -%}
+  {%- endfor -%}
+  {{ entries }}
+monitor__drill: /etc/systemd/system/failover-schedule.service.d/drill.conf
+# No directory without a window: Debian's packages delete empty ones there when they are installed.
+monitor__drill_files: >-
+  {{ [{'path': monitor__drill | dirname, 'state': 'directory'},
+  {'path': monitor__drill, 'content': lookup('ansible.builtin.template', 'failover-schedule-drill.conf.j2')}]
+  if primacy_drill_window else [{'path': monitor__drill, 'state': 'absent'}] }}
 monitor__config:
   cluster: "{{ primacy_cluster }}"
   node: "{{ inventory_hostname }}"

@@ -6,6 +6,7 @@
   ansible.builtin.apt:
     name: nftables
     install_recommends: false
+    cache_valid_time: 3600
   when: "'nftables' not in primacy__found_packages"
 
 - name: Configure forwarding and masquerading

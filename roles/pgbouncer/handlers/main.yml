@@ -5,7 +5,7 @@
     argv: "{{ pgbouncer__restart if pgbouncer__written.changed_paths | intersect(pgbouncer__read_at_start) else pgbouncer__reload }}"
   changed_when: true
   throttle: 1
-  when: pgbouncer__started is not changed and pgbouncer__started is not skipped # skipped in check mode before the first install
+  when: pgbouncer__written.started | length == 0
   vars:
     pgbouncer__read_at_start:
       - /etc/systemd/system/primacy-pgbouncer.service

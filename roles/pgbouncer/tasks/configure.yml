@@ -1,12 +1,4 @@
 ---
-- name: Write the PgBouncer configuration and unit
-  file_set:
-    entries: "{{ pgbouncer__files + (pgbouncer__no_userlist if pgbouncer__has_auth_dbname else []) }}"
-  vars:
-    pgbouncer__no_userlist: [{path: "{{ pgbouncer__folder }}/userlist.txt", state: absent}]
-  register: pgbouncer__written
-  notify: Reload or restart PgBouncer
-
 - name: Install the CA certificate, the host certificate and its key
   file_set:
     entries: "{{ pgbouncer__certificates }}"
@@ -16,11 +8,11 @@
   when: not ansible_check_mode or (primacy_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
   notify: Reload or restart PgBouncer
 
-- name: Enable and start PgBouncer
-  ansible.builtin.systemd_service:
-    name: primacy-pgbouncer.service
-    enabled: true
-    state: started
-    daemon_reload: "{{ pgbouncer__written is changed }}"
-  register: pgbouncer__started
-  when: not (ansible_check_mode and pgbouncer__written is changed)
+- name: Write the PgBouncer configuration and unit, and start it
+  file_set:
+    entries: "{{ [pgbouncer__mask] + pgbouncer__files + (pgbouncer__no_userlist if pgbouncer__has_auth_dbname else []) }}"
+    units: [{name: primacy-pgbouncer.service}]
+  vars:
+    pgbouncer__no_userlist: [{path: "{{ pgbouncer__folder }}/userlist.txt", state: absent}]
+  register: pgbouncer__written
+  notify: Reload or restart PgBouncer

@@ -8,27 +8,9 @@
 - name: Check the variables
   ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
 
-- name: Mask the distribution's unit
-  file_set:
-    entries:
-      - {path: /etc/systemd/system/pgbouncer.service, link: /dev/null}
-
-- name: Install PgBouncer, nftables, and psycopg for the pool watch
-  ansible.builtin.apt:
-    name: "{{ pgbouncer__packages }}"
-    install_recommends: false
-  when: pgbouncer__packages is not subset(primacy__found_packages)
-  vars:
-    pgbouncer__packages: [pgbouncer, nftables, python3-psycopg]
-
-- name: Create the pgbouncer user
-  ansible.builtin.user:
-    name: pgbouncer
-    system: true
-    home: /nonexistent
-    create_home: false
-    shell: /usr/sbin/nologin
-  when: "'pgbouncer' not in primacy__found_users"
+- name: Install PgBouncer without starting it
+  ansible.builtin.include_tasks: install.yml
+  when: pgbouncer__packages is not subset(primacy__found_packages) or 'pgbouncer' not in primacy__found_users
 
 # First, so that a running PgBouncer never depends on a function that does not exist yet.
 - name: Prepare the logins

@@ -1,19 +1,17 @@
 ---
 # site.yml may not have moved this host to auth_query yet.
 - name: Look up PgBouncer's version, and whether it has a copy of the secrets
-  ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - echo "$(/usr/sbin/pgbouncer --version | sed -n 's/^PgBouncer //p')"; ls {{ pgbouncer__folder }}/userlist.txt || true
-  register: pgbouncer__version
+  primacy.primacy.host_program:
+    name: read_pgbouncer
+    arguments: {directory: "{{ pgbouncer__folder }}"}
+  register: pgbouncer__installed
   changed_when: false
   check_mode: false
 
 - name: Refuse password rotation with a PgBouncer that keeps a copy of the secrets
   ansible.builtin.fail:
     msg: >-
-      RotationRefused: a role has rotate_days, but PgBouncer {{ pgbouncer__version.stdout_lines[0] }} would not learn its new
+      RotationRefused: a role has rotate_days, but PgBouncer {{ pgbouncer__installed.result.version }} would not learn its new
       passwords. HINT: use Debian 13, which has PgBouncer 1.24, or pgpool-II, or set rotate_days to 0
       (docs/how-to/rotation.md).
   when: not pgbouncer__has_auth_dbname and primacy_rotated_roles | length > 0
@@ -52,6 +50,6 @@
   file_set:
     entries: >-
       {{ [pgbouncer__directory] + (pgbouncer__auth_user if pgbouncer__has_auth_dbname else [])
-      + (pgbouncer__userlist if not pgbouncer__has_auth_dbname or 'userlist.txt' in pgbouncer__version.stdout else []) }}
+      + (pgbouncer__userlist if not pgbouncer__has_auth_dbname or pgbouncer__installed.result.has_userlist else []) }}
   no_log: true
   register: pgbouncer__auth_written

@@ -1,6 +1,8 @@
 ---
 pgbouncer__folder: /etc/primacy/pgbouncer
 pgbouncer__run: /run/primacy-pgbouncer
+pgbouncer__packages: [pgbouncer, nftables, python3-psycopg]
+pgbouncer__mask: {path: /etc/systemd/system/pgbouncer.service, link: /dev/null}
 # pgbouncer.ini cannot express other database names.
 pgbouncer__reader_databases: "{{ pgbouncer_databases | select('match', '^[A-Za-z0-9_.-]+$') if pgbouncer_reader else [] }}"
 # One pool per database, and a second one through the reader; both may connect to the same server.
@@ -8,7 +10,7 @@ pgbouncer__pool_size: >-
   {{ primacy_pool_connections
   | primacy.primacy.pool_children(pgbouncer_poolers, pgbouncer_databases | length * (2 if pgbouncer_reader else 1)) }}
 # Debian 12 has 1.18, which would run auth_query in each client's database. It gets a copy of the secrets instead.
-pgbouncer__has_auth_dbname: "{{ pgbouncer__version.stdout_lines[0] | default('1.20', true) is version('1.20', '>=') }}"
+pgbouncer__has_auth_dbname: "{{ pgbouncer__installed.result.version | default('1.20', true) is version('1.20', '>=') }}"
 pgbouncer__password_file: "{{ primacy_secrets_dir }}/passwords/pgbouncer-auth"
 # The lookup creates the file on first use, which check mode must not.
 pgbouncer__password: >-

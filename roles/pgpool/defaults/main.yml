@@ -3,7 +3,7 @@
 pgpool_writer: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | map(attribute='vip') | first }}"
 pgpool_readers: "{{ primacy_endpoints | selectattr('name', 'equalto', 'reader') | list }}"
 # Roles whose reads go to the readers. A failed read does not abort their transactions.
-# Unset: none, but a pooler that already splits every role's reads is refused (tasks/splitting.yml).
+# Unset: none, but a pooler that already splits every role's reads is refused (tasks/unasked.yml).
 pgpool_split_roles: null
 # The writer's share of the reads.
 pgpool_writer_weight: "{{ 0 if pgpool_readers else 1 }}"

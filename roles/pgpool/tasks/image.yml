@@ -1,7 +1,8 @@
 ---
 # Writes the build context into pgpool_image_dir: the same files as on a host, except the certificate and key.
 - name: Require a choice of the roles whose reads are split
-  ansible.builtin.import_tasks: splitting.yml
+  ansible.builtin.include_tasks: unasked.yml
+  when: pgpool__may_stop_splitting
   vars:
     pgpool__root: "{{ pgpool_image_dir | expanduser }}/root"
 

@@ -9,41 +9,17 @@
 - name: Check the variables
   ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
 
-- name: Look up the available pgpool-II version
-  ansible.builtin.command:
-    argv: [sh, -c, "apt-cache policy pgpool2 | sed -n 's/^ *Candidate: //p'"]
-  environment: {LC_ALL: C}
-  register: pgpool__candidate
-  changed_when: false
-  check_mode: false
+- name: Refuse a restart of pgpool that the inventory does not ask for
+  ansible.builtin.include_tasks: unasked.yml
+  when: pgpool__may_stop_splitting or pgpool__may_shrink
 
-- name: Check that pgpool-II is available
-  ansible.builtin.fail:
-    msg: >-
-      PoolerMissing: the package sources of {{ inventory_hostname }} offer pgpool-II
-      {{ pgpool__candidate.stdout.split('-')[0] or '(none)' }}, expected 4.6 or later. Nothing was installed. HINT: use Debian 13.
-  when: not pgpool__is_there and pgpool__required | default(false)
-
-- name: Report that this host gets no pooler
-  ansible.builtin.debug:
-    msg: >-
-      PoolerMissing: {{ inventory_hostname }} runs without a pooler: its package sources offer pgpool-II
-      {{ pgpool__candidate.stdout.split('-')[0] or '(none)' }}, expected 4.6 or later. HINT: use Debian 13, or set primacy_pooler to
-      pgbouncer or none.
-  when: not pgpool__is_there
+- name: Install pgpool, if it is available
+  ansible.builtin.include_tasks: install.yml
+  when: not pgpool__is_installed
 
 - name: Set up pgpool
   when: pgpool__is_there
   block:
-    - name: Require a choice of the roles whose reads are split
-      ansible.builtin.import_tasks: splitting.yml
-
-    - name: Require a choice of the pools' size
-      ansible.builtin.import_tasks: shrinking.yml
-
-    - name: Install pgpool without starting it
-      ansible.builtin.import_tasks: install.yml
-
     - name: Configure and start pgpool
       ansible.builtin.import_tasks: configure.yml
 

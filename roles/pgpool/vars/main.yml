@@ -6,8 +6,9 @@ pgpool__hba_file:
   content: "{{ lookup('ansible.builtin.template', 'pool_hba.conf.j2') }}"
   group: pgpool
   mode: "0640"
+pgpool__directory: {path: "{{ pgpool__folder }}", state: directory, group: pgpool, mode: "0750"}
 pgpool__files:
-  - {path: "{{ pgpool__folder }}", state: directory, group: pgpool, mode: "0750"}
+  - "{{ pgpool__directory }}"
   - path: "{{ pgpool__folder }}/pgpool.conf"
     content: "{{ lookup('ansible.builtin.template', 'pgpool.conf.j2') }}"
     group: pgpool
@@ -47,4 +48,16 @@ pgpool__readers: >-
   {{- hosts.append(reader.host | default(reader.vip)) -}}
   {%- endfor -%}
   {{ hosts }}
-pgpool__is_there: "{{ pgpool__candidate.stdout is match('[0-9]') and pgpool__candidate.stdout is version('4.6', '>=') }}"
+pgpool__packages: [pgpool2, nftables]
+pgpool__mask: {path: /etc/systemd/system/pgpool2.service, link: /dev/null}
+# The user is created last, and only for a suitable version.
+pgpool__is_installed: "{{ pgpool__packages is subset(primacy__found_packages) and 'pgpool' in primacy__found_users }}"
+pgpool__is_there: >-
+  {{ pgpool__is_installed or pgpool__candidate.stdout is match('[0-9]') and pgpool__candidate.stdout is version('4.6', '>=') }}
+# Earlier releases split every role's reads. Ending that restarts pgpool, so the inventory must choose.
+pgpool__may_stop_splitting: "{{ pgpool_split_roles is none and pgpool_readers | length > 0 }}"
+# The pools of an inventory that was lenient by default ignored a lower max_connections in postgresql_settings. Following it restarts
+# pgpool too.
+pgpool__may_shrink: >-
+  {{ primacy_max_connections | default(postgresql_max_connections) | int < postgresql_max_connections | int
+  and 'primacy_strict_inventory' not in hostvars[inventory_hostname] and 'primacy_pool_connections' not in hostvars[inventory_hostname] }}

@@ -11,6 +11,7 @@
     entries: "{{ pool_watch__passwords }}"
   no_log: true
   register: pool_watch__login
+  when: pool_watch__pauses or not primacy__found_paths or pool_watch__password in primacy__found_paths
 
 # Restarting the watch does not affect sessions.
 - name: Write the pool watch and its unit, and start it
@@ -19,6 +20,8 @@
     units: [{name: primacy-pool-watch.service, restart: true}]
     changed_before: "{{ pool_watch__login is changed }}"
 
-- name: Verify the pooler and the pool watch
-  ansible.builtin.import_tasks: verify.yml
-  when: not ansible_check_mode
+- name: Verify that the pooler is listening and the pool watch is running
+  primacy.primacy.host_program:
+    name: verify_pooler
+    arguments: {host: "{{ inventory_hostname }}", pooler: "{{ pool_watch__pooler }}", port: "{{ primacy_pool_port | int }}"}
+  changed_when: false

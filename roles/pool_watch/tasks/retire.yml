@@ -1,12 +1,16 @@
 ---
 # A previous pooler would keep the port from its replacement. Its packages stay installed.
 - name: Stop poolers that are no longer configured on this host
-  ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'retire.sh') }}", retire.sh, "{{ pool_watch__stays }}"]
-  register: pool_watch__retired
-  changed_when: pool_watch__retired.stdout != ''
-  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
+  primacy.primacy.host_program:
+    name: retire_poolers
+    arguments:
+      stays: "{{ pool_watch__stays }}"
+      dry: "{{ ansible_check_mode }}"
   check_mode: false
+  when: not primacy__found_paths or pool_watch__others | intersect(primacy__found_paths) | length > 0
   vars:
     plan__effect: pooler
     pool_watch__stays: "{{ primacy_pooler if inventory_hostname in primacy_pool_hosts else 'none' }}"
+    pool_watch__others: >-
+      {{ ['pgpool', 'pgbouncer'] | difference([pool_watch__stays])
+      | map('regex_replace', '.+', '/etc/systemd/system/primacy-\g<0>.service') }}

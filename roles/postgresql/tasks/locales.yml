@@ -14,6 +14,7 @@
       ansible.builtin.apt:
         name: locales
         install_recommends: false
+        cache_valid_time: 3600
 
     - name: Generate the locales
       primacy.primacy.host_program:

@@ -9,16 +9,19 @@
 - name: Override the packaged units
   file_set:
     entries:
-      - {path: "/etc/systemd/system/{{ item.key }}.service.d", state: directory}
-      - path: /etc/systemd/system/{{ item.key }}.service.d/60-primacy.conf
-        content: "{{ lookup('ansible.builtin.template', 'override.conf.j2') }}"
-  loop: "{{ prometheus__commands | dict2items }}"
-  loop_control: {label: "{{ item.key }}"}
+      - {path: /etc/systemd/system/prometheus.service.d, state: directory}
+      - path: /etc/systemd/system/prometheus.service.d/60-primacy.conf
+        content: "{{ lookup('ansible.builtin.template', 'override.conf.j2', template_vars={'unit': 'prometheus'}) }}"
+      - {path: /etc/systemd/system/prometheus-alertmanager.service.d, state: directory}
+      - path: /etc/systemd/system/prometheus-alertmanager.service.d/60-primacy.conf
+        content: "{{ lookup('ansible.builtin.template', 'override.conf.j2', template_vars={'unit': 'prometheus-alertmanager'}) }}"
 
 - name: Install Prometheus and Alertmanager
   ansible.builtin.apt:
     name: "{{ prometheus__commands | list }}"
     install_recommends: false
+    cache_valid_time: 3600
+  when: prometheus__commands | list is not subset(primacy__found_packages)
 
 - name: Write the targets, the rules, the client certificate and the routes of alerts
   file_set:

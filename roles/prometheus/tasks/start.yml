@@ -1,18 +1,20 @@
 ---
 - name: Check Prometheus's configuration and rules
-  ansible.builtin.command: promtool check config {{ prometheus__folder }}/prometheus.yml
+  primacy.primacy.host_program:
+    name: check_prometheus
+    arguments: {path: "{{ prometheus__folder }}/prometheus.yml"}
   changed_when: false
 
 - name: Start Prometheus and Alertmanager, or restart them if their files have changed
-  ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', prometheus__scripts ~ '/start.sh') }}", start.sh, "{{ item[0] }}", "{{ item[1] }}"]
-  loop:
-    - ["{{ prometheus__alertmanager_folder }}", prometheus-alertmanager]
-    - ["{{ prometheus__folder }}", prometheus]
-  register: prometheus__started
-  changed_when: prometheus__started.stdout != ''
-  environment: {CHECK_MODE: "{{ ansible_check_mode }}"}
-  check_mode: false
+  file_set:
+    entries: []
+    units:
+      - name: prometheus-alertmanager
+        reads: ["{{ prometheus__alertmanager_folder }}/*", /etc/systemd/system/prometheus-alertmanager.service.d/60-primacy.conf]
+        record: "{{ prometheus__alertmanager_folder }}/.prometheus-alertmanager.started-with"
+      - name: prometheus
+        reads: ["{{ prometheus__folder }}/*", /etc/systemd/system/prometheus.service.d/60-primacy.conf]
+        record: "{{ prometheus__folder }}/.prometheus.started-with"
 
 - name: Verify that the running hosts are scraped, the rules are evaluated, and Alertmanager is ready
   primacy.primacy.host_program:

@@ -6,8 +6,9 @@ import contextlib
 import json
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Any
 
 from ..common import programs, progress
 from ..common.cluster_status import ClusterStatus
@@ -73,6 +74,26 @@ def systemctl(verb: str, *units: str, wait: bool = True) -> None:
 
 def is_active(unit: str) -> bool:
     return run("systemctl", "--quiet", "is-active", unit).ok
+
+
+def at_boot(unit: str) -> str:
+    return run("systemctl", "is-enabled", unit).out.strip()
+
+
+def unit_problems(*units: str) -> list[str]:
+    """Name the units that do not run, or do not start at boot."""
+    problems = []
+    for unit in units:
+        if not (state := run("systemctl", "is-active", unit)).ok:
+            problems.append(f"{unit} is {state.out.strip()}")
+        if at_boot(unit) != "enabled":
+            problems.append(f"{unit} does not start at boot")
+    return problems
+
+
+def reported(changes: Sequence[str]) -> dict[str, Any]:
+    """Return a program's answer. `primacy plan` shows the changes, each `OBJECT: ATTRIBUTE: OLD -> NEW`."""
+    return {"changed": bool(changes), "msg": "\n".join(changes)}
 
 
 def nft(commands: str, timeout_s: float = TIMEOUT_S) -> Finished:

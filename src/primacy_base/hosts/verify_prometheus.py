@@ -9,9 +9,16 @@ from typing import Any
 
 from ..common.errors import Failure
 from ..common.wait import poll
+from .system import must
 
 WITHIN_S = 120.0  # Prometheus replays its WAL first
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def check_config(path: str) -> None:
+    """Raise Failure unless Prometheus would accept its configuration and rules."""
+    hint = "correct what promtool names, then repeat the command. The database is not affected."
+    must("PrometheusNotReady", hint, "promtool", "check", "config", path)
 
 
 def get(port: int, path: str) -> Any:

@@ -16,7 +16,7 @@ KEYS = """
     diff before after after_header path name enabled state status UnitFileState ActiveState ext db version
     prev_version query_result drift object attribute value remedy is_setting
 """
-PHRASES = ("/postgresql.conf", "/sizing.conf", "due:", "HINT: ", " -> ")
+PHRASES = ("/postgresql.conf", "/sizing.conf", "HINT: ", " -> ")
 
 
 class Masking:

@@ -1,7 +1,7 @@
 """Reads from a task's result what the task would change. Pure, and imported by plugins/callback/plan.py.
 
-A module or a controller program returns Ansible's `diff`. A script or a `debug` task, which cannot, prints
-lines of the form `OBJECT: ATTRIBUTE: OLD -> NEW`. Only a few of Ansible's own modules need more.
+A module or a controller program returns Ansible's `diff`. A script, a `debug` task or a host program's `msg`
+has lines of the form `OBJECT: ATTRIBUTE: OLD -> NEW`. Only a few of Ansible's own modules need more.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ NAMING_ARGUMENTS = ("dest", "path", "name")
 
 
 def is_change(result: Result) -> bool:
-    return bool(result.get("changed")) or _is_agent_due(result)
+    return bool(result.get("changed"))
 
 
 def differences(module: str, arguments: Result, result: Result, label: str = "") -> list[Difference]:
@@ -58,10 +58,10 @@ def _in_diff(arguments: Result, result: Result) -> Iterator[Difference]:
 
 
 def _in_output(result: Result) -> Iterator[Difference]:
-    if _is_agent_due(result):
-        yield Difference("unit failover-agent.service", "state", "outdated", "restarted")
-    for key in ("stdout", "msg"):
-        yield from (Difference(*fields) for fields in LINE.findall(str(result.get(key, ""))))
+    answer = result.get("result")
+    said = answer.get("msg") if isinstance(answer, Mapping) else None
+    for text in (result.get("stdout"), result.get("msg"), said):
+        yield from (Difference(*fields) for fields in LINE.findall(str(text or "")))
 
 
 def _of_module(module: str, result: Result) -> Iterator[Difference]:
@@ -84,8 +84,3 @@ def _of_unit(result: Result) -> Iterator[Difference]:
     if "state" in result:
         after["state"] = "inactive" if result["state"] == "stopped" else "active"
     return between_values(f"unit {result['name']}", before, after)
-
-
-def _is_agent_due(result: Result) -> bool:
-    """roles/failover_agent/files/due.sh only reads; a later play restarts the agents that it names."""
-    return str(result.get("stdout")).startswith("due:")

@@ -145,7 +145,7 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
             task("backup/tasks/due.yml", "backup__due"),
             task("backup/tasks/prepare.yml", "backup__archives"),
         ],
-        "monitor": [task("monitor/tasks/role.yml", name) for name in ("monitor__role", "monitor__function")],
+        "monitor": [task("monitor/tasks/role.yml", "monitor__role")],
         "exporters": [task("exporters/tasks/start.yml", "exporters__role")],
         "pgbouncer": [lookup],
     }
@@ -170,9 +170,10 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     assert (adopted["search_path"], adopted["TimeZone"]) == ("sales, public", "Asia/Tokyo")
     assert found["postgresql__live"]["stdout_lines"].count("SET") == 1
     assert "respond" not in found["postgresql__live"]["stdout"]
-    printed = ("postgresql__offers", "backup__due", "backup__archives", "monitor__role", "exporters__role")
-    created = [f"role primacy_{name}: state: absent -> complete" for name in ("monitor", "exporter")]
-    assert [found[name]["stdout"].splitlines()[0] for name in printed] == ["t", "f", "on", *created]
+    printed = ("postgresql__offers", "backup__due", "backup__archives")
+    assert [found[name]["stdout"].splitlines()[0] for name in printed] == ["t", "f", "on"]
+    for name, role in (("monitor__role", "primacy_monitor"), ("exporters__role", "primacy_exporter")):
+        assert found[name]["result"]["msg"].splitlines()[0] == f"role {role}: state: absent -> complete"
     assert owned.sql("SELECT to_regproc('primacy_verify.page_checksum') IS NOT NULL") == [(True,)]
     assert found["pgbouncer__nodes"]["results"][0]["changed"]
     scrape = owned.isolated(

@@ -13,7 +13,7 @@ import yaml
 from primacy_base.inventory import pooling
 from rehearsal.cluster import ROOT
 from tests.contract.pooling.pgpool_server import configuration
-from tests.support.plays import Call, Play
+from tests.support.plays import Play
 
 CONF = "etc/primacy/pgpool/pgpool.conf"
 RDS: dict[str, Any] = {
@@ -71,14 +71,12 @@ def test_the_file_does_not_change_so_pgpool_is_not_restarted(more: dict[str, Any
 def test_a_pooler_that_splits_every_role_is_refused_before_it_is_changed(
     tasks: str, release: str, variables: dict[str, object], error: str
 ) -> None:
-    def command(call: Call) -> dict[str, str]:
-        is_conf = call.arg("argv")[-1].endswith(CONF)
-        return {"stdout": configuration(release, **RDS) if is_conf else "4.6.1-2"}
-
     settings = RDS | {"primacy_pooler": "pgpool"} | variables
     first_change = {"failed": True, "msg": "Changed"}
+    installed = {"result": configuration(release, **RDS)}
+    modules = {"read_pgpool": installed, "command": {"stdout": "4.6.1-2"}, "file_set": first_change}
 
-    play = Play({"pool": ["pool1"]}, settings, {"command": command, "user": first_change})
+    play = Play({"pool": ["pool1"]}, settings, modules)
     play.run_role("pgpool", tasks, "pool")
 
     assert play.error == (error or ("Changed" if tasks == "main" else ""))

@@ -146,10 +146,11 @@ def recorded_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_vault: str)
         "plan_secrets": "{{ hostvars | primacy.primacy.indirect_values }}",
     }
     reading = {"check_mode": False, "changed_when": False}
+    due = "unit failover-agent.service: state: outdated -> restarted"
     tasks = [
         {"name": "Write", "primacy.primacy.file_set": {"entries": [{"path": str(conf), "content": text}]}},
         {"name": "Secret", "primacy.primacy.file_set": key, "no_log": True, "register": "role__key"},
-        {"name": "Due", "vars": {"plan__effect": "agent"}, "command": "echo due: yes", **reading},
+        {"name": "Due", "vars": {"plan__effect": "agent"}, "command": f"echo '{due}'", "check_mode": False},
         {"name": "Same", "command": "echo", **reading},
         {"name": "Script", "command": "echo 'unit a: state: failed -> active'", "check_mode": False},
         {

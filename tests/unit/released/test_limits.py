@@ -68,7 +68,7 @@ def test_only_a_strict_inventory_needs_room_for_the_largest_restore_policy(is_st
 )
 def test_the_strict_default_alone_does_not_restart_pgpool(inventory, served, error):
     nodes = ["db1", "db2"]
-    modules = {"command": {"stdout": served}}
+    modules = {"read_pgpool": {"result": served and f"port = 9999\nnum_init_children = {served}\n"}}
     play = Play({"db": nodes}, inventory, modules, host_variables=dict.fromkeys(nodes, inventory))
 
     assert play.run_role("pgpool", "compare", "db").error == error

@@ -13,12 +13,11 @@ CURRENT = {"holder": "db1", "epoch": 4, "paused": False, "members": [PRIMARY, ST
 
 
 def restart(node, before, after=None):
-    def command(call):
-        if call.args == "failoverctl status --json":
-            return {"rc": 0, "stdout": json.dumps(before)} if before else {"rc": 1, "stdout": ""}
-        return {"rc": 0, "stdout": "due: agent.yml"}
-
-    modules = {"command": command, "wait_restarted": {"result": after or before}}
+    modules = {
+        "command": {"rc": 0, "stdout": json.dumps(before)} if before else {"rc": 1, "stdout": ""},
+        "agent_restart_due": {"result": {"changed": True}},
+        "wait_restarted": {"result": after or before},
+    }
     variables = {"inventory_hostname": node, "failover_agent__copies": {"result": {}}}
     return Play({"db": [node]}, variables, modules).run_role("failover_agent", "restart", hosts="db")
 

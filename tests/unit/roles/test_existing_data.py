@@ -97,7 +97,7 @@ def test_a_dry_run_stops_no_server(tmp_path):
 def test_only_the_data_volume_is_formatted_and_never_by_force(mounted, is_offered):
     variables = {
         "postgresql_data_device": "/dev/data",
-        "host_base__live": {"stdout": f"found ext4: {mounted}"},
+        "host_base__live": {"result": {"found": {"ext4": [mounted]}}},
     }
 
     play = Play({"db": ["db1"]}, variables, {}).run_role("postgresql", "volume", "db")

@@ -7,6 +7,7 @@ import grp
 import importlib.util
 import os
 import stat
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -166,7 +167,11 @@ def test_a_unit_gets_only_the_orders_that_it_needs(
         calls.append(" ".join(argv[1:]))
         return 0, f"{case.get(argv[1])}\n", ""
 
-    assert bool(file_set.start_units(run, [case], stale="stale" in case, dry="dry" in case)) == is_change
+    units = file_set.Units(run, dry="dry" in case)
+    units.settle([case], stale="stale" in case)
+
+    assert bool(units.diffs) == is_change
+    assert units.started == ["u"] * (case["is-active"] in ("failed", "inactive"))
     assert [call for call in calls if not call.startswith("is-")] == orders
 
 
@@ -178,5 +183,51 @@ def test_no_unit_starts_after_one_has_failed(file_set: Any) -> None:
         return int(argv[1] == "start"), "", ""
 
     with pytest.raises(file_set.Refused):
-        file_set.start_units(run, units, stale=False, dry=False)
+        file_set.Units(run, dry=False).settle(units, stale=False)
     assert names == {"gate"}
+
+
+class Service:
+    """A running unit that reads a release's link and a directory of settings."""
+
+    def __init__(self, module: Any, place: Path) -> None:
+        self.module, self.place = module, place
+        for name in ("old", "new", "etc"):
+            (place / name).mkdir()
+        (place / "current").symlink_to(place / "old")
+        (place / "etc/a").write_text("a\n")
+        (place / "etc/b").write_text("b\n")
+        # As the shell scripts of 0.4.0 recorded it, so that an upgrade restarts nothing without a reason.
+        script = "{ readlink -f current; cat etc/*; } | sha256sum >etc/.record"
+        subprocess.run(("sh", "-c", script), cwd=place, check=True)
+
+    def settle(self, *, dry: bool = False, status: int = 0) -> list[str]:
+        """Return the orders that systemd got."""
+        orders = []
+
+        def run(argv: list[str]) -> tuple[int, str, str]:
+            if argv[0] == "systemctl" and not argv[1].startswith("is-"):
+                orders.append(argv[1])
+            answer = {"is-enabled": "enabled", "is-active": "active"}.get(argv[1], "")
+            return status if argv[1] == "restart" else 0, answer, ""
+
+        reads = [f"{self.place}/current", f"{self.place}/etc/*"]
+        unit = {"name": "u", "wait": True, "reads": reads, "record": f"{self.place}/etc/.record"}
+        self.module.Units(run, dry=dry).settle([unit], stale=False)
+        return orders
+
+
+@pytest.mark.parametrize("change", ["echo c >etc/b", "rm etc/a", "ln -sfn new current", "rm etc/.record"])
+def test_a_unit_restarts_once_for_what_an_interrupted_run_has_changed(
+    file_set: Any, tmp_path: Path, change: str
+) -> None:
+    service = Service(file_set, tmp_path)
+    assert service.settle() == []
+
+    subprocess.run(("sh", "-c", change), cwd=tmp_path, check=True)
+
+    assert service.settle(dry=True) == []
+    with pytest.raises(file_set.Refused):
+        service.settle(status=1)
+    assert service.settle() == ["daemon-reload", "restart"]
+    assert service.settle() == []

@@ -23,11 +23,12 @@ SOURCES = {
     "failover-prewarm.service": "prewarm/files/failover-prewarm.service",
     "failover-rotation.service": "rotation/files/failover-rotation.service",
     "failover-schedule.service": "monitor/files/failover-schedule.service",
-    "failover-schedule.service.d/drill.conf": "monitor/tasks/schedule.yml",
+    "failover-schedule.service.d/drill.conf": "monitor/templates/failover-schedule-drill.conf.j2",
     "failover-storage-boot.service": "storage/templates/failover-storage-boot.service.j2",
     "failover-storage.service": "storage/templates/failover-storage.service.j2",
     "failover-verify.service": "monitor/files/failover-verify.service",
 }
+RELEASED = SOURCES | {"failover-schedule.service.d/drill.conf": "monitor/tasks/schedule.yml"}
 
 
 def rendered(text: str) -> str:
@@ -50,7 +51,7 @@ class Node:
         (place / "releases/new/venv/bin/primacy-node").write_text("new")
         (place / "current").symlink_to(place / "releases/old")
         (self.units / "failover-schedule.service.d").mkdir(parents=True)
-        for name, source in SOURCES.items():
+        for name, source in RELEASED.items():
             show = ("git", "show", f"96dd655c:roles/{source}")
             (self.units / name).write_text(rendered(subprocess.check_output(show, cwd=ROOT, text=True)))
 
