@@ -46,7 +46,8 @@ class Server(paramiko.ServerInterface):
         self.programs = folder / name
         self.programs.mkdir()
         self.install("sudo", 'shift 2; exec "$@"')
-        (self.programs / "python3").symlink_to(sys.executable)
+        # A link would leave the venv, which gives a portable Python the system calls that Debian's has.
+        self.install("python3", f'exec {sys.executable} "$@"')
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.port = self._listener.getsockname()[1]
         self._transports: list[paramiko.Transport] = []
