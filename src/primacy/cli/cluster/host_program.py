@@ -5,22 +5,18 @@ Its source travels with the call, so the host needs no release of ours, and no r
 
 from __future__ import annotations
 
-import ast
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import cache, partial
-from importlib.util import resolve_name
-from pathlib import Path
 from typing import Any
 
-import primacy_base
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.console.errors import Failure, Interrupted, Unreachable
+from primacy_base.common import module_sources
 from primacy_base.common.wait import call_with_retry
 
 Json = dict[str, Any]
 
-SOURCE = Path(primacy_base.__file__).parents[1]
 CALL_S = 3000.0  # an SSH tunnel lasts an hour
 MOST_CALLS = 100  # the program ends when it stalls, unless the host itself hangs
 RECONNECT_S = 300.0
@@ -101,23 +97,4 @@ def _has_not_begun(error: Exception) -> bool:
 
 @cache
 def _sources(module: str) -> dict[str, str]:
-    """Return the source of a module, of its packages and of all that they import from `primacy_base`."""
-    sources: dict[str, str] = {}
-    wanted = [module]
-    while wanted:
-        name = wanted.pop()
-        base = SOURCE / name.replace(".", "/")
-        file = base / "__init__.py" if base.is_dir() else base.with_suffix(".py")
-        if name and name not in sources and file.is_file():
-            parent = name.rpartition(".")[0]
-            sources[name] = file.read_text(encoding="utf-8")
-            wanted += [parent, *_imports(sources[name], name if base.is_dir() else parent)]
-    return sources
-
-
-def _imports(source: str, package: str) -> Iterator[str]:
-    for node in ast.walk(ast.parse(source)):
-        if isinstance(node, ast.ImportFrom) and node.level:
-            origin = resolve_name("." * node.level + (node.module or ""), package)
-            yield origin
-            yield from (f"{origin}.{alias.name}" for alias in node.names)
+    return {name: source.text for name, source in module_sources.with_imports(module).items()}
