@@ -61,6 +61,20 @@
     rolling_role: scaling
     rolling_tasks: change_node_type
 
+# Neither the agents nor site.yml undo a move that a playbook has made.
+- name: Move back the routes that an interrupted run has left on another NAT instance
+  hosts: "{{ 'type_same:&nat' | primacy.primacy.existing(groups) }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Move the routes back
+      ansible.builtin.include_role: {name: nat_instance, tasks_from: routes_back}
+      when: groups['nat'] | length > 1 and not ansible_check_mode
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Resize NAT instances and application hosts, one at a time
   hosts: "{{ 'type_other' | primacy.primacy.existing(groups) }}"
   any_errors_fatal: true

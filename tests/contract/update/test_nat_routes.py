@@ -66,6 +66,21 @@ def test_resize_moves_the_routes_away_and_back_even_if_the_type_is_refused(fleet
     assert (play.error, at_the_stop, target(fleet, table)) == (error, ["nat-b"], "nat-a")
 
 
+@pytest.mark.parametrize(("is_dry_run", "expected"), [(False, "nat-a"), (True, "nat-b")])
+def test_a_repeated_resize_moves_back_the_routes_of_an_instance_that_has_its_type(
+    fleet: Fleet, is_dry_run: bool, expected: str
+) -> None:
+    table = route(fleet, fleet.lab.table, "nat-b")
+    variables = {"primacy_role": "nat", "primacy_instance_types": {"nat": "t3.micro"}}
+    variables |= {"ec2_instance_type": "t3.micro", "ansible_check_mode": is_dry_run}
+    groups = {"nat": NATS, "up": ["nat-a"]}  # here, nat-b is in the same zone, and would take them again
+    play = Play(groups, variables, {"nat_routes": run_program})
+
+    play.run_playbook("change_instance_type.yml")
+
+    assert (play.error, play.called("stop_instance"), target(fleet, table)) == ("", [], expected)
+
+
 def test_a_table_of_another_zone_returns_only_if_this_run_has_moved_it(fleet: Fleet) -> None:
     def new_table(nat: str) -> str:
         return route(

@@ -115,7 +115,10 @@ def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, loses
         if wanted != present:
             changes.append(f"{name} from {present} to {wanted}")
 
-    effect = f"The instances of {cluster.name} have the types in primacy_instance_types already."
+    effect = (
+        f"The instances of {cluster.name} have the types in primacy_instance_types already."
+        " This only finishes an interrupted change."
+    )
     if changes:
         effect = f"In {cluster.name}, this changes {', '.join(changes)}, {ONE_AT_A_TIME}"
     variables = accepted("change_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
