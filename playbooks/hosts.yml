@@ -213,6 +213,10 @@
       changed_when: true
       when: ansible_check_mode and primacy_replication_auth == 'certificate' and primacy_certificates_marker is not file
 
+    - name: Return a node to service that shrink.yml has not removed
+      ansible.builtin.include_role: {name: scaling, tasks_from: cancel_leave, rolespec_validate: false}
+      when: "'/etc/primacy/drained-to-leave' in primacy__found_paths"
+
     - name: Reset pg_stat_statements once, if it has kept statements with their passwords
       primacy.primacy.host_program:
         name: reset_statements

@@ -12,6 +12,7 @@ import math
 import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict
+from pathlib import Path
 from typing import Any
 
 from ..common import programs
@@ -37,6 +38,7 @@ Json = dict[str, Any]
 
 AGENT = "failover-agent.service"
 RESUME_UNIT = "primacy-resume"
+LEAVING = Path("/etc/primacy/drained-to-leave")  # `primacy apply` ends such a drain, and no other
 MOST_IN_SYNC = 2  # the agent's limit for the sync set
 POLL_S = 1.0
 REFUSED_S = 120.0  # agents refuse commands for a while after a restart or a failover
@@ -162,8 +164,11 @@ def take_out(
 ) -> Json:
     """Drain this standby, so that no commit and no new reader waits for it.
 
-    With two nodes in strict mode, only the readers can move, which needs `may_block_commits`.
+    With two nodes in strict mode, only the readers can move, which needs `may_block_commits`. Without
+    that, the node is leaving the cluster.
     """
+    if may_block_commits:
+        LEAVING.unlink(missing_ok=True)
     if may_be_down:
         is_drained = try_to_drain(may_block_commits)
         _await_health_checks(has_balancer and is_drained)
@@ -171,14 +176,16 @@ def take_out(
 
     before = _status()
     _refuse_the_primary(before, node)
+    was_drained = any(one["name"] == node and one.get("drained") for one in before["members"])
+    if not may_block_commits and not was_drained:
+        LEAVING.touch()
     try:
         _order(*_drain(may_block_commits))
         if not may_block_commits:
             _require_unneeded(node)
     except Failure:
-        was_drained = any(one["name"] == node and one.get("drained") for one in before["members"])
-        if not was_drained:  # a drain that times out continues
-            _ask("undrain")
+        if not was_drained and "error" not in _ask("undrain"):  # a drain that times out continues
+            LEAVING.unlink(missing_ok=True)
         raise
 
     _await_health_checks(has_balancer)
@@ -226,6 +233,15 @@ def start() -> Json:
 
 def undrain() -> Json:
     return {"changed": bool(_order("undrain").get("changed"))}
+
+
+def cancel_leave() -> Json:
+    """End the drain of a node that was to leave the cluster, and stays after all."""
+    if not LEAVING.exists():
+        return {"changed": False}
+    undrain()
+    LEAVING.unlink()
+    return {"changed": True}
 
 
 def put_back(node: str, sync_size: int = 0, routed: bool = False) -> Json:
@@ -389,6 +405,7 @@ _STEPS: tuple[Callable[..., Json], ...] = (
     take_out,
     stop,
     put_back,
+    cancel_leave,
     resume_later,
     cancel_resume,
 )

@@ -86,6 +86,7 @@ REASONS = {
         "playbooks: Run the step unless this node is the primary",
         "postgresql: Generate the locales",
         "postgresql: Hold the PostgreSQL packages",
+        "scaling: End the drain of an abandoned shrink",
     ],
     "it belongs to the first run of a cluster or a host, which the plan lists as a whole": [
         "adopt: Move the adopted data into place",

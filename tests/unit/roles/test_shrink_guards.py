@@ -14,8 +14,9 @@ CHANGING = ("ec2_instance", "terminate_instances", "systemd_service", "lineinfil
 
 
 @pytest.fixture(autouse=True)
-def short_waits(monkeypatch):
+def short_waits(monkeypatch, tmp_path):
     Agents.shorten_waits(monkeypatch)
+    monkeypatch.setattr(service, "LEAVING", tmp_path / "drained-to-leave")
 
 
 def shrink(
@@ -90,3 +91,29 @@ def test_nothing_is_terminated_without_a_surplus_or_stopped_in_a_dry_run():
     assert shrink(nodes=("db1", "db2")).called(*CHANGING) == []
     dry_run = shrink(holder="db3", ansible_check_mode=True)
     assert (dry_run.called("systemd_service", "command"), dry_run.done) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("was_drained", "is_drained_again", "is_dry_run", "stays_drained"),
+    [
+        pytest.param(False, False, False, False, id="by shrink"),
+        pytest.param(False, False, True, True, id="in a dry run"),
+        pytest.param(True, False, False, True, id="before shrink"),
+        pytest.param(False, True, False, True, id="by a later update"),
+    ],
+)
+def test_apply_ends_only_the_drain_of_an_abandoned_shrink(
+    was_drained, is_drained_again, is_dry_run, stays_drained
+):
+    agents = Agents(drained={"db3"} if was_drained else set())
+    for _attempt in range(2):
+        agents.call("db3", service.take_out, node="db3", has_balancer=False, may_block_commits=False)
+    if is_drained_again:
+        agents.call("db3", service.take_out, node="db3", has_balancer=False)
+    modules = {"service": agents.module(service.run_step)}
+
+    play = Play({"db": ["db3"]}, {"ansible_check_mode": is_dry_run}, modules)
+    play.run_role("scaling", "cancel_leave", "db")
+
+    assert (play.error, "db3" in agents.drained) == ("", stays_drained)
+    assert service.LEAVING.exists() is is_dry_run
