@@ -46,6 +46,9 @@ class CallbackModule(default.CallbackModule):
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
         emit("task", name=_name_of(task))
         super().v2_playbook_on_task_start(task, is_conditional)
+        # If skipped tasks are hidden, a banner waits for the result. This action prints before it has one.
+        if task.action.rpartition(".")[2] == "long_work" and self._last_task_banner != task._uuid:
+            self._print_task_banner(task)
 
     def v2_playbook_on_handler_task_start(self, task: Any) -> None:
         emit("task", name=_name_of(task))

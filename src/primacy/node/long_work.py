@@ -18,6 +18,7 @@ import sys
 import syslog
 import tempfile
 import time
+import uuid
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -112,6 +113,15 @@ def home_of(control_socket: Path) -> Path:
 
 
 HOME = home_of(paths.CONTROL_SOCKET)
+
+
+def boot_of(home: Path) -> str:
+    """Return an ID that lasts as long as the records of work do, which is until a reboot."""
+    file = home / "boot"
+    with _take_turn(home):
+        if not file.exists() or not file.read_text():
+            file.write_text(uuid.uuid4().hex)
+        return file.read_text()
 
 
 def all_work(home: Path) -> list[Work]:

@@ -1,6 +1,7 @@
 """`primacy-node work`: starts a job unless this run has done so, waits a little, and reports its state.
 
-The request is on standard input. `primacy_base.common.jobs` is the other side.
+The request is on standard input. `primacy_base.common.jobs` is the other side. A job starts only if the
+request names this boot, which the first call returns. So a call repeated after a reboot starts nothing.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ def main() -> Json:
     request = json.load(sys.stdin)
     run_id, offset, wait_s = request["run"], request["offset"], request["wait_s"]
 
-    if request["job"]:
+    boot = long_work.boot_of(home)
+    if not request["boot"]:
+        return {"state": "ready", "boot": boot}
+    if request["job"] and request["boot"] == boot:
         job = Job(**request["job"])
         work = wait_until(lambda: long_work.start(home, job, run_id), wait_s, QUEUE_POLL_S)
         return _await_news(work, offset, wait_s) if work else {"state": "queued"}

@@ -98,7 +98,7 @@ def run(
     `call` passes its argument to `primacy-node work`, and raises `lost` if the connection fails. So does this
     function, after `reconnect_s`. `show` receives the new lines of progress after each call, even if none.
     """
-    request: Json = {"run": uuid.uuid4().hex, "job": asdict(job), "offset": 0, "wait_s": call_s}
+    request: Json = {"run": uuid.uuid4().hex, "job": asdict(job), "boot": "", "offset": 0, "wait_s": call_s}
     log: list[str] = []
 
     def ask() -> Json:
@@ -106,11 +106,14 @@ def run(
 
     for _ in poll(math.inf, every_s=0):  # the program ends when it stalls
         state = call_with_retry(ask, lambda error: isinstance(error, lost), reconnect_s, AGAIN_S)
+        if state["state"] == "ready":  # it starts only in this boot, because the next has forgotten it
+            request["boot"] = state["boot"]
+            continue
         if state["state"] == "queued":
             show([f"waiting for an earlier {job.name} to end"])
             continue
 
-        request |= {"job": None, "offset": state["offset"]}  # a node that reboots must not start it again
+        request |= {"job": None, "offset": state["offset"]}
         log = [*log, *state["lines"]][-KEPT_LINES:]
         show(state["lines"])
         if state["state"] == "ended":

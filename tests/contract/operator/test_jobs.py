@@ -51,8 +51,9 @@ class Node:
         return dict(json.loads(subprocess.check_output((self.program, "work"), input=request.encode())))
 
     def start(self, job: Job, run: str = "killed") -> dict[str, Any]:
-        """Make the first call of a controller that is killed then."""
-        return self.call(json.dumps({"run": run, "job": asdict(job), "offset": 0, "wait_s": 0}))
+        """Make the first calls of a controller that is killed then."""
+        request = {"run": run, "job": asdict(job), "boot": "", "offset": 0, "wait_s": 0}
+        return self.call(json.dumps(request | {"boot": self.call(json.dumps(request))["boot"]}))
 
     def run(self, job: Job) -> Outcome:
         return jobs.run(job, self.call, lost=ConnectionError, show=list)
@@ -169,6 +170,28 @@ def test_a_job_is_not_started_again_after_a_reboot(node: Node) -> None:
     assert (outcome.error["error"], len(node.starts())) == ("WorkLost", 1)
 
 
+@pytest.mark.guard
+@pytest.mark.parametrize(("reboots", "error"), [(True, "WorkLost"), (False, None)])
+def test_a_job_starts_once_if_the_answer_to_its_start_is_lost(
+    node: Node, monkeypatch, reboots: bool, error: str | None
+) -> None:
+    def call(request: str) -> dict[str, Any]:
+        is_first = not node.starts()
+        answer = node.call(request)
+        if is_first and node.starts():
+            if reboots:
+                shutil.rmtree(node.home)
+            raise ConnectionError
+        return answer
+
+    monkeypatch.setattr(jobs, "AGAIN_S", 0)
+    node.end()
+
+    outcome = jobs.run(node.job(), call, lost=ConnectionError, show=list)
+
+    assert (outcome.error.get("error"), len(node.starts())) == (error, 1)
+
+
 def test_a_job_can_be_canceled(node: Node) -> None:
     node.start(node.job())
 
@@ -223,10 +246,13 @@ def test_a_role_gets_the_answer_the_error_and_the_progress(node: Node, has_speed
     assert (done.returncode, done.stdout.count("db1: begun"), len(node.starts())) == (0, 2, 2), done.stdout
 
 
-def test_a_role_prints_while_its_job_is_silent(node: Node) -> None:
+def test_a_role_prints_below_the_tasks_name_while_its_job_is_silent(node: Node, monkeypatch) -> None:
+    monkeypatch.setenv("ANSIBLE_DISPLAY_SKIPPED_HOSTS", "false")  # as in ansible.cfg
+
     done = play(node.place, {"primacy.primacy.long_work": {"name": "primacy-test", "argv": ["true"]}})
 
-    assert (done.returncode, "db1: awaiting primacy-test" in done.stdout) == (0, True), done.stdout
+    _, below = done.stdout.split("TASK [")
+    assert (done.returncode, "db1: awaiting primacy-test" in below) == (0, True), done.stdout
 
 
 def test_primacy_is_told_the_cause_of_a_failed_task_and_one_hint_at_its_end(node: Node) -> None:
