@@ -46,13 +46,14 @@ class Request:
     generation: int = 1  # of the nodes that the run changes
 
 
-def take(lock: Lock, generation: int = 1) -> tuple[str, str]:
+def take(lock: Lock, generation: int = 1, *, may_be_later: bool = False) -> tuple[str, str]:
     """Return the state (held, taken, no-table or unavailable) and a message for the user.
 
-    Raises Failure if the cluster is too old for this release to change it.
+    Raises Failure if the cluster is too old for this release to change it. `may_be_later`: the generation is
+    the one that this controller saw last, and another may have made a blue/green upgrade since.
     """
     try:
-        _require_recent_agents(lock, generation)
+        _require_recent_agents(lock, generation, may_be_later)
         other = lock.take()
     except aws.ERRORS as error:
         if code_of(error) in NO_TABLE:
@@ -70,14 +71,17 @@ def take(lock: Lock, generation: int = 1) -> tuple[str, str]:
     )
 
 
-def _require_recent_agents(lock: Lock, generation: int) -> None:
+def _require_recent_agents(lock: Lock, generation: int, may_be_later: bool) -> None:
+    """A lease outlives its nodes, and names the generation to which it has given the clients (T1)."""
     lease = lock.dynamodb.get_item(
         TableName=lock.table,
         Key={"cluster": {"S": partition_key(lock.cluster, generation)}, "item": {"S": "lease"}},
         ConsistentRead=True,
-    )
-    version = lease.get("Item", {}).get("agent", {}).get("S", "")
-    if refusal := releases.cluster_refusal(lock.cluster, version):
+    ).get("Item", {})
+    given_to = int(lease.get("given_to", {}).get("N", 0))
+    if may_be_later and given_to > generation:
+        _require_recent_agents(lock, given_to, may_be_later)
+    elif refusal := releases.cluster_refusal(lock.cluster, lease.get("agent", {}).get("S", "")):
         raise refusal
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from failover_agent.core.lease.turns import partition_key
 from primacy.cli.cluster import operations
 from primacy.controller import lock_keeper
 from primacy_base.common.errors import Failure
@@ -35,8 +36,10 @@ def region(tmp_path: Path) -> Iterator[Region]:
         yield region
 
 
-def write_lease(region: Region, version: str, partition: str = "shop") -> None:
+def write_lease(region: Region, version: str, partition: str = "shop", given_to: int = 0) -> None:
     lease = WRITTEN["e56486f0"]["leases"]["schema 1"] | {"cluster": {"S": partition}, "agent": {"S": version}}
+    if given_to:
+        lease |= {"clients": {"BOOL": False}, "turn": {"N": "1"}, "given_to": {"N": str(given_to)}}
     region.lab.client("dynamodb").put_item(TableName=TABLE, Item=lease)
 
 
@@ -71,6 +74,23 @@ def test_only_the_current_generations_lease_counts(region: Region, monkeypatch, 
     write_lease(region, second, "shop#2")
     (region.place / "generations").mkdir()
     (region.place / "generations/current").write_text("2\n")
+
+    assert run_command(region, monkeypatch) == error
+
+
+@pytest.mark.parametrize(
+    ("leases", "error"),
+    [
+        pytest.param({1: ("0.3.0", 2), 2: ("0.4.0", 0)}, "", id="upgraded"),
+        pytest.param({1: ("0.2.0", 3), 3: ("0.3.0", 4), 4: ("0.4.0", 0)}, "", id="twice"),
+        pytest.param({1: ("0.2.0", 2), 2: ("0.3.0", 0)}, "AgentsTooOld", id="still old"),
+        pytest.param({1: ("0.3.0", 0), 2: ("0.4.0", 1)}, "AgentsTooOld", id="switched back"),
+        pytest.param({1: ("0.3.0", 2), 2: ("0.3.0", 1)}, "AgentsTooOld", id="switching back"),
+    ],
+)
+def test_a_blue_green_upgrade_by_another_controller_is_followed(region, monkeypatch, leases, error) -> None:
+    for generation, (version, given_to) in leases.items():
+        write_lease(region, version, partition_key("shop", generation), given_to)
 
     assert run_command(region, monkeypatch) == error
 

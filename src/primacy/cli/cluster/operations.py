@@ -52,7 +52,8 @@ def locked(cluster: Lockable, command: str, hint: str) -> Iterator[Callable[[], 
     request = lock_keeper.Request(cluster.region, table, cluster.name, command, process, deletes_lock=True)
     with reported(), aws.failing_as("AwsCallFailed", hint):
         lock = lock_keeper.lock_for(request)
-        state, message = lock_keeper.take(lock, derived.recorded_generation(cluster.secrets_dir))
+        generation = derived.recorded_generation(cluster.secrets_dir)
+        state, message = lock_keeper.take(lock, generation, may_be_later=True)
         if state != "held":
             why = message.partition(": ")[2].partition(" HINT: ")[0] or f"there is no table {table}"
             raise Failure("ClusterLocked" if state == "taken" else "LockUnavailable", why, hint)
