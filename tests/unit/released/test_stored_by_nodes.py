@@ -14,7 +14,7 @@ from tests.support.memory import MemoryLeaseStore
 from tests.unit.released.stored import V0_4, WRITTEN, each, lost, store_with, unpacked
 
 from failover_agent.core.replication import lsn
-from failover_agent.json_values import encode
+from failover_agent.json_values import decode, encode
 from primacy.node import maintenance, schedule
 from primacy.node.backup import copy_status
 from primacy.node.backup import settings as backup
@@ -29,6 +29,7 @@ from primacy.node.drill.items import DrillItems
 from primacy.node.drill.report import Report
 from primacy.node.housekeeping import job as housekeeping
 from primacy.node.iam_login import settings as iam_login
+from primacy.node.migrate.state import Migration
 from primacy.node.monitor.alerts.checksums import Noticed
 from primacy.node.monitor.alerts.tracking import Active
 from primacy.node.monitor.events.outbox import Outbox
@@ -217,3 +218,14 @@ def test_a_prepared_major_upgrade_switches_to_its_staged_files(written: Any, tmp
 
     assert switch_version.AGENT_CONFIG in staged
     assert {name: (tmp_path / name).read_text() for name in staged} == staged
+
+
+@each("migrations", "state")
+def test_a_migration_keeps_its_state_except_the_digests_of_dumps(written: Any) -> None:
+    """0.1.2 compared dumps. Their digests do not fit the catalogs, so no difference is accepted yet."""
+    has_dumps = "equivalent" in written["databases"][0]
+
+    migration = decode(Migration, written)
+
+    assert list(lost(written, encode(migration))) == ["/databases/0/equivalent/key"] * has_dumps
+    assert (migration.databases[0].accepted is None, migration.is_undoable) == (has_dumps, not has_dumps)
