@@ -1,6 +1,7 @@
 """Gives a portable build of Python the system calls that Debian's has, so that tests can run the nodes' code.
 
-`tests/conftest.py` calls `add`, and so does every program in the venv of `./run`. So it imports little.
+`tests/conftest.py` calls `add`, and so does every program in the venv of `./run`. So it imports little, and
+nothing of the project, because a test may put a release's source first in the path.
 """
 
 import os
@@ -9,16 +10,21 @@ import signal
 _preadv = os.preadv
 
 
-def _pidfd_open(pid: int, flags: int = 0) -> int:
-    from ec2_lab import pidfd
+def _libc(function: str, *arguments: object) -> int:
+    import ctypes
 
-    return pidfd.open_process(pid, flags)
+    result: int = ctypes.CDLL(None, use_errno=True)[function](*arguments)
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
+
+
+def _pidfd_open(pid: int, flags: int = 0) -> int:
+    return _libc("pidfd_open", pid, flags)
 
 
 def _pidfd_send_signal(handle: int, number: int) -> None:
-    from ec2_lab import pidfd
-
-    pidfd.send_signal(handle, number)
+    _libc("pidfd_send_signal", handle, int(number), None, 0)
 
 
 def _preadv2(fd: int, buffers: list[bytearray], offset: int, flags: int = 0) -> int:
@@ -30,10 +36,7 @@ def _preadv2(fd: int, buffers: list[bytearray], offset: int, flags: int = 0) -> 
     (buffer,) = buffers
     memory = (ctypes.c_char * len(buffer)).from_buffer(buffer)
     vector = (ctypes.c_size_t * 2)(ctypes.addressof(memory), len(buffer))
-    count: int = ctypes.CDLL(None, use_errno=True).preadv2(fd, vector, 1, ctypes.c_int64(offset), flags)
-    if count < 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return count
+    return _libc("preadv2", fd, vector, 1, ctypes.c_int64(offset), flags)
 
 
 def add() -> None:
