@@ -31,13 +31,17 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - name: Install the Python of .python-version, where the user postgres can run it
-        run: UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin pipx run uv python install
+        env: {UV_PYTHON_INSTALL_DIR: /opt/python, UV_PYTHON_BIN_DIR: /usr/local/bin}
+        run: pipx run --spec "uv==$(sed -n 's/^UV_VERSION=//p' run)" uv python install
       - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with: {node-version: 26, package-manager-cache: false}
+      # The checkout belongs to the runner's user, and some tests run Git with another HOME.
+      - name: Let Git trust the checkout
+        run: git config --system --add safe.directory "$PWD"
       - name: Run the shard, and stop in time to report what is left
         env:
           SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
-        run: git config --global --add safe.directory "$PWD" && ./run test full --shard "$SHARD" --minutes 335
+        run: ./run test full --shard "$SHARD" --minutes 335
       - name: Show the failures on the run's page
         if: ${{ failure() }}
         run: test ! -e .cache/tests/failures.log || tail -c 500000 .cache/tests/failures.log | sed 's/^/    /' >>"$GITHUB_STEP_SUMMARY"

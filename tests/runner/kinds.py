@@ -17,7 +17,7 @@ from .features import ROOT
 SHARED = frozenset({"SHARED"})
 COPIES = re.compile(r"(?<!def )\b(?:copy_of|built)\(")
 BUILDS_ITSELF = re.compile(r"\b(?:fresh_lab|from_nothing|removed_afterwards)\(")
-NAMES = re.compile(r"\bclusters(?:\.| import )(\w+(?:, \w+)*)")
+NAMES = re.compile(r"\bclusters(?:\.| import )(\w+(?:, (?!clusters\.)\w+)*)")
 
 
 @functools.cache

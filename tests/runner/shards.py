@@ -8,7 +8,10 @@ from collections.abc import Iterable, Mapping
 from .estimate import MOLECULE, Estimate, builds_of
 from .kinds import kinds_of
 from .plans import WORKERS
-from .times import Duration
+from .times import BUILDS, Duration
+
+# For what nothing similar has been measured. Without a weight, all of it would go to the lightest shards.
+ASSUMED_S = {"tests/lab": 300, "tests/long": 1200, BUILDS: 300, MOLECULE: 60, "tests/contract": 20, "": 2}
 
 
 def divide(files: list[str], count: int, measured: Mapping[str, Duration]) -> list[list[str]]:
@@ -36,13 +39,11 @@ def divide(files: list[str], count: int, measured: Mapping[str, Duration]) -> li
 def _work_ms(names: list[str], measured: Mapping[str, Duration]) -> dict[str, int]:
     """Return how long each occupies one worker. Sums of integers do not depend on their order."""
     estimate = Estimate(measured)
-    known_s = {name: took.wall_s for name in names if (took := estimate.of(name))}
-    longest_s = max(known_s.values(), default=60)
 
     def work_s(name: str) -> float:
-        unknown_s = longest_s if name.startswith(("tests/lab/", "tests/long/")) else 0
+        assumed_s = next(seconds for start, seconds in ASSUMED_S.items() if name.startswith(start))
         workers = WORKERS if name.startswith(f"{MOLECULE}/") else 1  # no other test runs meanwhile
-        return known_s.get(name, unknown_s) * workers
+        return (estimate.of(name) or Duration(assumed_s)).wall_s * workers
 
     return {name: 1 + round(1000 * work_s(name)) for name in names}
 

@@ -10,7 +10,7 @@ from tests.lab.clusters import KINDS
 from tests.runner import __main__ as runner
 from tests.runner import plans
 from tests.runner.features import ROOT
-from tests.runner.kinds import kinds_of
+from tests.runner.kinds import NAMES, kinds_of
 from tests.runner.shards import divide
 from tests.runner.times import Duration
 
@@ -41,6 +41,10 @@ MEASURED = {file: Duration(10.0 * len(file)) for file in ON_HOSTS} | {
 )
 def test_the_kinds_that_a_file_copies_are_found(file, kinds):
     assert kinds_of(f"tests/{file}") == kinds
+
+
+def test_each_of_several_kinds_in_a_row_is_found():
+    assert NAMES.findall("for kind in (clusters.POOLED, clusters.ONE_NODE):") == ["POOLED", "ONE_NODE"]
 
 
 def test_every_kind_is_copied_by_a_file_unless_its_build_is_the_test():
@@ -76,6 +80,19 @@ def test_shards_are_equal_in_time_and_not_in_number():
     times_s = [sum(15000 if file == YEAR else MEASURED[file].wall_s for file in shard) for shard in shards]
     assert max(times_s) < 1.1 * min(times_s)
     assert YEAR in min(shards, key=len)
+
+
+def test_without_durations_molecule_takes_the_place_of_tests_on_hosts():
+    shards = divide(FILES, 8, {})
+
+    counts = {"molecule/postgresql" in shard: len({*shard} & {*ON_HOSTS}) for shard in shards}
+    assert counts[True] <= counts[False] - 3
+
+
+def test_without_durations_every_shard_has_contract_tests():
+    shards = divide(FILES, 8, {})
+
+    assert all(any(file.startswith("tests/contract/") for file in shard) for shard in shards)
 
 
 def test_another_process_that_lists_the_files_in_another_order_divides_them_alike():
