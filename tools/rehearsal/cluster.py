@@ -75,7 +75,7 @@ class ClusterSpec:
     def extra_vars(self) -> list[str]:
         given = {
             "primacy_node_count": str(self.nodes),
-            "ha_stack": self.stack,
+            "ha_stack": self.stack,  # the old name, which overrides the one in 0.4.0's inventory/lab
             "primacy_pooler": self.pooler,
             "primacy_vip_pool": self.pool_vip,
             "primacy_reader_balancer": "true" if self.reader_balancer else "",
@@ -333,8 +333,7 @@ def is_healthy(status: ClusterStatus, nodes: int) -> bool:
     """
     members = (member for member in status["members"] if not member.get("replica"))
     states = sorted(member["state"].replace("delayed", "streaming") for member in members)
-    # Release 0.1.0 has only writer endpoints, and no `leads_to`.
-    writers = [e for e in status["endpoints"] if e.get("leads_to", "primary") == "primary"]
+    writers = [e for e in status["endpoints"] if e["leads_to"] == "primary"]
     writers = writers if status.get("clients", True) else []  # another generation has them
     routed = all(endpoint["target"] == status["holder"] for endpoint in writers)
     replaceable = nodes == 1 or status["sync"] is None or bool(status["sync"]["members"])

@@ -130,7 +130,7 @@ def freeze(cluster: Cluster, spec: ClusterSpec, name: str, root: Path = ROOT) ->
 def _make_room(new: str) -> None:
     """Delete the regions that no checkout can use and, while the disk is short, our least recently used."""
     now, ours = time.time(), _sources_of(new)
-    wanted = {ours, ""}  # older checkouts record nothing, and their regions' names have no such hash
+    wanted = {ours}
     for record in _records().iterdir():
         if now - record.stat().st_mtime > MAX_AGE_S:
             record.unlink()

@@ -17,7 +17,7 @@ from rehearsal.waiting import wait_for
 
 NAMES = dict(zip(REGIONS, ("primacy", "primacy-dr"), strict=True))  # as in inventory/lab and lab-partner
 WITNESS_REGION = "eu-north-1"
-EGRESS = {"primacy_way_out": "nat-gateway"}  # it needs no hosts
+EGRESS = {"primacy_egress": "nat-gateway"}  # it needs no hosts
 ROUND_TRIP_S = 0.07
 SETTLE_S = 300.0
 

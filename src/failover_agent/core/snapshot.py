@@ -41,8 +41,6 @@ class HeldLease:
     valid_until: float  # when the lease ends, exclusive; the margin is already subtracted (L3)
     was_primary: bool  # this node was seen as primary in this epoch
     beat_sent: float = 0.0  # when the token in `item` was first sent (F6)
-    # each member that has promised, and until when it neither seals nor claims (P1)
-    promised: tuple[tuple[str, float], ...] = ()
 
     @property
     def epoch(self) -> int:

@@ -310,10 +310,7 @@ class SnapshotUnreadable(AgentError):
 class NoMonitor(AgentError):
     """The monitor on this node does not respond, or refuses the request. Failover does not depend on it."""
 
-    remedy = (
-        "Run `systemctl status failover-monitor`. On a cluster from an earlier release, run `primacy apply`"
-        " on the controller."
-    )
+    remedy = "Run `systemctl status failover-monitor`. If there is no such unit, run `primacy apply`."
 
 
 class NoAgent(AgentError):

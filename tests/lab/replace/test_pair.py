@@ -17,7 +17,7 @@ CLUSTER = INIT_DEVELOPMENT
 def declare(shop, far):
     far.init("--development", "--cidr=10.1.0.0/16")
     far.set(primacy_vip_writer="172.16.53.1", primacy_vip_reader="172.16.53.2", primacy_app_host=False)
-    far.set(primacy_way_out="nat-gateway")
+    far.set(primacy_egress="nat-gateway")
     for one, other in ((shop, far), (far, shop)):
         secrets = "{{ inventory_dir }}/../" + other.lab.secrets.name
         one.set(

@@ -37,7 +37,7 @@ VAULT_REGION, REGION = REGIONS
 BUCKET = f"primacy-source-{ACCOUNT}-{REGION}"
 VAULT = "source-vault"
 SPEC = ClusterSpec(nodes=1, pooler="none")
-SMALLEST = {"primacy_app_host": False, "primacy_way_out": "nat-gateway", "primacy_vip_reader": ""}
+SMALLEST = {"primacy_app_host": False, "primacy_egress": "nat-gateway", "primacy_vip_reader": ""}
 COPIED = {
     "primacy_backup": True,
     "primacy_backup_version_days": 30,

@@ -276,15 +276,14 @@ def test_the_gate_goes_by_the_item_whatever_the_holders_own_timings() -> None:
     """Members go by the more patient of the item and their own: those may be less than the holder's."""
     quorum = ITEM.but(mode="quorum")
 
-    def bound(suspect_after_s: float, **promised: float) -> float:
+    def bound(suspect_after_s: float) -> float:
         item = quorum.but(suspect_after_s=suspect_after_s)
-        return unchallenged_until(item, 1000.0, 100.0, heard(b=110.0, c=105.0), TIMINGS, promised)
+        return unchallenged_until(item, 1000.0, 100.0, heard(b=110.0, c=105.0), TIMINGS)
 
     assert bound(2.5) == 105.0 + REACH_S
     assert bound(8.0) == 100.0 + 8.0 - gate_margin_s(8.0), "from the renewal: these members wait 2.5 s"
     assert bound(1.5) == 105.0 + 1.5 - gate_margin_s(1.5)
     assert bound(0.0) == 105.0 + REACH_S, "an older agent's item: members go by their own"
-    assert bound(1.5, c=109.0) == 109.0, "a promise is not about suspicion"
 
 
 def test_a_member_that_is_less_patient_than_the_item_is_counted_on_for_as_long_as_it_waits() -> None:
@@ -296,19 +295,6 @@ def test_a_member_that_is_less_patient_than_the_item_is_counted_on_for_as_long_a
 
     assert bound(SUSPECT_S) == bound(8.0) == 110.0 + REACH_S
     assert bound(1.5) == pytest.approx(110.0 + 1.5 - gate_margin_s(SUSPECT_S))
-
-
-def test_a_promise_of_k_members_holds_the_gate_open_until_it_ends() -> None:
-    quorum = ITEM.but(mode="quorum")
-
-    def bound(item: LeaseItem, *, lease: float = 1000.0, c: float = 0.0, **promised: float) -> float:
-        return unchallenged_until(item, lease, 100.0, heard(c=c), TIMINGS, promised)
-
-    assert bound(quorum, b=105.0) == 100.0 + REACH_S, "k is 2"
-    assert bound(quorum, b=105.0, c=102.0) == 102.0 + REACH_S, "one promised, the other was heard"
-    assert bound(quorum, b=105.0, d=104.0) == 104.0
-    assert bound(quorum, b=105.0, x=105.0) == 100.0 + REACH_S, "who is not in S is no acknowledger"
-    assert bound(quorum, b=105.0, d=105.0, lease=103.0) == 103.0
 
 
 def test_an_answer_counts_as_heard_only_of_who_noted_it_and_was_not_sealed() -> None:

@@ -130,12 +130,11 @@ def test_a_new_clone_takes_over_the_regions_of_a_removed_one(machine):
     assert {machine.use(machine.checkout("a", "same"), OTHER), old} == kept()
 
 
-def test_regions_of_users_stay_and_those_of_older_checkouts_until_they_expire(machine):
+def test_regions_of_users_stay(machine):
     machine.save("before-upgrade.1", frozen.MAX_AGE_S)
     machine.save("run-3-pgpool-expired", frozen.MAX_AGE_S)
-    machine.save("run-3-pgpool-recent")
 
-    assert {machine.use(machine.checkout("a"), ONE), "before-upgrade.1", "run-3-pgpool-recent"} == kept()
+    assert {machine.use(machine.checkout("a"), ONE), "before-upgrade.1"} == kept()
 
 
 def test_a_region_is_built_again_after_its_image(machine):

@@ -12,7 +12,7 @@ HEALTHY: dict[str, Any] = {
     "holder": "db1",
     "sync": {"members": ["db2"]},
     "members": [{"state": "streaming"}, {"state": "running"}, {"state": "streaming"}],
-    "endpoints": [{"target": "db1"}],
+    "endpoints": [{"leads_to": "primary", "target": "db1"}, {"leads_to": "reader", "target": "db2"}],
 }
 ALONE = [{"state": "running"}]
 
@@ -23,7 +23,7 @@ ALONE = [{"state": "running"}]
         ({}, 3, True),
         ({}, 4, False),
         ({"members": [*HEALTHY["members"][:2], {"state": "stopped"}]}, 3, False),
-        ({"endpoints": [{"target": "db2"}]}, 3, False),
+        ({"endpoints": [{"leads_to": "primary", "target": "db2"}]}, 3, False),
         ({"sync": {"members": []}}, 3, False),
         ({"sync": None}, 3, True),
         ({"members": ALONE, "sync": {"members": []}}, 1, True),

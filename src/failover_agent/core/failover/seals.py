@@ -29,14 +29,6 @@ bounds both. A change that lets members claim sooner shortens the gate's deadlin
 Nodes may have different timings. The holder writes its `suspect_after` into the lease, and members wait for
 the greater of that and their own. A lower value binds the holder before it is written, a higher one counts
 once accepted, and no member is relied on for longer than its own answer says.
-
-A released agent (0.1.0, 0.1.1) collects promises before its restart, where later ones extend the lease
-(L8). Its successor honours them, never beyond the lease. They were saved only if they arrived while the bound
-above still proved that no node had claimed. Each of k such members was unsealed when it promised, and neither
-seals nor claims for longer than the holder counts, even if its agent restarts (P1). That again leaves
-|S| - k. A promise covers all versions, so the new agent may change S, and then counts only the members that
-remain in it. A promise ends early only with a later epoch, which requires a claim, or with a release, before
-which the gate is closed.
 """
 
 from __future__ import annotations
@@ -44,7 +36,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from types import MappingProxyType
 from typing import NamedTuple
 
 from failover_agent.core.lease.heartbeats import HeartbeatAnswer
@@ -287,12 +278,8 @@ def unchallenged_until(
     beat_sent: float,
     answered: Mapping[str, HeartbeatAck],
     timings: Timings,
-    promised: Mapping[str, float] = MappingProxyType({}),
 ) -> float:
     """Return the time (exclusive) before which no node can have claimed `item`, even by seals (F6).
-
-    `promised` holds the end of each member's promise (P1), less the margin. It must contain only promises
-    that arrived while no node could have claimed yet: see the module docstring.
 
     No member suspects the holder sooner than the item's `suspect_after_s`, whatever its own timings.
     """
@@ -306,14 +293,9 @@ def unchallenged_until(
 
     suspect_after_s = item.suspect_after_s or timings.suspect_after_s
     margin_s = gate_margin_s(suspect_after_s)
-    reach_s = suspect_after_s - margin_s
     no_ack = HeartbeatAck(-math.inf, math.inf)
 
-    acks = []
-    for member in members:
-        by_answer = answered.get(member, no_ack).as_early_as(suspect_after_s)
-        by_promise = promised.get(member, -math.inf) - reach_s  # as if it had answered at that time
-        acks.append(max(by_answer, by_promise))
+    acks = [answered.get(member, no_ack).as_early_as(suspect_after_s) for member in members]
     return gate_until(valid_until, beat_sent, acks, k, suspect_after_s, margin_s)
 
 

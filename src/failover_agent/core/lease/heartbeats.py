@@ -58,7 +58,7 @@ def may_be_suspected_after_s(
     """Return the lease's suspect_after_s: the shorter value if the entire sync set answers heartbeats.
 
     `answered`: when each member's last answered heartbeat was sent. An age above beat_s means a network
-    problem, or an agent of release 0.1.0.
+    problem.
     """
     names = tuple(members)
     if not timings.pulse_s or not names or not heartbeats_flow(timings, names, answered, now):

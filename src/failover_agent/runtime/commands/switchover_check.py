@@ -1,6 +1,6 @@
 """Dry run of a switchover: applies its rule and its choice of a target, and changes nothing.
 
-It is a command of its own, because an older agent would ignore an unknown argument and really switch over.
+It is a command of its own, because an agent that ignored such an argument would really switch over.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class SwitchoverCheck(Switchover):
         return f"check a switchover to {request.text('to') or 'the best standby'}"
 
     def when_silent(self, call: CommandContext) -> str:
-        return f"Nothing was changed. Check the agent on {call.holder}, and upgrade it if it is older."
+        return f"Nothing was changed. Check the agent on {call.holder}."
 
     def execute(self, call: CommandContext) -> dict[str, object]:
         context = call.context

@@ -53,7 +53,6 @@ class SavedLease:
                 "valid_until": held_lease.valid_until if held_lease else 0.0,
                 "was_primary": held_lease.was_primary if held_lease else False,
                 "beat_sent": held_lease.beat_sent if held_lease else 0.0,
-                "promised": dict(held_lease.promised) if held_lease else {},
                 "pending": encode(pending.item) if pending else None,
                 "first_sent": pending.first_sent if pending else 0.0,
             },
@@ -81,7 +80,6 @@ class SavedLease:
                 float(str(saved["valid_until"])),
                 bool(saved["was_primary"]),
                 float(str(saved.get("beat_sent", 0.0))),
-                _promised(saved.get("promised")),
             )
             sent = saved["pending"]
             if not isinstance(sent, dict):
@@ -90,9 +88,3 @@ class SavedLease:
             return held_lease, Pending(decode_item(sent), version, float(str(saved["first_sent"])))
         except (KeyError, TypeError, ValueError, NotUnderstood):  # written by another version
             return None
-
-
-def _promised(saved: object) -> tuple[tuple[str, float], ...]:
-    """Decode the saved promises; older agents saved none. Raises ValueError."""
-    plain = saved if isinstance(saved, dict) else {}
-    return tuple(sorted((str(name), float(str(until))) for name, until in plain.items()))

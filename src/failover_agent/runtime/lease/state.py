@@ -183,9 +183,7 @@ class LeaseState:
         if pending is not None:
             items.append((pending.item, pending.first_sent))
         unchallenged = min(
-            unchallenged_until(
-                item, held_lease.valid_until, sent, self.answered, self.timings, dict(held_lease.promised)
-            )
+            unchallenged_until(item, held_lease.valid_until, sent, self.answered, self.timings)
             for item, sent in items
         )
 
@@ -558,8 +556,8 @@ def has_landed(outcome: WriteOutcome, item: LeaseItem) -> bool:
 def _lease_after(accepted: Pending, until: float, old: HeldLease | None) -> HeldLease:
     """Return the lease after an accepted write. The role and the promises last only within an epoch."""
     if old is not None and old.epoch == accepted.item.epoch:
-        return HeldLease(accepted.item, until, old.was_primary, accepted.first_sent, old.promised)
-    return HeldLease(accepted.item, until, False, accepted.first_sent, ())
+        return HeldLease(accepted.item, until, old.was_primary, accepted.first_sent)
+    return HeldLease(accepted.item, until, False, accepted.first_sent)
 
 
 def _extension_problem(by: tuple[str, ...]) -> CarriedByPromises:

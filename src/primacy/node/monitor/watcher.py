@@ -199,7 +199,7 @@ class Watcher:
         return {"enabled": backup_settings.PATH.exists()} | found
 
     def updates(self, query: Mapping[str, str]) -> Json:
-        """Return what is due on each node: None before its first check, or if its monitor is older."""
+        """Return what is due on each node: None before its first check, or without its report."""
         return {"nodes": {name: (r and r.get("updates")) or None for name, r in self._reports(query).items()}}
 
     def metrics(self) -> bytes:

@@ -175,18 +175,6 @@ def test_an_extension_that_dynamodb_has_not_confirmed_holds_nothing_open() -> No
     assert world.primary() in ("db2", "db3")
 
 
-def test_the_promises_that_a_released_agent_saved_let_its_successor_serve_at_once() -> None:
-    world = three()
-    world.end_agent("db1", for_good=True)
-    notes = world.nodes["db1"].run_files
-    saved = dict(notes.load("lease") or {})
-    notes.save("lease", saved | {"promised": {"db2": world.clock.time + RIGHT_S}})
-    world.clock.time += SUSPECT_S
-    world.start_agent("db1")
-
-    assert world.nodes["db1"].agent.keeper.uncontested_lease() is not None
-
-
 def test_readers_stay_while_the_agent_of_their_standby_restarts() -> None:
     world = three()
     gate = world.nodes["db2"].gate

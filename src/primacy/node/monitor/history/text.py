@@ -39,7 +39,7 @@ def _lines(change: Change) -> Iterator[str]:
     yield _row("lost", change["lost"]["text"])
     for label, text in lost_commits.details(change["lost"]):
         yield _row(label, text)
-    if slots := change.get("lost_slots"):  # an older monitor may have answered
+    if slots := change.get("lost_slots"):  # a monitor of 0.4.0 may have answered
         yield _row("lost slots", f"{', '.join(slots)}; their consumers need a new copy of the data")
     for node in dict.fromkeys(phase["node"] for phase in change["phases"]):
         label = f"on {node}"
