@@ -11,8 +11,4 @@ class FilterModule:
     """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {
-            "before_restart": agent_status.before_restart,
-            "wait_command": agent_status.wait_command,
-            "health_problem": agent_status.health_problem,
-        }
+        return {"before_restart": agent_status.before_restart}

@@ -3,7 +3,7 @@
   ansible.builtin.include_tasks: place.yml
   when: >-
     failover_agent_packages is not subset(primacy__found_packages)
-    or [failover_agent__release_dir ~ '/.complete', failover_agent__node_program_path] is not subset(primacy__found_paths)
+    or [failover_agent__release_dir ~ '/.complete', failover_agent__node_program] is not subset(primacy__found_paths)
 
 - name: Activate the release
   file_set:

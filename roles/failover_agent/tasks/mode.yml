@@ -2,13 +2,17 @@
 # The lease stores the mode; agent.yml only sets it for a new cluster. These tasks apply a later change of the inventory.
 # An inventory that names no mode raises async to quorum, and lowers nothing.
 - name: Read the current replication mode
-  ansible.builtin.command: failoverctl {{ 'status' if primacy_is_standby else 'config' }} --json
+  primacy.primacy.host_program:
+    name: read_mode
+    arguments: {is_standby: "{{ primacy_is_standby }}"}
   register: failover_agent__mode_before
   changed_when: false
   check_mode: false
 
 - name: Read the replication mode of the generation that has the clients
-  ansible.builtin.command: failoverctl config --json
+  primacy.primacy.host_program:
+    name: read_mode
+    arguments: {is_standby: false}
   delegate_to: "{{ primacy_other_hosts | first | default(inventory_hostname) }}"
   register: failover_agent__mode_previous
   changed_when: false

@@ -6,7 +6,7 @@ failover_agent__stack: "{{ primacy_ha_stack | regex_replace('^(agents|pacemaker)
 failover_agent__home: /opt/failover-agent
 failover_agent__config: /etc/failover-agent/agent.yml
 failover_agent__release_dir: "{{ failover_agent__home }}/releases/{{ failover_agent__wheel.release }}"
-failover_agent__node_program_path: "{{ failover_agent__home }}/current/venv/bin/primacy-node"
+failover_agent__node_program: "{{ failover_agent__home }}/current/venv/bin/primacy-node"
 failover_agent__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
 # The output of build_wheel.py: {release, wheel, constraints, built}.
 failover_agent__wheel: "{{ failover_agent__built.stdout | from_json }}"
@@ -136,13 +136,10 @@ failover_agent__secrets:
 # The system identifier that the token allows this node to adopt, or empty.
 failover_agent__adopts: >-
   {{ primacy_bootstrap_token.split(' ')[1] if primacy_bootstrap_token is match('adopt ') else '' }}
-failover_agent__healthy: "{{ failover_agent__waited.stdout | from_json }}"
-# A standby cluster is asynchronous, and remembers the mode for its next term as the writer.
-failover_agent__mode_now: >-
-  {{ (failover_agent__mode_before.stdout | from_json).partner.mode if primacy_is_standby
-  else (failover_agent__mode_before.stdout | from_json).mode }}
+failover_agent__healthy: "{{ failover_agent__waited.result }}"
+failover_agent__mode_now: "{{ failover_agent__mode_before.result }}"
 failover_agent__mode_of_clients: >-
-  {{ (failover_agent__mode_previous.stdout | from_json).mode if primacy_builds_next_generation else failover_agent__mode_now }}
+  {{ failover_agent__mode_previous.result if primacy_builds_next_generation else failover_agent__mode_now }}
 failover_agent__mode_wanted: >-
   {{ failover_agent__declared_mode or ('strict' if failover_agent__mode_of_clients == 'strict' else 'quorum') }}
 

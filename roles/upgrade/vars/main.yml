@@ -10,7 +10,7 @@ upgrade__plan: "{{ hostvars['localhost'].upgrade_plan }}"
 upgrade__node: "{{ upgrade__inspection.result }}"
 # The nodes that run the inventory's version at the end of this run.
 upgrade__serving: "{{ ansible_play_hosts_all | difference([] if upgrade__plan.step in ['join', 'go_back'] else [upgrade__plan.held]) }}"
-upgrade__healthy: "{{ failover_agent__waited.stdout | from_json }}"
+upgrade__healthy: "{{ failover_agent__waited.result }}"
 upgrade__is_primary: "{{ inventory_hostname == upgrade__healthy.holder }}"
 upgrade__follows: "{{ upgrade_pair_part == 'standby' }}"
 upgrade__went_back: "{{ upgrade__switched.result.plan.goes_back | default(false) }}"

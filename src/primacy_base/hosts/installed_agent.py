@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from ..common import programs
 from ..common.errors import Failure
-from .system import POSTGRES, is_active, must, reported, run, unit_problems
+from .system import POSTGRES, STATUS_S, is_active, must, reported, run, unit_problems
 
 AGENT, GATE = "failover-agent.service", "failover-gate.service"
 STARTED_WITH = Path("/run/failover-agent/started-with")
@@ -49,6 +52,37 @@ def verify(node: str, release: str) -> None:
     if problems:
         hint = "check `journalctl -u failover-agent` on that node."
         raise Failure("AgentNotAsAsked", f"on {node}: {'; '.join(problems)}.", hint)
+
+
+def require_node_program(node: str, path: str, other_remedy: str) -> None:
+    if not Path(path).exists():
+        hint = (
+            "run `primacy apply`, then repeat the command. An unfinished major upgrade, or one with a standby"
+            f" held back, needs the release that began it. {other_remedy}"
+        )
+        message = f"{node} has an earlier release of Primacy. Nothing was changed."
+        raise Failure("ReleaseMissing", message, hint.rstrip())
+
+
+def require_healthy(
+    node: str, timeout_s: float, nodes: Sequence[str] | None = None, routed: bool = False
+) -> Any:
+    """Wait for `nodes` or else all, and perhaps the route. Return the status that met the conditions."""
+    conditions = ["--healthy"] if nodes is None else [f"--node={name}" for name in nodes]
+    argv = ["failoverctl", "wait", "--json", "--timeout", str(timeout_s), *conditions]
+    done = programs.run(argv + ["--routed"] * routed, timeout_s=float(timeout_s) + STATUS_S)
+    if done.ok:
+        return json.loads(done.out)
+
+    problem = json.loads(done.out or "{}").get("value") or done.err.strip() or f"exit status {done.status}"
+    hint = f"run `primacy status`, then `primacy explain --node {node}`. Then repeat the command."
+    raise Failure("ClusterNotWhole", f"the cluster is not healthy, as seen from {node}: {problem}.", hint)
+
+
+def read_mode(is_standby: bool) -> str:
+    """A standby cluster is asynchronous, and remembers the mode for its next term as the writer."""
+    answer = json.loads(must(*FAILED, "failoverctl", "status" if is_standby else "config", "--json"))
+    return str((answer["partner"] if is_standby else answer)["mode"])
 
 
 def verify_iam_login() -> None:

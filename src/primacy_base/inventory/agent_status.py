@@ -1,4 +1,4 @@
-"""Interprets what `failoverctl` answered, for the tasks that restart an agent or wait for a healthy cluster.
+"""Interprets what `failoverctl` answered, for the tasks that restart an agent.
 
 A `result` is what Ansible registered for a command.
 """
@@ -38,25 +38,3 @@ def before_restart(result: Result, node: str) -> BeforeRestart:
         holder=status.get("holder", ""),
         epoch=status.get("epoch") or 0,
     )
-
-
-def wait_command(wait: Mapping[str, Any]) -> list[str]:
-    """Return the command that waits for `timeout_s`: for the `nodes` or else all, and perhaps `routed`."""
-    argv = ["failoverctl", "wait", "--json", "--timeout", str(wait["timeout_s"])]
-    if "nodes" in wait:
-        argv += [f"--node={node}" for node in wait["nodes"]]
-    else:
-        argv.append("--healthy")
-
-    if "routed" in wait:
-        argv.append("--routed")
-    return argv
-
-
-def health_problem(result: Result) -> str:
-    """Return why the wait failed; empty if it did not."""
-    if result["rc"] == 0:
-        return ""
-
-    error = json.loads(result["stdout"] or "{}")
-    return error.get("value") or result["stderr"] or f"exit status {result['rc']}"

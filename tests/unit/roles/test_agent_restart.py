@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 
 import pytest
 from tests.support.plays import Play
+
+from primacy_base.common.errors import Failure
+from primacy_base.hosts import installed_agent
 
 PRIMARY = {"name": "db1", "state": "running", "job": ""}
 STANDBY = {"name": "db2", "state": "streaming", "job": ""}
@@ -49,10 +53,19 @@ def test_a_running_job_is_awaited_first():
     assert play.called("wait_idle", "systemd_service")[0].name == "wait_idle"
 
 
-def wait(arguments, command):
-    modules = {"command": command}
-    play = Play({"db": ["db1"]}, {"failover_agent__wait": arguments}, modules)
-    return play.run_role("failover_agent", "wait_healthy", hosts="db")
+@pytest.fixture
+def wait(tmp_path, monkeypatch):
+    """Run the role's wait against a `failoverctl` with this body, and return the status."""
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+
+    def run(arguments, body):
+        (tmp_path / "failoverctl").write_text(f"#!/bin/sh\n{body}\n")
+        (tmp_path / "failoverctl").chmod(0o755)
+        play = Play({"db": ["db1"]}, {"failover_agent__wait": {"timeout_s": 15} | arguments}, {})
+        (call,) = play.run_role("failover_agent", "wait_healthy", hosts="db").called("require_healthy")
+        return installed_agent.require_healthy(**call.arg("arguments"))
+
+    return run
 
 
 @pytest.mark.parametrize(
@@ -63,23 +76,20 @@ def wait(arguments, command):
         ({"nodes": ["db1", "db2"], "routed": True}, ["--node=db1", "--node=db2", "--routed"]),
     ],
 )
-def test_the_wait_names_its_conditions(arguments, options):
-    (command,) = wait({"timeout_s": 15} | arguments, {"rc": 0}).called("command")
-
-    assert command.arg("argv") == ["failoverctl", "wait", "--json", "--timeout", "15", *options]
+def test_the_wait_names_its_conditions(wait, arguments, options):
+    assert wait(arguments, 'echo "\\"$*\\""').split() == ["wait", "--json", "--timeout", "15", *options]
 
 
 @pytest.mark.parametrize(
-    ("command", "problem"),
+    ("output", "problem"),
     [
-        ({"rc": 0}, None),
-        ({"rc": 1, "stdout": '{"value": "db2 is silent"}', "stderr": ""}, "db2 is silent"),
-        ({"rc": 1, "stdout": "", "stderr": "no socket"}, "no socket"),
-        ({"rc": 1, "stdout": "", "stderr": ""}, ""),
+        ("""echo '{"value": "db2 is silent"}'""", "db2 is silent"),
+        ("echo no socket >&2", "no socket"),
+        ("true", "exit status 1"),
     ],
 )
-def test_only_a_healthy_cluster_passes(command, problem):
-    play = wait({"timeout_s": 15}, command)
+def test_only_a_healthy_cluster_passes(wait, output, problem):
+    with pytest.raises(Failure, match=problem) as refusal:
+        wait({}, f"{output}; exit 1")
 
-    assert play.error == ("" if problem is None else "ClusterNotWhole")
-    assert problem is None or problem in play.called("assert")[0].arg("fail_msg")
+    assert refusal.value.name == "ClusterNotWhole"

@@ -13,12 +13,11 @@ pytestmark = pytest.mark.guard
 def applied(running, nodes=2, previous="", **variables):
     """Run the role's tasks on a cluster in the mode `running`, beside a generation in the mode `previous`."""
 
-    def failoverctl(call):
-        mode = previous if "delegate_to" in call._task else running
-        return {"stdout": json.dumps({"mode": mode})}
+    def read_mode(call):
+        return {"result": previous if "delegate_to" in call._task else running}
 
     groups = {"db": [f"db{n + 1}" for n in range(nodes)]} | ({"db_previous": ["old"]} if previous else {})
-    play = Play(groups, variables, {"failoverctl": failoverctl, "command": failoverctl})
+    play = Play(groups, variables, {"read_mode": read_mode})
     return play.run_role("failover_agent", "mode", hosts="db1")
 
 

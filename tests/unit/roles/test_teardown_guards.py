@@ -17,9 +17,10 @@ pytestmark = pytest.mark.guard
 
 # What may run before the last refusal.
 HARMLESS = {
-    *("assert", "debug", "set_fact", "stat", "command", "long_work", "protection", "network"),
+    *("assert", "debug", "set_fact", "require_node_program", "command", "long_work", "protection", "network"),
     *("ec2_instance_info", "ec2_vol_info", "ec2_vpc_nacl_info", "ec2_vpc_net_info"),
 }
+OLD_RELEASE = {"require_node_program": {"failed": True, "msg": "ReleaseMissing: db1"}}
 BACKED_UP = {"rc": 0, "answer": {"name": "final"}}
 NETWORK = {"cut_off": [], "kept": [], "left_by": []}
 
@@ -123,7 +124,6 @@ def teardown(region, *, nodes=("db1", "db2"), up=None, modules=None, status=None
                 "vpcs": region.described(call, "describe_vpcs", "Vpcs[]", "VpcId")
             },
             "command": command,
-            "stat": {"stat": {"exists": True}},
             "long_work": BACKED_UP,
             "protection": {"result": {"problems": []}},
             "network": {"result": NETWORK},
@@ -201,14 +201,14 @@ def test_a_retained_subnet_is_not_left_isolated(region):
 
 @pytest.mark.parametrize("is_dry", [False, True])
 def test_a_primary_of_the_previous_release_is_refused_before_clients_are_locked_out(region, is_dry):
-    play = teardown(region, modules={"stat": {"stat": {"exists": False}}}, ansible_check_mode=is_dry)
+    play = teardown(region, modules=OLD_RELEASE, ansible_check_mode=is_dry)
 
     assert_refused(play, "ReleaseMissing")
     assert {call.args for call in play.called("command")} == {"failoverctl status --json"}
 
 
 def test_the_previous_release_is_torn_down_without_a_final_backup(region):
-    play = teardown(region, modules={"stat": {"stat": {"exists": False}}}, teardown_final_snapshot=False)
+    play = teardown(region, modules=OLD_RELEASE, teardown_final_snapshot=False)
 
     assert (play.error, len(play.called("terminate_instances"))) == ("", 1)
 

@@ -20,7 +20,7 @@ VARIABLES = {
     "primacy_backup": True,
     "primacy_has_secrets_manager": False,
     "failover_agent__built": {"stdout": '{"release": "now"}'},
-    "failover_agent__waited": {"stdout": '{"holder": "db1"}'},
+    "failover_agent__waited": {"result": {"holder": "db1"}},
 }
 # A part of each command that changes or protects data.
 COMMANDS = {
