@@ -554,7 +554,7 @@ def has_landed(outcome: WriteOutcome, item: LeaseItem) -> bool:
 
 
 def _lease_after(accepted: Pending, until: float, old: HeldLease | None) -> HeldLease:
-    """Return the lease after an accepted write. The role and the promises last only within an epoch."""
+    """Return the lease after an accepted write. The role lasts only within an epoch."""
     if old is not None and old.epoch == accepted.item.epoch:
         return HeldLease(accepted.item, until, old.was_primary, accepted.first_sent)
     return HeldLease(accepted.item, until, False, accepted.first_sent)
