@@ -97,7 +97,6 @@
 
     - name: Create the declared extensions, now that their libraries are loaded
       ansible.builtin.include_role: {name: postgresql, tasks_from: extensions}
-      vars: {postgresql__updates: true}
       when: primacy_is_sized and not ansible_check_mode and groups['db'] | difference(groups['update_nodes']) | length == 0
 
 - name: Stop if a host was lost

@@ -131,6 +131,6 @@
           loop_control: {loop_var: balancer_step}
           vars:
             cluster_secrets__locked_out: >-
-              {{ hostvars[groups['prove_primary'][0]].prove_locked_out.query_result | default([]) | map(attribute='rolname') | list
+              {{ hostvars[groups['prove_primary'][0]].prove_locked_out.result | default([])
               if 'prove_primary' in groups else [] }}
           when: primacy_has_secrets_manager

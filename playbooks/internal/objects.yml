@@ -14,12 +14,15 @@
     - role: primacy # for its settings
   tasks:
     - name: Look for a migration into this cluster
-      community.postgresql.postgresql_query:
-        login_db: postgres
-        login_port: "{{ postgresql_port }}"
-        query: SELECT FROM pg_namespace WHERE nspname = 'primacy_migration_state' UNION ALL SELECT WHERE {{ primacy_source is truthy }}
-      register: prove_migration
-      changed_when: false
+      primacy.primacy.host_program:
+        name: has_migration
+        arguments: {port: "{{ postgresql_port | int }}"}
+      register: prove_migrating
+      check_mode: false
+
+    - name: Record the migration for the later plays
+      ansible.builtin.set_fact:
+        prove_migration: {rowcount: "{{ (prove_migrating.result or primacy_source is truthy) | int }}"}
 
     - name: Report that a migration owns the roles and databases
       ansible.builtin.debug:
@@ -36,15 +39,11 @@
 
     # In a standby cluster, the writer's inventory decides that.
     - name: Look up the roles that cannot log in
-      community.postgresql.postgresql_query:
-        login_db: postgres
-        login_port: "{{ postgresql_port }}"
-        # Only ASCII names, as secrets have: another may not be valid UTF-8.
-        query: >-
-          SELECT rolname FROM pg_roles WHERE (NOT rolcanlogin OR rolvaliduntil < now())
-          AND encode(replace(rolname, chr(92), '')::bytea, 'hex') ~ '^([0-7].)*$'
+      primacy.primacy.host_program:
+        name: locked_out_roles
+        arguments: {port: "{{ postgresql_port | int }}"}
       register: prove_locked_out
-      changed_when: false
+      check_mode: false
       when: primacy_has_secrets_manager
 
     - name: Publish the application roles' logins
@@ -53,7 +52,7 @@
         tasks_from: publish
       vars:
         cluster_secrets__has_passwords: "{{ prove_migration.rowcount == 0 }}"
-        cluster_secrets__locked_out: "{{ prove_locked_out.query_result | default([]) | map(attribute='rolname') | list }}"
+        cluster_secrets__locked_out: "{{ prove_locked_out.result | default([]) }}"
       when: primacy_has_secrets_manager and not primacy_builds_next_generation # its roles have yet to be copied
 
     - name: Create the monitor's role

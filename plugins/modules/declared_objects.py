@@ -1,4 +1,4 @@
-"""Ansible module: create or update the declared PostgreSQL roles and databases, with any valid name."""
+"""Ansible module: create or update the declared roles, databases and extensions, with any valid name."""
 
 from __future__ import annotations
 
@@ -20,19 +20,17 @@ except ImportError:  # check mode on a new host: an earlier task would have inst
 
 DOCUMENTATION = r"""
 module: declared_objects
-short_description: Create or update the declared roles and databases of a PostgreSQL server
+short_description: Create or update the declared roles, databases and extensions of a PostgreSQL server
 description:
   - Changes only what differs and drops nothing. Every name that PostgreSQL allows works.
-  - Set PGOPTIONS in the task's environment, from the session_options filter.
 options:
   socket: {description: Directory of the server's Unix socket., type: path, default: /run/postgresql}
   port: {description: The server's port., type: int, default: 5432}
   user: {description: The superuser to connect as., type: str, default: postgres}
   roles:
-    description: The output of the roles_declared filter.
+    description: The output of the roles_declared filter. Without it, roles and databases are left alone.
     type: list
     elements: dict
-    default: []
   passwords: {description: Passwords by role., type: dict, default: {}}
   iam_roles:
     description: Roles of IAM logins. Their passwords are removed, also when they leave this list.
@@ -48,17 +46,33 @@ options:
     type: list
     elements: dict
     default: []
+  extensions:
+    description: The output of the extensions_declared filter.
+    type: list
+    elements: dict
+    default: []
+  only_possible:
+    description: Leave out the extensions of missing databases, and all on a standby or during a migration.
+    type: bool
+    default: false
+  s3_revision: {description: Update aws_s3 to this revision in every database., type: str, default: ""}
+  s3_roles:
+    description: The roles that may use aws_s3 where it is declared.
+    type: list
+    elements: str
+    default: []
 """
 
 EXAMPLES = r"""
 - name: Create a role
-  declared_objects:
+  primacy.primacy.declared_objects:
     roles: "{{ [{'name': '100%', 'attributes': 'CREATEDB'}] | primacy.primacy.roles_declared }}"
 """
 
 RETURN = r"""
 made: {description: The objects that were changed., type: list, elements: str, returned: always}
 drift: {description: What differs from the declaration and is left alone., type: list, returned: success}
+waiting: {description: The extensions that wait for a restart., type: list, returned: success}
 """
 
 COLUMNS = {
@@ -103,6 +117,9 @@ BEGIN
     ELSE replace(replace(comment, ' ' || {mark}, ''), {mark}, '') END);
 END
 """
+
+# VALID UNTIL is in the server's time zone. The statistics views would show the verifiers.
+SESSION = {"TimeZone": None, "track_activities": "off", "pg_stat_statements.track": "none"}
 
 Values = dict[str, tuple[object, object]]  # old and new, by attribute
 
@@ -247,6 +264,13 @@ class Objects:
                 f" fixed at creation. HINT: {remedy}"
             )
 
+    def report(self, what: str, values: Values) -> None:
+        """Record a change of one object."""
+        self._changed[what] = None
+        before = {attribute: old for attribute, (old, _) in values.items()}
+        after = {attribute: new for attribute, (_, new) in values.items()}
+        self.diffs.append({"before_header": what, "after_header": what, "before": before, "after": after})
+
     @property
     def changed(self) -> list[str]:
         return list(self._changed)
@@ -262,10 +286,7 @@ class Objects:
     def _apply(self, what: str, statement: Composable, values: Values) -> None:
         if not self._dry:
             self._connection.execute(statement)
-        self._changed[what] = None
-        before = {attribute: old for attribute, (old, _) in values.items()}
-        after = {attribute: new for attribute, (_, new) in values.items()}
-        self.diffs.append({"before_header": what, "after_header": what, "before": before, "after": after})
+        self.report(what, values)
 
     def _leave(self, what: str, attribute: str, value: str, remedy: str) -> None:
         self.drift.append({"object": what, "attribute": attribute, "value": value, "remedy": remedy})
@@ -319,28 +340,59 @@ def settle(objects: Objects, declared: dict[str, Any]) -> tuple[str, Exception] 
     return None
 
 
+def settle_extensions(
+    objects: Objects, server: dict[str, Any], declared: dict[str, Any], dry: bool
+) -> tuple[list[str], tuple[str, Exception] | None]:
+    """Returns the extensions that wait for a restart, and the first failure. Raises psycopg.Error."""
+    from ..module_utils.primacy_base.hosts.declared_extensions import Extensions, NotApplied
+
+    wanted = declared["extensions"]
+    if not wanted and not declared["s3_revision"]:
+        return [], None
+    extensions = Extensions(server, declared["s3_revision"], declared["s3_roles"])
+    try:
+        extensions.settle(
+            extensions.possible(wanted) if declared["only_possible"] else wanted, objects.report, dry=dry
+        )
+    except NotApplied as error:
+        return [], error.args
+    return extensions.waiting(wanted) if extensions.is_writable else [], None
+
+
 def main() -> None:
+    from ..module_utils.primacy_base.common import session_options
+
     module = AnsibleModule(
         argument_spec={
             "socket": {"type": "path", "default": "/run/postgresql"},
             "port": {"type": "int", "default": 5432},
             "user": {"type": "str", "default": "postgres"},
-            "roles": {"type": "list", "elements": "dict", "default": []},
+            "roles": {"type": "list", "elements": "dict"},
             "passwords": {"type": "dict", "default": {}, "no_log": True},
             "databases": {"type": "list", "elements": "dict", "default": []},
             "iam_roles": {"type": "list", "elements": "str"},
             "away": {"type": "list", "elements": "str", "default": []},
+            "extensions": {"type": "list", "elements": "dict", "default": []},
+            "only_possible": {"type": "bool", "default": False},
+            "s3_revision": {"type": "str", "default": ""},
+            "s3_roles": {"type": "list", "elements": "str", "default": []},
         },
         supports_check_mode=True,
     )
     declared = module.params
     if psycopg is None:
         module.fail_json(msg="DeclaredRefused: python3-psycopg is missing. HINT: run `primacy apply`.")
-    server = {"host": declared["socket"], "port": declared["port"], "user": declared["user"]}
+    server = {"host": declared["socket"], "connect_timeout": 10} | {
+        key: declared[key] for key in ("port", "user")
+    }
+    options = session_options.options(SESSION)
+    waiting: list[str] = []
     try:
-        with psycopg.connect(**server, dbname="postgres", autocommit=True, connect_timeout=10) as connection:
+        with psycopg.connect(**server, dbname="postgres", options=options, autocommit=True) as connection:
             objects = Objects(connection, module.check_mode, declared["away"])
-            failed = settle(objects, declared)
+            failed = None if declared["roles"] is None else settle(objects, declared)
+        if not failed:
+            waiting, failed = settle_extensions(objects, server, declared, module.check_mode)
     except psycopg.Error as error:
         module.fail_json(msg=f"DeclaredRefused: cannot connect to {declared['socket']}: {error}")
     for warning in objects.warnings:
@@ -353,7 +405,11 @@ def main() -> None:
             made=objects.changed,
         )
     module.exit_json(
-        changed=bool(objects.changed), made=objects.changed, diff=objects.diffs, drift=objects.drift
+        changed=bool(objects.changed),
+        made=objects.changed,
+        diff=objects.diffs,
+        drift=objects.drift,
+        waiting=waiting,
     )
 
 

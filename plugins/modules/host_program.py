@@ -13,6 +13,8 @@ from ansible.module_utils.basic import AnsibleModule
 
 if TYPE_CHECKING:  # Ansible sends the modules that it finds in import statements
     from ..module_utils.primacy_base.hosts import (  # noqa: F401
+        activate_settings,
+        backups,
         base_system,
         clients,
         collations,
@@ -25,13 +27,16 @@ if TYPE_CHECKING:  # Ansible sends the modules that it finds in import statement
         make_locales,
         monitoring,
         nat,
+        node_jobs,
         pgbouncer_auth,
         plain_server,
         poolers,
         read_node,
+        read_objects,
         read_settings,
         reload_corosync,
         service,
+        share_dir,
         sizing,
         statement_statistics,
         switch_version,
@@ -53,7 +58,7 @@ options:
 
 EXAMPLES = r"""
 - name: Look for missing locales
-  primacy.primacy.host_program: {name: make_locales, arguments: {names: [de_DE.UTF-8]}}
+  primacy.primacy.host_program: {name: find_locales, arguments: {names: [de_DE.UTF-8]}}
 """
 
 RETURN = r"""
@@ -63,20 +68,28 @@ error: {description: The error's name., type: str, returned: failure}
 
 HINT = "fix that on this host, then repeat the command."
 PROGRAMS = {  # the module and the function of each
+    "activate_settings": ("activate_settings", "activate"),
     "agent_restart_due": ("installed_agent", "restart_due"),
     "check_collations": ("collations", "check_new_node"),
     "check_prometheus": ("verify_prometheus", "check_config"),
+    "check_storage": ("node_jobs", "check_storage"),
+    "find_locales": ("make_locales", "find"),
+    "find_share_dir": ("share_dir", "find"),
     "fit_settings": ("sizing", "fit"),
     "gate_rules": ("installed_agent", "gate_rules"),
     "grow_filesystem": ("filesystem", "grow_to"),
+    "harmful_settings": ("read_objects", "harmful_settings"),
+    "has_migration": ("read_objects", "has_migration"),
     "inspect_server": ("inspect_server", "inspect"),
     "install_library": ("install_library", "install"),
     "load_cib": ("load_cib", "load"),
-    "load_library": ("install_library", "load_in_sessions"),
+    "locked_out_roles": ("read_objects", "locked_out"),
+    "login_digests": ("read_objects", "login_digests"),
     "make_locales": ("make_locales", "make_locales"),
     "outdated_collations": ("collations", "outdated"),
     "pgbouncer_auth": ("pgbouncer_auth", "prepare"),
     "plain_server": ("plain_server", "convert"),
+    "prepare_backups": ("backups", "prepare"),
     "prepare_exporter": ("monitoring", "prepare_exporter"),
     "prepare_monitor": ("monitoring", "prepare_monitor"),
     "read_collations": ("collations", "read"),
@@ -91,7 +104,9 @@ PROGRAMS = {  # the module and the function of each
     "require_node_program": ("installed_agent", "require_node_program"),
     "reset_statements": ("statement_statistics", "reset_once"),
     "resize_settings": ("sizing", "resize"),
+    "retire_backups": ("backups", "retire"),
     "retire_poolers": ("poolers", "retire"),
+    "rotate_due": ("node_jobs", "rotate_due"),
     "service": ("service", "run_step"),
     "settle_host": ("base_system", "settle"),
     "switch_version": ("switch_version", "run_step"),

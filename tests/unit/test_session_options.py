@@ -17,10 +17,6 @@ CLIENT = r"\b(psql|pg_dump|pg_dumpall|pg_restore|pg_amcheck|vacuumdb|reindexdb)\
 OPENS = re.compile(rf"(psycopg|Connection|PGconn)\.connect(_start)?\(|[\"/]{CLIENT}\"|{CLIENT} -\w")
 HAS_OPTIONS = re.compile(r"session_options\.|\bsession\.(conninfo|elsewhere|local|unprivileged)\(")
 OWN_OPTIONS = re.compile(r"-c ?(role|search_path|default_transaction_\w+)=")
-# The roles that run these must pass the filter's result.
-HANDED_OPTIONS = {
-    "plugins/modules/declared_objects.py": "declared_objects:",
-}
 EXCEPTIONS = {
     "src/failover_agent/adapters/postgres/upgrade/workspace.py": "only names programs",
     "src/failover_agent/adapters/postgres/upgrade/filtered_dump.py": "inherits pg_upgrade's PGOPTIONS",
@@ -98,7 +94,7 @@ def test_no_file_has_a_copy_of_the_options() -> None:
 def test_every_module_that_connects_has_the_options() -> None:
     without = {name for name, text in PYTHON.items() if OPENS.search(text) and not HAS_OPTIONS.search(text)}
 
-    assert without == {*HANDED_OPTIONS, *EXCEPTIONS}
+    assert without == {*EXCEPTIONS}
 
 
 def test_every_connection_that_names_the_superuser_has_options() -> None:
@@ -118,7 +114,7 @@ def test_every_script_and_variable_that_connects_requires_the_options() -> None:
     runs_client = re.compile(rf"^[^#\n]*{CLIENT}\"?,? -", re.MULTILINE)
     connecting = {name: text for name, text in (SCRIPTS | VARIABLES).items() if runs_client.search(text)}
 
-    assert len(connecting) >= 6
+    assert len(connecting) >= 2
     required = re.compile(r"\$\{PGOPTIONS:\?\}|primacy\.session_options")
     assert [name for name, text in connecting.items() if not required.search(text)] == []
 
@@ -128,11 +124,11 @@ def test_every_task_that_connects_passes_the_options() -> None:
     connecting = {}
     for name, text in ANSIBLE.items():
         own = [re.escape(script.name) for script in scripts if script.parts[1] == Path(name).parts[1]]
-        opens = "|".join([CLIENT, r"community\.postgresql\.", *HANDED_OPTIONS.values(), *own])
+        opens = "|".join([CLIENT, r"community\.postgresql\.", *own])
         if re.search(opens, text):
             found = tasks(yaml.safe_load(text))
             connecting |= {(name, task): body for task, body in found if re.search(opens, body)}
 
-    assert len(connecting) >= 18
+    assert len(connecting) >= 8
     privileged = {task: body for task, body in connecting.items() if not UNPRIVILEGED.search(body)}
     assert [task for task, body in privileged.items() if "primacy.session_options" not in body] == []

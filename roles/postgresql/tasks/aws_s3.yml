@@ -1,11 +1,12 @@
 ---
 # Installs the extensions aws_s3 and aws_commons for postgresql_version, and their program (docs/how-to/s3-import-export.md).
 - name: Find PostgreSQL's directory for extensions
-  ansible.builtin.command: "{{ postgresql__bin_dir }}/pg_config --sharedir"
+  primacy.primacy.host_program:
+    name: find_share_dir
+    arguments: {bin_dir: "{{ postgresql__bin_dir }}"}
   register: postgresql__share
-  changed_when: false
   check_mode: false
-  failed_when: postgresql__share.rc != 0 and not ansible_check_mode # which has not installed PostgreSQL
+  failed_when: postgresql__share.result | default('') == '' and not ansible_check_mode # which has not installed PostgreSQL
 
 - name: Install the extension aws_s3, its program and the list of buckets
   file_set:
@@ -15,7 +16,7 @@
   vars:
     postgresql__s3_dir: /usr/local/lib/primacy-aws-s3
     postgresql__s3_program: "{{ 'aws_s3.__main__' | primacy.primacy.host_program_files(postgresql__s3_dir ~ '/transfer.py') }}"
-    postgresql__s3_share_dir: "{{ postgresql__share.stdout | default('') }}"
+    postgresql__s3_share_dir: "{{ postgresql__share.result | default('') }}"
     postgresql__s3_settings:
       import_buckets: "{{ primacy_s3_import_buckets }}"
       export_buckets: "{{ primacy_s3_export_buckets }}"

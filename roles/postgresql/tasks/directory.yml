@@ -27,7 +27,7 @@
         name: python3-ldap
         install_recommends: false
         cache_valid_time: 86400
-      when: postgresql_ldap_sync is truthy
+      when: postgresql_ldap_sync is truthy and 'python3-ldap' not in primacy__found_packages
 
     - name: Install the program of the LDAP sync
       file_set:
@@ -86,11 +86,10 @@
   when: postgresql_kerberos_principal is truthy
 
 - name: Start the timer of the LDAP sync
-  ansible.builtin.systemd_service:
-    name: primacy-ldap-sync.timer
-    enabled: true
-    state: started
-    daemon_reload: true
+  file_set:
+    entries: []
+    units: [{name: primacy-ldap-sync.timer}]
+    changed_before: "{{ postgresql__directory is changed }}"
   when: postgresql_ldap_sync is truthy and not (ansible_check_mode and postgresql__directory is changed)
 
 - name: Stop the LDAP sync # noqa: command-instead-of-module

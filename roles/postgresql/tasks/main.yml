@@ -11,11 +11,18 @@
 #   primacy-postgresql.service           not enabled, starts only with the agent's permission
 #
 # Never starts, stops or restarts PostgreSQL, and never formats a volume that contains data.
+# Our playbooks have checked the variables in their first task, before there was a volume.
 - name: Check the variables
-  ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
+  ansible.builtin.include_tasks: check.yml
+  when: hostvars[primacy_controller].check_unknown_settings is not defined or primacy_data_volume_id is not match('^vol-')
 
 - name: Install PostgreSQL without starting it
-  ansible.builtin.import_tasks: packages.yml
+  ansible.builtin.include_tasks: install.yml
+  when: not postgresql__has_packages
+
+- name: Install the extension aws_s3
+  ansible.builtin.include_tasks: aws_s3.yml
+  when: primacy_has_aws_s3
 
 - name: Install the library primacy_commit
   ansible.builtin.import_tasks: library.yml
@@ -25,29 +32,28 @@
   when: postgresql__locales | length > 0
 
 - name: Install or remove the files for Kerberos and LDAP
-  ansible.builtin.import_tasks: directory.yml
+  ansible.builtin.include_tasks: directory.yml
+  when: >-
+    (postgresql_kerberos_principal or postgresql_ldap_ca_file or postgresql_ldap_sync) is truthy
+    or not primacy__found_paths or primacy__found_paths | select('search', 'postgres[.]keytab|ldap-(ca|sync)[.]') is any
 
-- name: Install the certificates and units
-  ansible.builtin.import_tasks: configure.yml
+- name: Install the certificates
+  ansible.builtin.import_tasks: certificates.yml
+
+- name: Install the units
+  ansible.builtin.import_tasks: units.yml
 
 - name: Configure the server
   ansible.builtin.import_tasks: settings.yml
 
-- name: Limit the server's memory
-  ansible.builtin.import_tasks: memory.yml
-
-- name: Mount the data volume
-  ansible.builtin.import_tasks: volume.yml
+- name: Format and mount a new data volume
+  ansible.builtin.include_tasks: volume.yml
+  when: not postgresql__has_volume
 
 - name: Run the pending handlers
   ansible.builtin.meta: flush_handlers
 
-- name: Verify the PostgreSQL installation
-  ansible.builtin.import_tasks: verify.yml
-  when: not ansible_check_mode
-
-- name: Load primacy_commit in the new sessions of a server that was started without it
-  primacy.primacy.host_program:
-    name: load_library
-    arguments: {version: "{{ postgresql_version }}"}
-  when: "'restart: primacy_commit' in postgresql__live.stdout | default('')"
+- name: Put the settings into effect
+  ansible.builtin.import_tasks: activate.yml
+  vars:
+    postgresql__activation: {library_version: "{{ postgresql_version }}"}

@@ -18,8 +18,8 @@
       {{ missing }}
 
 # The module hides the passwords and reports any object that it cannot create.
-- name: Create the roles and databases
-  declared_objects:
+- name: Create the roles, databases and extensions
+  primacy.primacy.declared_objects:
     port: "{{ postgresql_port }}"
     roles: "{{ postgresql__all_roles | primacy.primacy.roles_declared }}"
     passwords: >-
@@ -33,34 +33,21 @@
     iam_roles: "{{ postgresql_iam_logins | default([], true) | map(attribute='role') | map('string') | list }}"
     away: >-
       {{ groups['db'] | default([]) | difference(groups['apply_reached'] | default(groups['up'] | default(groups['db'] | default([])))) }}
-  environment:
-    # VALID UNTIL is in the server's time zone. The statistics views would show the verifiers.
-    PGOPTIONS: "{{ {'TimeZone': none, 'track_activities': 'off', 'pg_stat_statements.track': 'none'} | primacy.primacy.session_options }}"
-  register: postgresql__declared
+    extensions: "{{ postgresql__extensions | primacy.primacy.extensions_declared(postgresql__is_sized) }}"
+    s3_revision: >-
+      {{ lookup('ansible.builtin.file', 'aws_s3/aws_s3--1.2.sql') | regex_search('revision [0-9]+')
+      if primacy_has_aws_s3 | default(false) else '' }}
+    s3_roles: "{{ primacy_s3_roles | map('string') | list }}"
+  register: postgresql__made
 
-- name: Create the declared extensions
-  ansible.builtin.import_tasks: extensions.yml
-
-- name: Update the extension aws_s3
-  ansible.builtin.include_tasks: aws_s3_update.yml
-  when: primacy_has_aws_s3 | default(false)
-
-- name: Grant the use of aws_s3
-  ansible.builtin.include_tasks: aws_s3_grants.yml
-  # Check mode has not created a new role or extension.
-  when: primacy_s3_roles | length > 0 and not (ansible_check_mode and (postgresql__declared is changed or postgresql__created is changed))
+- name: Report the extensions that were left out
+  ansible.builtin.import_tasks: waiting.yml
 
 # Preflight sees only postgresql_settings.
 - name: Find roles and databases with settings that harm pgpool's sessions
-  community.postgresql.postgresql_query:
-    login_db: postgres
-    login_port: "{{ postgresql_port }}"
-    query: >-
-      SELECT concat_ws(' ', 'role ' || rolname, 'database ' || datname, 'has', setting) AS found
-      FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase,
-      unnest(s.setconfig) setting
-      WHERE setting ~* '^(idle_(in_transaction_)?session_timeout=.*[1-9]|default_transaction_isolation=serializable)' ORDER BY 1
-  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  primacy.primacy.host_program:
+    name: harmful_settings
+    arguments: {port: "{{ postgresql_port | int }}"}
   register: postgresql__harmful
   changed_when: false
   when:
@@ -71,7 +58,7 @@
 - name: Warn of settings that harm pgpool's sessions
   ansible.builtin.debug:
     msg: >-
-      SettingHarmsPooledSessions: {{ postgresql__harmful.query_result | map(attribute='found') | join('; ') }}. pgpool opens each
+      SettingHarmsPooledSessions: {{ postgresql__harmful.result | join('; ') }}. pgpool opens each
       session on the primary and a standby, so an idle timeout ends busy sessions, and serializable reads fail. HINT:
       docs/how-to/pooling.md lists the settings that help.
-  when: postgresql__harmful.query_result | default([]) | length > 0
+  when: postgresql__harmful.result | default([]) | length > 0

@@ -1,4 +1,7 @@
 ---
+- name: Render the new settings
+  ansible.builtin.import_tasks: render.yml
+
 - name: Test the new settings
   ansible.builtin.import_tasks: try_settings.yml
 

@@ -1,15 +1,5 @@
 ---
 # Before postgresql.conf is written, which includes sizing.conf.
-- name: Check that the instance can afford shared_buffers
-  ansible.builtin.assert:
-    that: postgresql__problem == ''
-    quiet: true
-    fail_msg: "{{ postgresql__problem }}"
-  vars:
-    postgresql__problem: >-
-      {{ postgresql__files['postgresql.conf'] | primacy.primacy.conf_problem(ec2_instance_type | default(''), primacy_instance_size) }}
-  when: postgresql__is_sized
-
 - name: Install or remove the program that fits the settings to the instance
   ansible.builtin.import_role: {name: unit_set, public: false, rolespec_validate: false}
   vars:
@@ -19,11 +9,10 @@
     unit_set_files: "{{ postgresql__sizing_files if postgresql__is_sized else [] }}"
     unit_set_leftovers: [/usr/local/lib/primacy-sizing.py, /usr/local/lib/primacy-sizing.d, /etc/primacy/sizing.json,
                          "{{ postgresql__sizing_unit }}", "{{ postgresql__config_dir }}/sizing.conf"]
-  when: not postgresql__has_sizing | default(false) # which only try_alone.yml knows
 
 - name: Fit the settings to the instance and the data volume
   primacy.primacy.host_program:
     name: fit_settings
-    arguments: "{{ {'planned': postgresql__sizing | combine(primacy_instance_size)} if ansible_check_mode else {} }}"
+    arguments: {planned: "{{ postgresql__sizing | combine(primacy_instance_size) }}", dry: "{{ ansible_check_mode }}"}
   check_mode: false
-  when: postgresql__is_sized and not postgresql__has_sizing | default(false)
+  when: postgresql__is_sized

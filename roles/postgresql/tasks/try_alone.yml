@@ -1,19 +1,18 @@
 ---
 # For apply_settings.yml, which has read the node's files into primacy__installed. Changes nothing.
-- name: Render the files once, instead of for each of their uses
-  ansible.builtin.set_fact:
-    postgresql__files: "{{ postgresql__files }}"
-  no_log: true
+- name: Render the new settings
+  ansible.builtin.import_tasks: render.yml
 
 - name: Compare the installed files with the inventory's
   ansible.builtin.set_fact:
     postgresql__obstacles: >-
       {{ primacy__installed.result.files
-      | primacy.primacy.settings_obstacles(postgresql__files, primacy_vpc_cidr, has_pooler=primacy_pooler != 'none') }}
+      | primacy.primacy.settings_obstacles(postgresql__rendered, primacy_vpc_cidr, has_pooler=primacy_pooler != 'none') }}
     postgresql__has_sizing: >-
       {{ primacy__installed.result.files['sizing.json'] | default('') == (postgresql__sizing_json if postgresql__is_sized else '')
       and (not postgresql__is_sized or 'sizing.conf' in primacy__installed.result.files) }}
-    postgresql__new_networks: "{{ primacy__installed.result.files | primacy.primacy.new_networks(postgresql__files, primacy_vpc_cidr) }}"
+    postgresql__new_networks: >-
+      {{ primacy__installed.result.files | primacy.primacy.new_networks(postgresql__rendered, primacy_vpc_cidr) }}
 
 - name: Refuse changes that other parts of the cluster must follow
   ansible.builtin.fail:

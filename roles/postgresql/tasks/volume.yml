@@ -30,10 +30,7 @@
   changed_when: "'owner:' in postgresql__owner.stdout | default('')"
   when: primacy_identifier_file | default('') is file and not ansible_check_mode
 
-# The version directory is on the volume, so its absence shows that the volume is not mounted.
 - name: Give the postgres user ownership of the data volume
   file_set:
-    entries:
-      - {path: "{{ postgresql_data_mount }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
-      - {path: "{{ postgresql_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
+    entries: "{{ postgresql__volume_directories }}"
   when: not (ansible_check_mode and postgresql__units is changed)

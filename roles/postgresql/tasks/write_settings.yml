@@ -1,6 +1,9 @@
 ---
 - name: Let the settings follow the instance, or stop that
-  ansible.builtin.import_tasks: sizing.yml
+  ansible.builtin.include_tasks: sizing.yml
+  when:
+    - not postgresql__has_sizing | default(false) # which only try_alone.yml knows
+    - postgresql__is_sized or not primacy__found_paths or primacy__found_paths | select('search', '/failover-sizing') is any
 
 - name: Write the LDAP bind passwords
   ansible.builtin.import_tasks: bind_passwords.yml
@@ -20,7 +23,7 @@
         mode: "0640"
     postgresql__settings_files: >-
       {%- set entries = [] -%}
-      {%- for name, content in postgresql__files.items() -%}
+      {%- for name, content in postgresql__rendered.items() -%}
       {{- entries.append({'path': postgresql__config_dir ~ '/' ~ name, 'content': content, 'group': 'postgres', 'mode': '0640'}) -}}
       {%- endfor -%}
       {{ entries }}

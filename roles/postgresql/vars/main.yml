@@ -43,6 +43,29 @@ postgresql__own_settings:
 postgresql__packages: ["postgresql-{{ postgresql_version }}", "postgresql-client-{{ postgresql_version }}"]
 # A minor upgrade restarts the server, so an operator has to schedule it (N1).
 postgresql__held: "{{ postgresql__packages + ['postgresql-common'] }}"
+postgresql__all_packages: >-
+  {{ postgresql__packages + ['python3-psycopg'] + primacy_audit_packages + primacy_extension_packages
+  + (postgresql_extension_packages or []) }}
+postgresql__has_packages: >-
+  {{ postgresql__all_packages is subset(primacy__found_packages) and postgresql__held is subset(primacy__found_held) }}
+# Debian would create a cluster at installation and start it at boot. Only the agent may do either (N1).
+postgresql__debian_files:
+  - {path: /etc/systemd/system/postgresql.service, link: /dev/null}
+  - {path: /etc/systemd/system/postgresql@.service, link: /dev/null}
+  - {path: /etc/postgresql-common, state: directory}
+  - path: /etc/postgresql-common/createcluster.conf
+    content: "# The failover agent makes the cluster, in its own place.\ncreate_main_cluster = false\n"
+  - {path: /etc/needrestart/conf.d, state: directory}
+  - path: /etc/needrestart/conf.d/60-primacy.conf
+    content: "{{ lookup('ansible.builtin.file', 'needrestart.conf', rstrip=false) }}"
+# Mounted by its unit. The agent is installed after this role, so its unit shows that volume.yml has once run to its end.
+postgresql__has_volume: >-
+  {{ postgresql_data_device in primacy__found_ext4
+  and ['/etc/systemd/system/' ~ postgresql__mount_unit, '/etc/systemd/system/failover-agent.service'] is subset(primacy__found_paths) }}
+# The version directory is on the volume, so its absence shows that the volume is not mounted.
+postgresql__volume_directories:
+  - {path: "{{ postgresql_data_mount }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
+  - {path: "{{ postgresql_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
 # systemd names a mount after its path: /srv/postgresql → srv-postgresql.mount.
 postgresql__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
 postgresql__files:
@@ -117,13 +140,3 @@ postgresql__memory_setup:
 postgresql__extensions: >-
   {{ ([{'name': 'pg_stat_statements', 'database': 'postgres'}] if postgresql__is_sized and not postgresql_extensions | default([], true)
   | selectattr('name', 'eq', 'pg_stat_statements') | list else []) + postgresql_extensions | default([], true) }}
-postgresql__state: "{{ postgresql__server.query_result[0] }}"
-postgresql__waiting: "{{ postgresql__extensions | primacy.primacy.extensions_waiting(postgresql__state) if postgresql__is_sized else [] }}"
-postgresql__due: >-
-  {{ (postgresql__extensions | primacy.primacy.extensions_creatable(postgresql__state) if postgresql__updates | default(false)
-  else postgresql__extensions) | reject('in', postgresql__waiting) | list }}
-# Check mode has installed no package, and created no database.
-postgresql__to_create: >-
-  {{ postgresql__due | selectattr('name', 'in', postgresql__state.available) | selectattr('database', 'in', postgresql__state.databases)
-  | list if ansible_check_mode and postgresql__due else postgresql__due }}
-postgresql__unreachable: "{{ postgresql__due | reject('in', postgresql__to_create) | list }}"

@@ -18,8 +18,6 @@
   ansible.builtin.include_role:
     name: postgresql
     tasks_from: packages
-  vars:
-    primacy_data_volume_id: vol-none # noqa: var-naming[no-role-prefix]
 
 - name: Install the locales of the declared databases
   ansible.builtin.include_role:

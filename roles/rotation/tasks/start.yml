@@ -1,10 +1,11 @@
 ---
 # The nodes' new IAM permissions may take some seconds to apply.
 - name: Create the login roles on the primary, and rotate the passwords that are due
-  ansible.builtin.command: runuser -u postgres -- /opt/failover-agent/current/venv/bin/primacy-node rotate due
+  primacy.primacy.host_program:
+    name: rotate_due
+    arguments: {dry: "{{ ansible_check_mode }}"}
   register: rotation__run
-  changed_when: rotation__run.rc == 0 and (rotation__run.stdout | from_json).changed
-  until: rotation__run.rc == 0
+  until: rotation__run is succeeded
   retries: 3
   delay: 5
 

@@ -1,10 +1,10 @@
 ---
 # The nodes' new IAM permissions may take some seconds to apply.
 - name: Verify that EC2 lets the node grow its data volume
-  ansible.builtin.command: "{{ storage__program }} storage --check"
+  primacy.primacy.host_program: {name: check_storage}
   register: storage__checked
   changed_when: false
-  until: storage__checked.rc == 0
+  until: storage__checked is succeeded
   retries: 6
   delay: 5
   when: storage__is_on and not ansible_check_mode

@@ -13,3 +13,7 @@ storage__settings: >-
   'max_gib': primacy_data_volume_max_gib | int,
   'volumes': dict(groups['db'] | zip(groups['db'] | map('extract', hostvars, 'primacy_data_volume_id'))),
   'region': primacy_region, 'endpoint_url': primacy_endpoint_urls.ec2 | default('', true)} }}
+storage__at_boot:
+  - {path: /etc/systemd/system/local-fs.target.wants, state: directory}
+  - path: /etc/systemd/system/local-fs.target.wants/failover-storage-boot.service
+    link: /etc/systemd/system/failover-storage-boot.service

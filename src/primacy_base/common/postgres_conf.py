@@ -69,3 +69,8 @@ def _unescaped(escape: re.Match[str]) -> str:
     if rest[0] in "01234567":
         return chr(int(rest, 8))
     return _UNESCAPED.get(escape[0], rest)
+
+
+def preloads(loaded: object, library: str) -> bool:
+    """Return whether a value of shared_preload_libraries has the library."""
+    return bool(re.search(rf'(^|[\s,"/]){library}(\.so)?"?\s*(,|$)', str(loaded)))

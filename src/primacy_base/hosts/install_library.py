@@ -26,15 +26,16 @@ FAILED = (
 )
 
 
-def install(version: int | str, source: str, check: bool = False) -> dict[str, object]:
-    """Build the library unless it is current. With `check`, only report that. Raises Failure."""
+def install(version: int | str, source: str, dry: bool = False) -> dict[str, object]:
+    """Build the library unless it is current. Raises Failure."""
     library = path_of(version)
     if library.exists() and _digest(source).encode() in library.read_bytes():
         return {"changed": False}
-    if not check:
+    if not dry:
         packages.refresh()
         _build(version, source, library)
-    return {"changed": True}
+    states = {"before": {"state": "absent or outdated"}, "after": {"state": "built"}}
+    return {"changed": True, "diff": [{"after_header": f"library {NAME}", **states}]}
 
 
 def _build(version: int | str, source: str, library: Path) -> None:
@@ -92,11 +93,16 @@ def _digest(source: str) -> str:
     return hashlib.sha256(source.encode()).hexdigest()
 
 
-def load_in_sessions(version: int | str) -> dict[str, object]:
-    """Have a server that was started without the library load it in each new session. Raises Failure."""
+def load_in_sessions(version: int | str, dry: bool = False) -> bool:
+    """Have a server that was started without the library load it in each new session. Raises Failure.
+
+    Returns whether that was due.
+    """
     postmaster = int(system.run("systemctl", "show", "-P", "MainPID", SERVER).out)
     if not postmaster or IN_SESSIONS.exists() or NAME in Path(f"/proc/{postmaster}/maps").read_text():
-        return {"changed": False}
+        return False
+    if dry:
+        return True
 
     # A library that is missing there would refuse every login, so its loss takes the setting back.
     library = path_of(version)
@@ -107,4 +113,4 @@ def load_in_sessions(version: int | str) -> dict[str, object]:
 
     write_durably(IN_SESSIONS, postgres_conf.line("local_preload_libraries", NAME), mode=0o644)
     system.must(*FAILED, "systemctl", "reload", SERVER)
-    return {"changed": True}
+    return True

@@ -16,8 +16,18 @@ SUPPORTED = Path("/usr/share/i18n/SUPPORTED")  # "de_DE.UTF-8 UTF-8"
 GENERATED = Path("/etc/locale.gen")  # the locales that a C library upgrade regenerates
 
 
-def make_locales(names: list[str], generate: bool = False) -> dict[str, list[str]]:
-    """Return the locales that are still missing, those that do not exist, and similar names."""
+def find(names: list[str]) -> dict[str, list[str]]:
+    """Return the locales that are missing, those that do not exist, and similar names."""
+    return _search(names, generate=False)
+
+
+def make_locales(names: list[str], dry: bool = False) -> dict[str, object]:
+    """Generate the missing locales, and return what `find` does afterwards."""
+    before = find(names)
+    return {"changed": bool(before["missing"]), **(before if dry else _search(names, generate=True))}
+
+
+def _search(names: list[str], *, generate: bool) -> dict[str, list[str]]:
     missing = [name for name in names if not is_there(name)]
     lines = SUPPORTED.read_text().splitlines() if SUPPORTED.exists() else []
     supported = {plain(line.split()[0]): line.split() for line in lines if line.strip()}

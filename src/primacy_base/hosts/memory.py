@@ -143,7 +143,7 @@ def apply(
     *, is_strict: bool, untouched_mib: int, root: Path = Path("/"), run: Callable[..., Finished] = system.run
 ) -> None:
     """Set the limits that fit now. Raises Failure, OSError and ValueError."""
-    if run("systemd-detect-virt", "--container").out.strip() != "none":
+    if _is_container(run):
         return
 
     memory = read(root)
@@ -158,6 +158,36 @@ def apply(
         (root / PROBLEM).write_text(f"{problem}\n")
 
     _limit_unit(memory, run)
+
+
+def is_due(
+    *, is_strict: bool, untouched_mib: int, root: Path = Path("/"), run: Callable[..., Finished] = system.run
+) -> bool:
+    """Return whether a limit differs from what `apply` aims at. Raises OSError and ValueError."""
+    if _is_container(run):
+        return False
+
+    memory = read(root)
+    if is_strict:
+        wanted = _strict_parameters(commit_limit_mib(memory, read_server(root / CONF), untouched_mib))
+        differs = any(_parameter(root, name) != value for name, value in wanted.items())
+    else:
+        differs = (root / EARLIER).exists()
+    if differs or (root / PROBLEM).exists():
+        return True
+    return _may_limit_unit(memory, run) and _memory_max(run) != str(unit_limit_mib(memory) << 20)
+
+
+def _is_container(run: Callable[..., Finished]) -> bool:
+    return run("systemd-detect-virt", "--container").out.strip() != "none"
+
+
+def _strict_parameters(limit_mib: int) -> dict[str, int]:
+    return {  # the mode last, so that it never applies with another limit
+        "overcommit_kbytes": (limit_mib + ADMIN_RESERVE_MIB) * 1024,
+        "admin_reserve_kbytes": ADMIN_RESERVE_MIB * 1024,
+        "overcommit_memory": STRICT,
+    }
 
 
 def _limit_commit(root: Path, memory: Memory, untouched_mib: int) -> Failure | None:
@@ -175,17 +205,12 @@ def _limit_commit(root: Path, memory: Memory, untouched_mib: int) -> Failure | N
             " on the controller.",
         )
 
-    wanted = {  # the mode last, so that it never applies with another limit
-        "overcommit_kbytes": (limit_mib + ADMIN_RESERVE_MIB) * 1024,
-        "admin_reserve_kbytes": ADMIN_RESERVE_MIB * 1024,
-        "overcommit_memory": STRICT,
-    }
     if not (root / EARLIER).exists():
         # Setting one of these two resets the other.
         limit = "overcommit_kbytes" if _parameter(root, "overcommit_kbytes") else "overcommit_ratio"
         names = ("overcommit_memory", "admin_reserve_kbytes", limit)
         (root / EARLIER).write_text(json.dumps({name: _parameter(root, name) for name in names}))
-    _set_parameters(root, wanted)
+    _set_parameters(root, _strict_parameters(limit_mib))
     return None
 
 
@@ -197,17 +222,23 @@ def _restore_overcommit(root: Path) -> None:
 
 
 def _limit_unit(memory: Memory, run: Callable[..., Finished]) -> None:
-    """Set MemoryMax until the next boot, unless that could kill a running server or an administrator has."""
-    limit_mib = unit_limit_mib(memory)
-    could_kill = memory.total_mib - memory.available_mib >= limit_mib
-    has_limit = run("systemctl", "show", "-P", "MemoryMax", SERVER).out.strip() != "infinity"
+    """Set MemoryMax until the next boot."""
+    if _may_limit_unit(memory, run):
+        argv = ("systemctl", "set-property", "--runtime", SERVER, f"MemoryMax={unit_limit_mib(memory)}M")
+        system.must("MemoryNotLimited", "read `journalctl -u failover-memory`.", *argv, run=run)
+
+
+def _may_limit_unit(memory: Memory, run: Callable[..., Finished]) -> bool:
+    """False if the limit could kill a running server, or an administrator has set one."""
+    could_kill = memory.total_mib - memory.available_mib >= unit_limit_mib(memory)
+    has_limit = _memory_max(run) != "infinity"
     drop_ins = run("systemctl", "show", "-P", "DropInPaths", SERVER).out
     is_ours = f"/run/systemd/system.control/{SERVER}.d/50-MemoryMax.conf" in drop_ins
-    if could_kill or (has_limit and not is_ours):
-        return
+    return not could_kill and (is_ours or not has_limit)
 
-    argv = ("systemctl", "set-property", "--runtime", SERVER, f"MemoryMax={limit_mib}M")
-    system.must("MemoryNotLimited", "read `journalctl -u failover-memory`.", *argv, run=run)
+
+def _memory_max(run: Callable[..., Finished]) -> str:
+    return run("systemctl", "show", "-P", "MemoryMax", SERVER).out.strip()
 
 
 def _parameter(root: Path, name: str) -> int:

@@ -64,9 +64,9 @@ def _within(least: int, value: int, most: int) -> int:
     return max(least, min(value, most))
 
 
-def fit(planned: dict[str, Any] | None = None) -> Mapping[str, object]:
-    """Run for the role. Check mode has not written sizing.json, so it passes its content as `planned`."""
-    return preview(planned) if planned else apply()
+def fit(planned: dict[str, Any], dry: bool = False) -> Mapping[str, object]:
+    """Run for the role. `planned` is the content of sizing.json, which a dry run has not written."""
+    return preview(planned) if dry else apply()
 
 
 def apply(root: str = "/", run: Callable[..., Finished] = system.run) -> dict[str, bool]:

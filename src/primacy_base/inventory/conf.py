@@ -50,13 +50,20 @@ def with_libraries(
     given = {str(name).lower(): value for name, value in (declared or {}).items() if value is not None}
     inherited = postgres_conf.settings(adopted).get(PRELOAD, "")
     loaded = plain(given.get(PRELOAD, inherited), PRELOAD).strip()
-    missing = [name for name in libraries if not preloads(loaded, name)]
+    missing = [name for name in libraries if not postgres_conf.preloads(loaded, name)]
     return {**given, PRELOAD: ", ".join(filter(None, (loaded, *missing)))}
 
 
-def preloads(loaded: object, library: str) -> bool:
-    """Return whether a value of shared_preload_libraries has the library."""
-    return bool(re.search(rf'(^|[\s,"/]){library}(\.so)?"?\s*(,|$)', str(loaded)))
+def slot_limit(value: object) -> str:
+    """Return postgresql_max_slot_wal_keep_size with PostgreSQL's unit. Raises Refused if it is no limit."""
+    if not re.fullmatch(r"[1-9][0-9]*(kB|MB|GB|TB)", size := sizes.size(value)):
+        raise Refused(
+            "SlotsUnbounded",
+            f"postgresql_max_slot_wal_keep_size is {value}; expected a size such as 2GB.",
+            "set a limit. Every node retains this much WAL for an unavailable member, and without a limit the"
+            " disks would fill up.",
+        )
+    return size
 
 
 def check_owner(settings: Mapping[str, object] | None, own: Sequence[str]) -> None:

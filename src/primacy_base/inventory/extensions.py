@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ..common import postgres_conf
 from . import Refused, conf
 
 Declared = Sequence[Mapping[str, Any]]  # postgresql_extensions
@@ -49,7 +50,7 @@ def settings(given: Mapping[str, object] | None, declared: Declared, adopted: st
             "declare it in one database, and reach the others with cron.schedule_in_database().",
         )
     # Otherwise a job logs in over TCP, and has no password. An inventory that preloads it sees to that.
-    if homes and not conf.preloads(conf.with_libraries(given, ())[conf.PRELOAD], "pg_cron"):
+    if homes and not postgres_conf.preloads(conf.with_libraries(given, ())[conf.PRELOAD], "pg_cron"):
         found.setdefault("cron.use_background_workers", True)
     return found
 
@@ -60,13 +61,25 @@ def check(values: Mapping[str, Any]) -> None:
         settings(values.get("postgresql_settings"), values.get("postgresql_extensions") or ())
 
 
-def waiting(declared: Declared, server: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Return the extensions whose library the running server has yet to load."""
-    missing = [name for name in libraries(declared) if not conf.preloads(server["preloaded"], name)]
-    return [one for one in declared if one["name"] in missing]
+def normalized(declared: Declared, is_sized: bool) -> list[dict[str, Any]]:
+    """Return the extensions for the module `declared_objects`. Only sizing preloads their libraries."""
+    preloaded = libraries(declared) if is_sized else []
+    return [
+        {
+            "name": str(one["name"]),
+            "database": str(one["database"]),
+            "schema": _text(one.get("schema")),
+            "version": _text(one.get("version")),
+            "needs_library": one["name"] in preloaded,
+        }
+        for one in declared
+    ]
 
 
-def creatable(declared: Declared, server: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Return the extensions that update.yml creates: those of this module, in the existing databases."""
-    names = {*PACKAGES, *_PRELOADED.split()} if server["is_writable"] else set()
-    return [one for one in declared if one["name"] in names and one["database"] in server["databases"]]
+def _text(value: object) -> str | None:
+    return None if value in (None, "") else str(value)
+
+
+def known(declared: Declared) -> list[Mapping[str, Any]]:
+    """Return the extensions whose package or library this module derives, and which update.yml creates."""
+    return [one for one in declared if one["name"] in {*PACKAGES, *_PRELOADED.split()}]

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .differences import ABSENT, PRESENT, Difference, between_texts, between_values
+from .differences import ABSENT, Difference, between_texts, between_values
 
 Result = Mapping[str, Any]
 LINE = re.compile(r"^(\S.*?): ([^:\n]+): (.+) -> (.+)$", re.MULTILINE)
@@ -70,9 +70,6 @@ def _of_module(module: str, result: Result) -> Iterator[Difference]:
             yield Difference(f"package {name}", "version", old or ABSENT, new)
     elif module == "systemd_service":
         yield from _of_unit(result)
-    elif module == "postgresql_ext":
-        name = f"extension {result['ext']} in {result['db']}"
-        yield Difference(name, "version", result["prev_version"] or ABSENT, result["version"] or PRESENT)
 
 
 def _of_unit(result: Result) -> Iterator[Difference]:

@@ -86,7 +86,7 @@ def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned, l
     objects = owned.role(
         "postgresql", {"ansible.builtin.import_tasks": str(ROLES / "postgresql/tasks/objects.yml")}
     )
-    play["tasks"] = [play["tasks"][0], objects]
+    play["tasks"] = [*play["tasks"][:2], objects]
     owned.sql("CREATE SCHEMA extra", "shop", "app")
     owned.sql(AUDIT, "shop")
     declared = {
@@ -108,10 +108,10 @@ def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned, l
     }
 
     assert "changed=0" in owned.play(play, **declared | {"postgresql_extensions": [], "postgresql_roles": []})
-    assert "changed=2" in owned.play(play, "--check", **declared)
+    assert "changed=1" in owned.play(play, "--check", **declared)
     assert "SettingHarmsPooledSessions" in owned.play(play, **declared)
     owned.sql("SET search_path = pg_catalog, public; COMMENT ON SERVER aws_s3 IS NULL", "shop")  # revision 1
-    assert "changed=2" in owned.play(play, **declared)  # its update, and the grants on its new functions
+    assert "changed=1" in owned.play(play, **declared)  # its update, and the grants on its new functions
     assert "changed=0" in owned.play(play, **declared)
     owned.sql(NO_AUDIT, "shop")
 
@@ -137,14 +137,8 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     roles = {
         "primacy": [read_node],
         "adopt": [task("adopt/tasks/main.yml", "adopt__inspected")],
-        "postgresql": [
-            task("postgresql/tasks/verify.yml", "postgresql__live"),
-            task("postgresql/tasks/require_certificates.yml", "postgresql__offers"),
-        ],
-        "backup": [
-            task("backup/tasks/due.yml", "backup__due"),
-            task("backup/tasks/prepare.yml", "backup__archives"),
-        ],
+        "postgresql": [task("postgresql/tasks/require_certificates.yml", "postgresql__offers")],
+        "backup": [task("backup/tasks/due.yml", "backup__due")],
         "monitor": [task("monitor/tasks/role.yml", "monitor__role")],
         "exporters": [task("exporters/tasks/start.yml", "exporters__role")],
         "pgbouncer": [lookup],
@@ -168,10 +162,7 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     assert "shop" in found["primacy__node"]["result"]["databases"]
     adopted = found["adopt__inspected"]["result"]["settings"]
     assert (adopted["search_path"], adopted["TimeZone"]) == ("sales, public", "Asia/Tokyo")
-    assert found["postgresql__live"]["stdout_lines"].count("SET") == 1
-    assert "respond" not in found["postgresql__live"]["stdout"]
-    printed = ("postgresql__offers", "backup__due", "backup__archives")
-    assert [found[name]["stdout"].splitlines()[0] for name in printed] == ["t", "f", "on"]
+    assert [found[name]["stdout"] for name in ("postgresql__offers", "backup__due")] == ["t", "f"]
     for name, role in (("monitor__role", "primacy_monitor"), ("exporters__role", "primacy_exporter")):
         assert found[name]["result"]["msg"].splitlines()[0] == f"role {role}: state: absent -> complete"
     assert owned.sql("SELECT to_regproc('primacy_verify.page_checksum') IS NOT NULL") == [(True,)]
@@ -181,6 +172,28 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     )
     assert scrape.stdout == "f\n"
     owned.sql("ALTER DATABASE postgres SET local_preload_libraries = missing", user="app")
+
+
+def test_the_host_programs_of_site_yml(owned: Owned) -> None:
+    owned.sql("""CREATE ROLE "o'brien ü" LOGIN PASSWORD 'x'; CREATE ROLE locked""")
+    script = f"""
+import json
+from primacy_base.hosts import activate_settings, backups, read_objects
+print(json.dumps([
+    activate_settings.findings("/", "{owned.server.bin_dir}", 5432),
+    backups.prepare(5432, dry=True)["archives"],
+    read_objects.has_migration(5432),
+    read_objects.locked_out(5432),
+    list(read_objects.login_digests(5432, ["o'brien ü", "locked"])),
+]))"""
+
+    done = owned.isolated(sys.executable, "-c", script)
+
+    owned.sql("""DROP ROLE "o'brien ü", locked""")
+    assert done.returncode == 0, done.stderr
+    findings, archives, has_migration, locked_out, logins = json.loads(done.stdout)
+    assert [row for row in findings if ".service" not in row] == []  # systemctl is a stub
+    assert (archives, has_migration, "locked" in locked_out, logins) == (True, False, True, ["o'brien ü"])
 
 
 def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:

@@ -17,6 +17,7 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
 from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed
+from primacy_base.hosts import activate_settings
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, two_nodes, until
 
@@ -115,15 +116,13 @@ def test_a_standby_with_a_lowered_file_comes_up_as_its_primary_runs(
 def test_the_playbook_tells_what_becomes_lower_from_what_becomes_higher(both: tuple[Node, Node]) -> None:
     """By the statements of the role's own proof."""
     _db1, db2 = both
-    proof = Path("roles/postgresql/files/verify.sh").read_text()
-    script = proof.partition("<<'SQL'")[2].partition("\n")[2].partition("\nSQL")[0]
     psql = (db2.plan.program("psql"), "-XAt", "-vON_ERROR_STOP=1", "-h", db2.plan.socket_dir, "-U", USER)
     say(db2, max_connections=LOW, max_wal_senders=HIGHER, shared_buffers=4096)
 
     for _start in ("as it ran", "raised by the agent"):
         db2.sql("SELECT pg_reload_conf()")
         until(lambda: running(db2, "max_connections") == (HIGH, True))
-        told = subprocess.check_output(psql, input=script, text=True).splitlines()
+        told = subprocess.check_output(psql, input=activate_settings.FINDINGS, text=True).splitlines()
         assert "lower: max_connections" in told
         assert (
             ("restart: max_wal_senders" in told)

@@ -100,15 +100,16 @@ class Node:
             "postgresql_data_mount": str(self.place / "volume"),
             "postgresql_data_dir": str(self.place / "volume/data"),
             "postgresql_archive_command": "",
+            "postgresql_roles": [],
+            "postgresql_databases": [],
+            "pgpool_readers": [],
             "postgresql_settings": {"ssl": False, "work_mem": "9MB"},
         }
         (self.place / "hosts.json").write_text(
             json.dumps({"all": {"hosts": {"localhost": given | inventory}}})
         )
         tasks = [{"ansible.builtin.include_role": {"name": "postgresql", "tasks_from": f}} for f in files]
-        login = {"login_user": "postgres", "login_unix_socket": "/run/postgresql"}
         play = {"hosts": "all", "gather_facts": False, "tasks": tasks}
-        play["module_defaults"] = {"group/community.postgresql.all": login}
         (self.place / "play.yml").write_text(yaml.safe_dump([play]))
         playbook = Path(sys.executable).parent / "ansible-playbook"
         return self.run("ANSIBLE_INVENTORY_ENABLED=yaml", playbook, "-ihosts.json", "play.yml")
@@ -145,7 +146,7 @@ def shows(node: Node, name: str, value: str) -> None:
 def test_a_running_server_takes_what_it_can_and_an_extension_waits_for_its_library(node: Node) -> None:
     started = node.ask("select pg_postmaster_start_time()")
 
-    said = node.play("settings", "extensions", **SIZED)
+    said = node.play("settings", "objects", **SIZED)
 
     assert "ExtensionAwaitsRestart" in said
     shows(node, "effective_cache_size", "768MB")
@@ -159,7 +160,7 @@ def test_after_the_restart_an_update_creates_the_extensions_and_a_job_runs(node:
     node.control("restart")
     later = {"postgresql_extensions": [CRON, {"name": "pg_stat_statements", "database": "not_yet"}]}
 
-    node.play("extensions", **SIZED | later, postgresql__updates=True)
+    node.play("extensions", **SIZED | later)
 
     node.ask(
         "create table ran (n int); select cron.schedule('@reboot', 'insert into ran values (1)')", "shop"
@@ -170,7 +171,7 @@ def test_after_the_restart_an_update_creates_the_extensions_and_a_job_runs(node:
 
 
 def test_the_next_run_only_adds_pg_stat_statements(node: Node) -> None:
-    said = node.play("settings", "extensions", **SIZED)
+    said = node.play("settings", "objects", **SIZED)
 
     assert "changed=1 " in said, said
     assert node.ask("select count(*) > 0 from public.pg_stat_statements") == "t"

@@ -34,7 +34,7 @@ HOST_PROGRAMS = """
 - hosts: localhost
   gather_facts: false
   tasks:
-    - primacy.primacy.host_program: {name: make_locales, arguments: {names: [C, xx_XX]}}
+    - primacy.primacy.host_program: {name: find_locales, arguments: {names: [C, xx_XX]}}
       register: locales
       failed_when: locales.result.missing != ['xx_XX']
     - primacy.primacy.file_set:

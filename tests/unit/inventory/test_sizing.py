@@ -205,8 +205,12 @@ def test_pg_cron_outside_its_one_database_is_refused(given: dict[str, str], more
         extensions.check(values | {"primacy_sizing": "auto"})
 
 
-def test_an_update_creates_extensions_only_on_a_writable_server() -> None:
-    wanted = declared("pg_cron", "aws_s3")
+def test_an_update_creates_only_the_extensions_whose_needs_it_knows() -> None:
+    assert extensions.known(declared("pg_cron", "aws_s3")) == [CRON]
 
-    assert extensions.creatable(wanted, {"is_writable": True, "databases": ["app"]}) == [CRON]
-    assert extensions.creatable(wanted, {"is_writable": False, "databases": ["app"]}) == []
+
+@pytest.mark.parametrize("is_sized", [True, False])
+def test_an_extension_waits_only_for_a_library_that_sizing_preloads(is_sized: bool) -> None:
+    found = extensions.normalized(declared("pg_cron", "aws_s3"), is_sized)
+
+    assert [one["needs_library"] for one in found] == [is_sized, False]

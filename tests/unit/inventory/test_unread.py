@@ -199,9 +199,15 @@ def test_a_value_that_would_fail_later_is_refused_at_the_start(name: str, value:
     [
         ("primacy_client_cidrs", ["10.1.2.3/16", "0.0.0.0/0"]),
         ("postgresql_shared_buffers", "2 gib"),
-        ("postgresql_max_slot_wal_keep_size", -1),
         ("postgresql_extensions", [{"name": "pg_trgm", "database": "app", "version": "1.6"}]),
     ],
 )
 def test_a_value_that_has_worked_is_still_accepted(name: str, value: object) -> None:
     assert problems(name, value) == []
+
+
+@pytest.mark.parametrize("value", [-1, 0, "0GB", 2048])
+def test_slots_without_a_limit_are_refused_before_anything_is_created(value: object) -> None:
+    (problem,) = problems("postgresql_max_slot_wal_keep_size", value)
+
+    assert problem.startswith("SlotsUnbounded: ")

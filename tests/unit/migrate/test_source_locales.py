@@ -18,6 +18,6 @@ def test_a_locale_that_debian_lists_without_its_codeset_is_generated_with_it(
     monkeypatch.setattr(make_locales, "is_there", lambda _: bool(calls))
     monkeypatch.setattr(make_locales, "make", lambda *args: calls.append(args))
 
-    found = make_locales.make_locales([name], generate=True)
+    found = make_locales.make_locales([name])
 
     assert (calls, found["unknown"]) == (([(made, "UTF-8")], []) if made else ([], [name]))

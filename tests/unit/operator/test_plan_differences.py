@@ -55,11 +55,6 @@ def test_a_policy_is_compared_statement_by_statement() -> None:
             {"name": "a", "enabled": True, "status": {"UnitFileState": "disabled", "ActiveState": "active"}},
             ("unit a", "at boot", "disabled", "enabled"),
         ),
-        (
-            "postgresql_ext",
-            {"ext": "hll", "db": "app", "prev_version": "1", "version": "2"},
-            ("extension hll in app", "version", "1", "2"),
-        ),
         ("controller", {"result": ["nodes/db1.crt"]}, ("nodes/db1.crt", "", None, None)),
         ("user", {}, ("the-name", "", None, None)),
     ],

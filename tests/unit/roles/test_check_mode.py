@@ -49,7 +49,7 @@ REASONS = {
         "pgpool: Reload or restart pgpool",
         "playbooks: Record and publish its name",
         "playbooks: Reset pg_stat_statements once, if it has kept statements with their passwords",
-        "postgresql: Load primacy_commit in the new sessions of a server that was started without it",
+        "postgresql: Apply the memory limits, and verify the server",
         "postgresql: Reload PostgreSQL if it is running",
         "postgresql: Remove unused LDAP bind passwords",
         "postgresql: Stop the LDAP sync",
@@ -72,12 +72,9 @@ REASONS = {
         "pgbouncer: Install the CA certificate, the host certificate and its key",
         "pgpool: Install the CA certificate, the host certificate and its key",
         "postgresql: Give the postgres user ownership of the data volume",
-        "postgresql: Grant the use of aws_s3",
-        "postgresql: Install the CA certificate, and PostgreSQL's certificate and key",
-        "postgresql: Install the certificate and key for replication",
+        "postgresql: Install the CA certificate, and the certificates and keys of PostgreSQL and replication",
         "postgresql: Mount the data volume now and at every boot",
         "postgresql: Start the timer of the LDAP sync",
-        "storage: Enable growth at boot, for a file system that cannot grow while it is mounted",
     ],
     "another task reports it in check mode": [
         "failover_agent: Restart the agent if its files have changed",
@@ -114,7 +111,6 @@ REASONS = {
         "primacy: Record which hosts are behind",
     ],
     "a timer that the plan compares does the same": [
-        "backup: Create the stanza and verify that WAL reaches the bucket",
         "rotation: Start rotating passwords",
     ],
     "the manual names it as a limit of the plan": [

@@ -57,6 +57,9 @@ class Node:
         self.write(doctor.UNIT, f"ExecStart=x --overcommit {'strict' if is_strict else 'system'}")
         memory.apply(is_strict=is_strict, untouched_mib=0, root=self.root, run=self._run)
 
+    def is_due(self, is_strict: bool = True) -> bool:
+        return memory.is_due(is_strict=is_strict, untouched_mib=0, root=self.root, run=self._run)
+
     def _run(self, *argv: str) -> Finished:
         if "set-property" in argv:
             self.unit_limits.append(argv[-1])
@@ -202,3 +205,15 @@ def test_only_refused_allocations_count_as_refusals(node: Node, line: str, count
     watched.count_refusal(Entry(5, line))
 
     assert watched.read(6)["refused_at"] == (5 if counts else None)
+
+
+def test_a_dry_run_finds_each_limit_that_differs(node: Node) -> None:
+    assert node.is_due(is_strict=False)  # the unit has no limit
+    node.own_limit = "1073741824"  # an administrator's
+    assert (node.is_due(), node.is_due(is_strict=False), node.kernel()) == (True, False, DEFAULTS)
+
+    node.apply()
+
+    assert (node.is_due(), node.is_due(is_strict=False)) == (False, True)
+    node.buffers("1GB")
+    assert node.is_due()

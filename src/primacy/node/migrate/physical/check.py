@@ -385,7 +385,7 @@ def _reverse(case: Case) -> Findings:
 
 def _locales(case: Case) -> Findings:
     """A standby without a database's locale streams, but refuses every connection to that database."""
-    found = make_locales.make_locales(description.locales(case.survey))
+    found = make_locales.find(description.locales(case.survey))
     for name in found["missing"]:
         if name in found["unknown"]:
             hint = "Debian has no such locale. Build it on every node with localedef, or omit --physical."

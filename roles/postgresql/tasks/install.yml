@@ -1,0 +1,38 @@
+---
+- name: Keep Debian from creating or starting a PostgreSQL cluster
+  file_set:
+    entries: "{{ postgresql__debian_files }}"
+
+- name: Install PostgreSQL
+  ansible.builtin.apt:
+    name: "{{ postgresql__all_packages }}"
+    install_recommends: false
+    cache_valid_time: 3600
+  register: postgresql__installed
+  failed_when: postgresql__installed is failed and postgresql__installed.msg | default('') is not match('No package matching')
+  when: postgresql__all_packages is not subset(primacy__found_packages)
+
+# Check mode has not added the repository.
+- name: Refuse a version or an extension that the package sources lack
+  ansible.builtin.fail:
+    msg: >-
+      PostgresVersionMissing: {{ inventory_hostname }} cannot install PostgreSQL {{ postgresql_version }} with its extensions:
+      {{ postgresql__installed.msg }}. HINT: check postgresql_version, postgresql_extensions and postgresql_extension_packages{{ '.'
+      if primacy_pgdg | bool else ', or set `primacy_pgdg: true` to add the apt repository of PostgreSQL.'
+      ~ ' Debian 12 has only 15, and Debian 13 only 17.' }}
+  when: postgresql__installed.msg | default('') is match('No package matching') and not (ansible_check_mode and primacy_pgdg | bool)
+
+- name: Hold the PostgreSQL packages
+  ansible.builtin.command:
+    argv: "{{ ['apt-mark', 'hold'] + postgresql__held }}"
+  register: postgresql__hold
+  # "postgresql-17 set on hold." or "postgresql-17 was already set on hold."
+  changed_when: postgresql__hold.stdout is search('(?<!already) set on hold')
+  when: postgresql__installed is changed or postgresql__held is not subset(primacy__found_held)
+
+- name: Report the packages that a real run would hold
+  ansible.builtin.debug:
+    msg: "package {{ item }}: hold: no -> yes"
+  loop: "{{ postgresql__held | difference(primacy__found_held) | sort }}"
+  changed_when: true
+  when: ansible_check_mode and primacy__found_paths is truthy # the role host_base has looked

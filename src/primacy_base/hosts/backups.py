@@ -1,0 +1,49 @@
+"""Prepares a primary for backups, or turns a node's backups off."""
+
+from __future__ import annotations
+
+from ..common import programs
+from . import system
+from .read_objects import ask
+
+TIMER = "failover-backup.timer"
+AS_POSTGRES = ("runuser", "-u", "postgres", "--", "failover-backup")
+ARCHIVER = """
+SELECT json_build_array(current_setting('archive_mode') = 'on',
+  last_archived_time IS NULL OR coalesce(last_failed_time > last_archived_time, false)) FROM pg_stat_archiver
+"""
+
+
+def prepare(port: int, dry: bool = False) -> dict[str, bool]:
+    """Create the stanza, and verify that WAL reaches the bucket. Raises Failure.
+
+    That archives a segment, so with `dry` it is due only if the archiver's last attempt did not succeed.
+    """
+    archives, is_failing = ask(ARCHIVER, port)
+    if dry or not archives:
+        return {"changed": archives and is_failing, "archives": archives}
+
+    done = programs.run((*AS_POSTGRES, "--prepare"), timeout_s=system.STALLED_S)
+    hint = "check that this node can write to the backup bucket, then repeat the command."
+    output = system.checked("HostProgramFailed", hint, "failover-backup --prepare", done)
+    return {"changed": "stanza-made" in output, "archives": True}
+
+
+def retire(dry: bool = False) -> dict[str, object]:
+    """Disable the timers, and stop a running backup. The backups stay. Raises Failure."""
+    if not system.run("systemctl", "--quiet", "is-enabled", TIMER).ok:
+        return {"changed": False}
+
+    if not dry:
+        system.systemctl("disable", TIMER)
+        system.systemctl("stop", TIMER, "failover-backup.service")
+        # These fail if the units were never installed, or PostgreSQL is down.
+        for unit in ("failover-backup-ledger.timer", "failover-backup.path"):
+            system.run("systemctl", "disable", "--now", unit)
+        system.run(*AS_POSTGRES, "--drop-ledger")
+    diff = {
+        "after_header": f"unit {TIMER}",
+        "before": {"at boot": "enabled"},
+        "after": {"at boot": "disabled"},
+    }
+    return {"changed": True, "diff": [diff]}
