@@ -11,7 +11,7 @@
 - name: Check whether a restart is still due
   ansible.builtin.include_tasks: due.yml
 
-- name: Restart the agent
+- name: Restart the agent # noqa: no-handler
   when: failover_agent__due.result.changed
   vars:
     failover_agent__read: "{{ rolling__status if rolling_role is defined else failover_agent__before }}"
