@@ -39,14 +39,17 @@
       when: >-
         groups['db'] | default([]) | map('extract', hostvars, 'postgresql_replay_delay_min') | select('defined') | list | length > 0
 
-    - name: Look up the private route tables
-      amazon.aws.ec2_vpc_route_table_info:
-        region: "{{ primacy_region }}"
-        filters:
-          tag:primacy:cluster: "{{ primacy_cluster }}"
-          tag:primacy:table: private
-      register: hosts_tables
-      when: provision_route_table_ids is not defined
+    - name: Look up the private route tables and the fencing network ACL
+      primacy.primacy.controller:
+        program: survey
+        step: discover
+        request:
+          region: "{{ primacy_region }}"
+          cluster: "{{ primacy_cluster | string }}"
+          isolates: "{{ primacy_fencing.method | default('none') == 'isolate' }}"
+      register: hosts_found
+      check_mode: false
+      when: provision_route_table_ids is not defined or primacy_fencing.method | default('none') == 'isolate'
 
     - name: Look up the route tables of an existing VPC
       ansible.builtin.include_role:
@@ -54,25 +57,13 @@
         tasks_from: named_tables
       when: provision_route_table_ids is not defined and primacy_vpc_id | default('') != ''
 
-    - name: Record the route tables for the virtual IPs
+    - name: Record the route tables for the virtual IPs, and the fencing network ACL
       ansible.builtin.set_fact:
         provision_route_table_ids: >-
-          {{ (hosts_tables.route_tables | map(attribute='id') | list + provision_named_table_ids | default([])) | unique | sort }}
-      when: provision_route_table_ids is not defined
-
-    - name: Look up the fencing network ACL
-      amazon.aws.ec2_vpc_nacl_info:
-        region: "{{ primacy_region }}"
-        filters:
-          tag:primacy:cluster: "{{ primacy_cluster }}"
-          tag:primacy:acl: fence
-      register: hosts_fence_acls
-      when: primacy_fencing.method | default('none') == 'isolate'
-
-    - name: Record the fencing network ACL
-      ansible.builtin.set_fact:
-        provision_fence_acl_id: "{{ hosts_fence_acls.nacls | map(attribute='nacl_id') | first | default('') }}"
-      when: primacy_fencing.method | default('none') == 'isolate'
+          {{ provision_route_table_ids
+          | default((hosts_found.result.route_table_ids + provision_named_table_ids | default([])) | unique | sort) }}
+        provision_fence_acl_id: "{{ hosts_found.result.fence_acl_id }}"
+      when: hosts_found is not skipped
 
     - name: Check that the cluster has been provisioned
       ansible.builtin.assert:

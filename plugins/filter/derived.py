@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from ansible.template import accept_args_markers
-from ansible_collections.primacy.primacy.src.primacy_base.common import postgres_versions, wal_senders
+from ansible_collections.primacy.primacy.src.primacy_base.common import wal_senders
 from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     aliases,
     defaults,
@@ -39,7 +39,6 @@ class FilterModule:
             "agent_keys": aliases.agent_keys,
             "data_dir": defaults.data_dir,
             "bin_dir": defaults.bin_dir,
-            "version_complaint": postgres_versions.complaint,
             "wal_senders": wal_senders.for_members,
             "generation": _with_reader(derived.generation),
             "generation_endpoints": derived.generation_endpoints,
@@ -59,11 +58,11 @@ class FilterModule:
             "route_targets": layout.route_targets,
             "route_tables": layout.route_tables,
             "settled_subnets": layout.settled_subnets,
+            "settled_gateways": layout.settled_gateways,
             "settled_tables": layout.settled_tables,
             "tables_with_egress": layout.tables_with_egress,
             "unstranded_tables": layout.unstranded_tables,
             "existing_subnets": layout.existing_subnets,
             "missing_routes": layout.missing_routes,
             "ids_by_name": layout.ids_by_name,
-            "without_data_volume": layout.without_data_volume,
         }

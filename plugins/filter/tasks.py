@@ -9,6 +9,8 @@ from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     file_entries,
     node_policies,
     preflight,
+    preflight_cluster,
+    preflight_network,
     results,
 )
 
@@ -25,10 +27,10 @@ class FilterModule:
             "policy_sizes": node_policies.policy_sizes,
             "policy_excess": node_policies.policy_excess,
             "longest_values": node_policies.longest_values,
-            "account_copy_problem": preflight.account_copy_problem,
-            "backup_copy_problem": preflight.backup_copy_problem,
+            "cluster_problems": preflight_cluster.cluster_problems,
+            "replay_problems": preflight_cluster.replay_problems,
+            "network_problems": preflight_network.network_problems,
             "differing_instance_types": preflight.differing_instance_types,
-            "network_ids": preflight.network_ids,
             "replay_delays": preflight.replay_delays,
             "differing_packages": results.differing_packages,
             "kept_network_lines": results.kept_network_lines,

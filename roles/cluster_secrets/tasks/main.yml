@@ -3,30 +3,10 @@
   ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
 
 - name: Create the secrets directory
-  ansible.builtin.file:
-    path: "{{ primacy_secrets_dir }}/{{ item }}"
-    state: directory
-    mode: "0700"
-  loop: >-
-    {{ ['', 'nodes', 'passwords', 'ssh'] + (['generations', 'generations/' ~ primacy_generation] if primacy_generation > 1 else []) }}
-  loop_control: {label: "{{ primacy_secrets_dir }}/{{ item }}"}
-  register: cluster_secrets_folders
-
-- name: Keep the secrets directory out of Git
-  ansible.builtin.import_tasks: ignore.yml
-
-# src/primacy_base/inventory/identity.py has refused the directory if it is another cluster's.
-- name: Record the cluster that the secrets belong to
-  ansible.builtin.copy:
-    content: "{{ cluster_secrets__record | to_json }}"
-    dest: "{{ cluster_secrets__file }}"
-    mode: "0600"
-  when:
-    - cluster_secrets__file is not file or lookup('ansible.builtin.file', cluster_secrets__file) != cluster_secrets__record | to_json
-    - not (ansible_check_mode and cluster_secrets_folders is changed)
-  changed_when: not cluster_secrets__are_stored  # each controller has a file of its own
+  ansible.builtin.import_tasks: directory.yml
   vars:
-    cluster_secrets__file: "{{ primacy_secrets_dir | expanduser | realpath }}/cluster.json"
+    cluster_secrets__folders: >-
+      {{ ['nodes', 'passwords', 'ssh'] + (['generations', 'generations/' ~ primacy_generation] if primacy_generation > 1 else []) }}
     cluster_secrets__record:
       cluster: "{{ primacy_cluster }}"
       region: "{{ primacy_region | default('') }}"
@@ -44,17 +24,8 @@
 
 # On a first run in check mode, the directory does not exist.
 - name: Generate the keys
-  when: not (ansible_check_mode and cluster_secrets_folders is changed)
-  block:
-    - name: Generate the SSH key pair
-      community.crypto.openssh_keypair:
-        path: "{{ primacy_secrets_dir }}/ssh/id_ed25519"
-        type: ed25519
-        comment: "{{ primacy_cluster }}"
-        mode: "0600"
-
-    - name: Create the cluster's CA
-      ansible.builtin.include_tasks: authority.yml
+  ansible.builtin.include_tasks: keys.yml
+  when: not cluster_secrets_folders.result.has_keys and not cluster_secrets_folders.result.is_planned
 
 - name: Store the new secrets before they are used
   ansible.builtin.import_tasks: store.yml

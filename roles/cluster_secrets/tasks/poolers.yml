@@ -1,17 +1,10 @@
 ---
 # Creates a CA and host certificates for poolers in front of an external database.
 - name: Create the secrets directory
-  ansible.builtin.file:
-    path: "{{ primacy_secrets_dir }}"
-    state: directory
-    mode: "0700"
-  register: cluster_secrets_folders
-
-- name: Keep the secrets directory out of Git
-  ansible.builtin.import_tasks: ignore.yml
+  ansible.builtin.import_tasks: directory.yml
 
 - name: Create missing keys and certificates
-  when: not (ansible_check_mode and cluster_secrets_folders is changed)
+  when: not cluster_secrets_folders.result.is_planned
   block:
     - name: Create the CA
       ansible.builtin.include_tasks: authority.yml

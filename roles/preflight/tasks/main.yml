@@ -3,41 +3,14 @@
 - name: Check the variables
   ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
 
-- name: Check the basic settings
-  ansible.builtin.import_tasks: choices.yml
-
-- name: Check the PostgreSQL version
-  ansible.builtin.import_tasks: version.yml
+- name: Check the settings
+  ansible.builtin.import_tasks: settings.yml
 
 - name: Check the timings
   ansible.builtin.import_tasks: timings.yml
 
-- name: Check the fencing configuration
-  ansible.builtin.import_tasks: fencing.yml
-
-- name: Check the load balancers' configuration
-  ansible.builtin.include_tasks: balancer.yml
-  loop: "{{ primacy_balancers | default([]) }}"
-  loop_control: {loop_var: preflight__side}
-
-- name: Check the pooler configuration
-  ansible.builtin.import_tasks: pooling.yml
-
-- name: Check the cluster name and the endpoints
-  ansible.builtin.import_tasks: names.yml
-
-- name: Check the backup configuration
-  ansible.builtin.include_tasks: backup.yml
-  when: primacy_backup | bool
-
 - name: Check the delayed standbys
   ansible.builtin.import_tasks: late_replay.yml
-
-- name: Check the IDs of existing network resources
-  ansible.builtin.import_tasks: named_network.yml
-
-- name: Check the network layout
-  ansible.builtin.import_tasks: network.yml
 
 - name: Compare the instance types with the inventory
   ansible.builtin.import_tasks: instance_types.yml

@@ -15,20 +15,3 @@
     fail_msg: >-
       TimingsImpossible: the profile '{{ primacy_profile }}' with failover_agent_timings {{ preflight__timing_overrides }}:
       {{ preflight__timings.result | join('; ') }}. HINT: use the profile without overrides, or adjust the timings until the sum fits.
-
-- name: Check the drill window
-  ansible.builtin.assert:
-    that: primacy_drill_window | primacy.primacy.window_complaint(weekly=true) == ''
-    quiet: true
-    fail_msg: >-
-      DrillWindowImpossible: primacy_drill_window: {{ primacy_drill_window | primacy.primacy.window_complaint(weekly=true) }}. HINT: use
-      a quoted UTC range such as "Sun 03:00-04:00", or remove the setting.
-
-- name: Check the maintenance window
-  ansible.builtin.assert:
-    that: primacy_maintenance_window | primacy.primacy.window_text | primacy.primacy.window_complaint(weekly=true) == ''
-    quiet: true
-    fail_msg: >-
-      MaintenanceWindowImpossible: primacy_maintenance_window:
-      {{ primacy_maintenance_window | primacy.primacy.window_complaint(weekly=true) }}. HINT: use a quoted UTC range such as
-      "Sun 03:00-05:00", or remove the setting.

@@ -12,7 +12,3 @@
   ansible.builtin.debug:
     msg: {revoked: "{{ provision_groups.result.revoked }}"}
   when: provision_groups.result.revoked | length > 0
-
-- name: Record the security group IDs
-  ansible.builtin.set_fact:
-    provision_group_ids: "{{ provision_groups.result.ids }}"

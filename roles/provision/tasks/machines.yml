@@ -1,6 +1,6 @@
 ---
 # The role partner has looked up the size of the writer's volumes. playbooks/change_instance_type.yml changes the types of existing ones.
-- name: Import the SSH key, and launch the missing instances
+- name: Import the SSH key, launch the missing instances, and wait until they have their volumes
   primacy.primacy.controller:
     program: machines
     request: "{{ provision_request }}"
@@ -37,25 +37,3 @@
       usable_zones: "{{ [] if provision_fencing_method == 'isolate' else provision_usable_azs }}"
       replacing: "{{ replace_request | default({}) }}"
       dry: "{{ ansible_check_mode }}"
-
-# EC2 responds before an instance is running, and lists its volumes later still. verify.yml reports what is missing in the end.
-- name: Wait until no instance is pending and every node has its data volume
-  amazon.aws.ec2_instance_info:
-    filters:
-      tag:primacy:cluster: "{{ primacy_cluster }}"
-      vpc-id: "{{ provision_vpc.vpc.id }}"
-      instance-state-name: [pending, running, stopping, stopped]
-  register: provision_standing
-  until: provision_settled or provision_standing.attempts >= 100
-  retries: 100
-  delay: 3
-  vars:
-    provision_settled: >-
-      {{ provision_standing.instances | selectattr('state.name', 'equalto', 'pending') | length == 0
-      and provision_without_data_volume | length == 0 and (ansible_check_mode or provision_machines | map(attribute='name') | list
-      is subset(provision_standing.instances | map(attribute='tags.Name', default='') | list)) }}
-
-- name: Leave out the instances that `primacy replace` has set aside
-  ansible.builtin.set_fact:
-    provision_standing:
-      instances: "{{ provision_standing.instances | rejectattr('tags.primacy:role', 'in', ['spare', 'replaced']) }}"

@@ -10,17 +10,25 @@
       KmsKeyUnknown: primacy_kms_key is '{{ primacy_kms_key }}'; expected an empty value, 'create', or the ARN of a key in
       {{ primacy_region }}. HINT: aws kms list-aliases --region {{ primacy_region }} lists the keys.
 
+- name: Find what exists
+  ansible.builtin.import_tasks: before.yml
+  vars:
+    provision__backups: "{{ {'bucket': primacy_backup_bucket, 'stanza': provision_stanza_name} if primacy_backup | bool else {} }}"
+
 - name: Refuse a bucket with the backups of an earlier cluster
-  ansible.builtin.include_tasks: stanza.yml
+  ansible.builtin.import_tasks: stanza.yml
   when: primacy_backup | bool
 
 - name: Refuse a bucket of another account that cannot take the backups' copy
-  ansible.builtin.include_tasks: backup_copy.yml
+  primacy.primacy.controller:
+    program: backup_copy
+    request: "{{ provision__copy_request | combine({'is_preflight': true, 'dry': ansible_check_mode}) }}"
+  environment: "{{ primacy_tag_environment }}"
+  check_mode: false
   when: primacy_backup | bool and primacy_backup_copy_bucket != ''
-  vars: {provision__only_checks_copy: true}
 
 - name: Create the network and its security groups
-  ansible.builtin.include_tasks: network.yml
+  ansible.builtin.import_tasks: network.yml
 
 - name: Start to create the Instance Connect Endpoint
   ansible.builtin.include_tasks: connect_endpoint.yml
@@ -42,22 +50,11 @@
   when: primacy_has_own_topic
   vars: {provision__topic_step: create}
 
-- name: Set up IAM for the instances
-  ansible.builtin.include_tasks: rights.yml
-
-- name: Create the KMS key for the volumes
-  ansible.builtin.include_tasks: key.yml
-  when: primacy_kms_key == 'create'
-
-- name: Set up the backup storage
-  ansible.builtin.include_tasks: backup.yml
-  when: primacy_backup | bool
-
-- name: Create the lease table
-  ansible.builtin.include_tasks: store.yml
+- name: Set up IAM, the KMS key, the backup storage and the lease table
+  ansible.builtin.import_tasks: services.yml
 
 - name: Create the instances
-  ansible.builtin.include_tasks: machines.yml
+  ansible.builtin.import_tasks: machines.yml
 
 - name: Start to create the load balancers
   ansible.builtin.include_tasks: balancer.yml
@@ -70,14 +67,14 @@
 
 - name: Create the NAT gateways
   ansible.builtin.include_tasks: nat_gateways.yml
-  when: provision_gateway_azs | length > 0
+  when: primacy_egress == 'nat-gateway' and provision_gateway_azs | reject('in', provision_settled_gateways) | list | length > 0
 
 - name: Create the interface endpoint for EC2
   ansible.builtin.include_tasks: interface_endpoint.yml
   when: primacy_egress == 'endpoints'
 
 - name: Create the route tables
-  ansible.builtin.include_tasks: routes.yml
+  ansible.builtin.import_tasks: routes.yml
 
 - name: Connect to the partner's VPC, and create the witness
   ansible.builtin.include_role:
@@ -86,13 +83,10 @@
   when: primacy_pair is truthy
 
 - name: Create the gateway endpoints
-  ansible.builtin.include_tasks: endpoints.yml
+  ansible.builtin.import_tasks: endpoints.yml
 
-- name: Verify the provisioned resources
-  ansible.builtin.include_tasks: verify.yml
-
-- name: Modify the data volumes
-  ansible.builtin.import_tasks: data_volumes.yml
+- name: Verify the instances, and modify their data volumes
+  ansible.builtin.import_tasks: verify.yml
 
 - name: Finish the Instance Connect Endpoint
   ansible.builtin.include_tasks: await_connect_endpoint.yml

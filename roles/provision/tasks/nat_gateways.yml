@@ -1,16 +1,11 @@
 ---
 # Addresses are allocated and tagged first, so that the next run or a teardown finds them after an interruption.
-- name: Look up the cluster's Elastic IP addresses
-  amazon.aws.ec2_eip_info:
-    filters: {tag:primacy:cluster: "{{ primacy_cluster }}"}
-  register: provision_addresses
-
 - name: Allocate the missing Elastic IP addresses
   amazon.aws.ec2_eip:
     in_vpc: true
     tags: "{{ provision_tags | combine({'Name': primacy_cluster ~ '-nat-' ~ item}) }}"
   loop: "{{ provision_gateway_azs }}"
-  when: primacy_cluster ~ '-nat-' ~ item not in provision_addresses.addresses | map(attribute='tags.Name', default='')
+  when: primacy_cluster ~ '-nat-' ~ item not in provision_before.addresses | map(attribute='tags.Name', default='')
   register: provision_new_addresses
 
 - name: Create a NAT gateway for each address that has none
@@ -33,4 +28,4 @@
 
 - name: Record each zone's NAT gateway
   ansible.builtin.set_fact:
-    provision_gateways: "{{ dict(provision_gateway_azs | zip(provision_finished | map(attribute='nat_gateway_id', default=''))) }}"
+    provision_made_gateways: "{{ dict(provision_gateway_azs | zip(provision_finished | map(attribute='nat_gateway_id', default=''))) }}"

@@ -1,10 +1,8 @@
 ---
-- name: Create the VPC, or look up the existing one
-  ansible.builtin.include_tasks: "{{ 'named_vpc.yml' if primacy_vpc_id else 'vpc.yml' }}"
-
-- name: Find what the VPC contains
-  ansible.builtin.include_tasks: before.yml
-  when: provision_vpc.vpc is defined
+# A module takes more than a second to find nothing to change, so each gets only the resources that before.yml has not found settled.
+- name: Create the VPC, or look up the route tables of the existing one
+  ansible.builtin.include_tasks: "{{ 'named_tables.yml' if primacy_vpc_id else 'vpc.yml' }}"
+  when: not provision_before.is_vpc_settled
 
 - name: Report what check mode cannot show in detail
   ansible.builtin.debug:
@@ -17,9 +15,14 @@
   ansible.builtin.meta: end_role
   when: *unseen
 
-- name: Set up the internet gateway
-  ansible.builtin.include_tasks: gateway.yml
-  when: provision_subnets | selectattr('public') | length > 0
+# A VPC has at most one internet gateway.
+- name: Create the internet gateway
+  amazon.aws.ec2_vpc_igw:
+    vpc_id: "{{ provision_vpc.vpc.id }}"
+    tags: "{{ provision_tags | combine({'Name': primacy_cluster}) }}"
+    purge_tags: false
+  register: provision_made_igw
+  when: provision_before.gateway_ids | length == 0 and provision_subnets | selectattr('public') | length > 0
 
 # The module takes any subnet with this CIDR block. The role ownership has refused a foreign one.
 - name: Create the subnets
@@ -42,10 +45,11 @@
   when: provision_fencing_method == 'isolate'
 
 - name: Create the security groups
-  ansible.builtin.include_tasks: groups.yml
+  ansible.builtin.import_tasks: groups.yml
 
 - name: Wait for the subnets
   ansible.builtin.include_tasks: wait.yml
+  when: provision_subnet_jobs.results | length > 0
   vars:
     provision_jobs: "{{ provision_subnet_jobs.results }}"
 
@@ -53,5 +57,5 @@
   ansible.builtin.set_fact:
     provision_subnet_ids: >-
       {{ dict(provision_subnet_jobs.results | map(attribute='item.name')
-      | zip(provision_finished | map(attribute='subnet.id', default=provision_planned_subnet_id)))
+      | zip(provision_finished | default([]) | map(attribute='subnet.id', default=provision_planned_subnet_id)))
       | combine(provision_settled_subnets, provision_named_subnets | items2dict(key_name='name', value_name='id')) }}

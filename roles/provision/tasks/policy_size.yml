@@ -12,7 +12,7 @@
     provision__excess: "{{ provision__policies | primacy.primacy.policy_sizes | primacy.primacy.policy_excess }}"
     provision__policies: "{{ provision_node_policies | combine(provision__later_policies) }}"
     provision__later_policies:
-      backup: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json if primacy_backup | bool else {} }}"
+      backup: "{{ provision__backup_policy if primacy_backup | bool else {} }}"
       volume-keys: "{{ provision_key_policy if provision_needs_key_policy else {} }}"
       restore: "{{ provision__reads | primacy.primacy.with_expiry if provision__is_copy | bool else provision__reads }}"
     provision__reads: "{{ lookup('ansible.builtin.template', provision__restore_template, template_vars=provision__restore) | from_json }}"

@@ -1,14 +1,11 @@
 ---
 - name: Look up the existing route tables
-  amazon.aws.ec2_vpc_route_table_info:
-    filters: {vpc-id: "{{ provision_vpc.vpc.id }}"}
-  register: provision_tables_before
-
-- name: Look up the cluster's NAT gateways, if a zone is avoided
-  amazon.aws.ec2_vpc_nat_gateway_info:
-    filters: {tag:primacy:cluster: "{{ primacy_cluster }}"}
-  register: provision_own_gateways
-  when: primacy_avoided_azs | length > 0 and primacy_egress == 'nat-gateway'
+  primacy.primacy.controller:
+    program: survey
+    step: tables
+    request: {cluster: "{{ primacy_cluster | string }}", region: "{{ primacy_region }}", vpc_id: "{{ provision_vpc.vpc.id }}"}
+  register: provision__tables_listed
+  check_mode: false
 
 # A default route is written only if it is missing or dead. The agents own the routes to the virtual IPs, and any default route through
 # another zone's NAT instance, so those are kept.
@@ -39,6 +36,7 @@
 
 - name: Wait for the route tables
   ansible.builtin.include_tasks: wait.yml
+  when: provision_table_jobs.results | length > 0
   vars:
     provision_jobs: "{{ provision_table_jobs.results }}"
 
@@ -49,14 +47,15 @@
     route_table_id: "{{ item.key }}"
     routes: ["{{ {'dest': '0.0.0.0/0'} | combine(item.value) }}"]
     purge_routes: false
-  loop: "{{ provision_without_way_out | dict2items }}"
+  loop: "{{ provision_without_way_out | dict2items if primacy_vpc_id and provision_named_subnets else [] }}"
   loop_control: {label: "{{ item.key }}"}
-  when: provision_named_subnets | length > 0
 
 # A table that check mode has not created has no tags.
 - name: Record the private route tables
   ansible.builtin.set_fact:
     provision_route_table_ids: >-
-      {{ ((provision_finished | map(attribute='route_table') | list + provision_settled_tables.values() | list)
+      {{ ((provision__written | map(attribute='route_table') | list + provision_settled_tables.values() | list)
       | selectattr('tags', 'defined') | selectattr('tags.primacy:table', 'equalto', 'private')
       | map(attribute='id') | list + provision_named_table_ids | default([])) | unique | sort }}
+  vars:
+    provision__written: "{{ provision_finished if provision_table_jobs.results else [] }}"

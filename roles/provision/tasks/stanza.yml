@@ -1,22 +1,6 @@
 ---
 # A stanza is bound to one system identifier, and to a new one by each major upgrade. With other data, archiving would fail while
-# clients write.
-- name: Find the AWS account
-  ansible.builtin.include_tasks: account.yml
-  when: provision_caller is not defined
-
-- name: Look for backups under this cluster's name
-  primacy.primacy.controller:
-    program: plan_restore
-    step: existing_systems
-    request:
-      region: "{{ primacy_region }}"
-      bucket: "{{ provision_backup_bucket_name }}"
-      cluster: "{{ provision_stanza_name }}"
-  register: provision_stanza
-  check_mode: false
-
-# If the controller cannot read the bucket, this finds nothing, and the first archive check fails instead.
+# clients write. If the controller cannot read the bucket, this finds nothing, and the first archive check fails instead.
 - name: Refuse the backups of an earlier cluster
   ansible.builtin.assert:
     that: >-
@@ -32,7 +16,7 @@
       primacy/backup/{{ provision_stanza_name }}/ and primacy/archive/{{ provision_stanza_name }}/ in the bucket; this keeps its named
       backups.
   vars:
-    provision_found: "{{ provision_stanza.result.answer }}"
+    provision_found: "{{ provision_before.backed_up_systems }}"
     provision_restored: "{{ restore__preview.result.answer if restore__preview is defined else {} }}"
     provision_begun: "{{ groups['db'] | default([]) | length > 0 }}"
     provision__recorded: >-

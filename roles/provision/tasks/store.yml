@@ -1,13 +1,8 @@
 ---
-# Clusters share one table (the partition key is the cluster's name), so a stack's tags must be merged, which amazon.aws cannot do.
+# The part of services.yml that the playbook lock needs.
 - name: Create the lease table with CloudFormation
   primacy.primacy.controller:
     program: lease_table
-    request:
-      region: "{{ primacy_region }}"
-      cluster: "{{ primacy_cluster | string }}"
-      table: "{{ primacy_store_table | string }}"
-      template: "{{ lookup('ansible.builtin.file', 'store.yml') }}"
-      dry: "{{ ansible_check_mode }}"
+    request: "{{ provision__table_request | combine({'dry': ansible_check_mode}) }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false

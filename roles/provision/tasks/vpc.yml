@@ -7,3 +7,7 @@
     tags: "{{ provision_tags }}"
     purge_tags: false
   register: provision_vpc
+
+- name: Find what the VPC contains
+  ansible.builtin.include_tasks: before.yml
+  when: provision_vpc.vpc is defined

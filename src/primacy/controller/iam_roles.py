@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from mypy_boto3_iam.type_defs import CreateRoleRequestTypeDef, InstanceProfileTypeDef, RoleTypeDef
 
 ATTACHED = "primacy:policies"
-FROM_TASKS = ("backup", "volume-keys")  # inline policies that roles/provision writes itself
+KEPT = ("backup", "volume-keys")  # our inline policies that a request may leave out
 Change = tuple[str, Callable[[], object]]
 Document = Mapping[str, Any]
 
@@ -73,7 +73,7 @@ def _needed(iam: IAMClient, owner: Owner, request: Request, name: str) -> Iterat
     elif _plain(role["AssumeRolePolicyDocument"]) != _plain(request.trust):
         diff.change(f"IAM role {name}", "trust policy", role["AssumeRolePolicyDocument"], request.trust)
         yield f"{name}: trust", partial(iam.update_assume_role_policy, RoleName=name, PolicyDocument=trust)
-    yield from _inline(iam, name, request.roles[name]["inline"], exists=bool(role))
+    yield from inline_changes(iam, name, request.roles[name]["inline"], exists=bool(role))
     if role and request.dry:
         _report_other_policies(iam, request, name, role)
     yield from _governed(iam, request, name, role)
@@ -99,7 +99,7 @@ def _report_other_policies(iam: IAMClient, request: Request, name: str, role: Ro
 
     pages = iam.get_paginator("list_role_policies").paginate(RoleName=name)
     inline = unless(lambda: items(pages, lambda page: page.get("PolicyNames")), *aws.DENIED) or []
-    for policy in sorted(set(inline).difference(request.roles[name]["inline"], FROM_TASKS)):
+    for policy in sorted(set(inline).difference(request.roles[name]["inline"], KEPT)):
         remedy = "delete it, and name a managed policy in primacy_iam_policies if the nodes need it."
         diff.drift(f"IAM role {name}", "inline policy", policy, remedy)
 
@@ -130,7 +130,9 @@ def _require_ours(owner: Owner, request: Request, found: RoleTypeDef | InstanceP
         )
 
 
-def _inline(iam: IAMClient, role: str, wanted: Mapping[str, Document], *, exists: bool) -> Iterator[Change]:
+def inline_changes(
+    iam: IAMClient, role: str, wanted: Mapping[str, Document], *, exists: bool
+) -> Iterator[Change]:
     """Those that shrink come first, so that the sum never exceeds both the old one and the new one."""
     documents = threads.each(lambda name: (exists and inline_policy(iam, role, name)) or {}, wanted)
     has = dict(zip(wanted, documents, strict=True))

@@ -24,6 +24,7 @@ from primacy.controller import (
     protection,
     read_cluster,
     replacement,
+    threads,
 )
 from primacy.controller.aws import once_visible, where
 from primacy.controller.capacity import Machine
@@ -31,8 +32,19 @@ from primacy.controller.iam_roles import Change
 from primacy.controller.launch import METADATA, Launch, launch, profile_arn
 from primacy.controller.ownership import attached
 from primacy_base.common.errors import Failure
-from primacy_base.common.ownership import REPLACED, ROLE, SPARE, Owner, Tags, tag_list, tag_of, tags_from
+from primacy_base.common.ownership import (
+    CLUSTER,
+    REPLACED,
+    ROLE,
+    SPARE,
+    Owner,
+    Tags,
+    tag_list,
+    tag_of,
+    tags_from,
+)
 from primacy_base.common.shrinking import size_for_copies_gib
+from primacy_base.common.wait import poll
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client
@@ -47,6 +59,7 @@ if TYPE_CHECKING:
 ATTACHED = "primacy:security-groups"
 # NAT instances forward other hosts' packets, and nodes hold virtual IPs that their interfaces do not own.
 FORWARDING = ("db", "nat")
+READY_WITHIN_S = 300.0
 HINT = "remove the cause, and repeat the command."
 
 
@@ -105,14 +118,23 @@ class Machines:
         spares = self._fitting_spares(here, kept)
         changed += self._make(self._leftovers(spares))
 
-        lacking = []
-        for machine in self.request.machines:
+        def plan(machine: Machine) -> list[Change]:
             name = machine["name"]
             named = [one for one in here if tag_of(one, "Name") == name]
             try:
-                changed += self._make(self._changes(machine, named, spares.get(name), kept.get(name)))
+                return list(self._changes(machine, named, spares.get(name), kept.get(name)))
             except ClientError as error:
                 refused.append(f"{name}: {error}")
+                return []
+
+        # The launches stay in sequence: one that falls back on another zone must know where the others are.
+        lacking = []
+        machines = self.request.machines
+        for machine, changes in zip(machines, threads.each(plan, machines), strict=True):
+            try:
+                changed += self._make(iter(changes))
+            except ClientError as error:
+                refused.append(f"{machine['name']}: {error}")
             except Failure as failure:
                 if failure.name != "NoCapacity":
                     raise
@@ -394,6 +416,43 @@ class Machines:
         self.ec2.create_tags(Resources=[instance_id], Tags=tag_list(tags))
 
 
+def await_instances(ec2: EC2Client, request: Request) -> list[dict[str, Any]]:
+    """Return the instances once none is pending and every node has its data volume, or else as they are.
+
+    EC2 responds before an instance is running, and lists its volumes later still. `verify_machines` reports
+    what is missing in the end. Those that `primacy replace` has set aside are left out.
+    """
+    filters = [where(f"tag:{CLUSTER}", request.cluster), where("vpc-id", request.vpc_id), aws.NOT_TERMINATED]
+    expected = set() if request.dry else {one["name"] for one in request.machines}
+    found: list[dict[str, Any]] = []
+    for _ in poll(READY_WITHIN_S, aws.STEP_S):
+        found = [_described(one) for one in aws.instances(ec2, Filters=filters)]
+        is_starting = any(one["state"]["name"] == "pending" or one["lacks_data_volume"] for one in found)
+        if not is_starting and expected <= {one["tags"].get("Name") for one in found}:
+            break
+    members = (one for one in found if one["tags"].get(ROLE) not in (SPARE, REPLACED))
+    return sorted(members, key=lambda one: (one["tags"].get("Name", ""), one["instance_id"]))
+
+
+def _described(instance: InstanceTypeDef) -> dict[str, Any]:
+    """Return what src/primacy_base/inventory/layout.py and `verify_machines` read."""
+    interfaces = sorted(instance["NetworkInterfaces"], key=lambda one: one["Attachment"]["DeviceIndex"])
+    metadata = instance["MetadataOptions"]
+    is_node = tag_of(instance, ROLE) in ("db", "db_next")
+    return {
+        "instance_id": instance["InstanceId"],
+        "tags": tags_from(instance["Tags"]),
+        "state": {"name": instance["State"]["Name"]},
+        "subnet_id": instance["SubnetId"],
+        "placement": {"availability_zone": replacement.zone_of(instance)},
+        "network_interfaces": [{"network_interface_id": one["NetworkInterfaceId"]} for one in interfaces],
+        "source_dest_check": instance["SourceDestCheck"],
+        "lacks_data_volume": is_node and not replacement.data_volume_of(instance),
+        "guards_metadata": (metadata.get("HttpTokens"), metadata.get("HttpPutResponseHopLimit"))
+        == ("required", 1),
+    }
+
+
 @aws.failing_as("MachinesRefused", HINT)
 def main(**fields: Any) -> dict[str, object]:
     replacing = Replacing(**fields.pop("replacing", {}))
@@ -406,7 +465,11 @@ def main(**fields: Any) -> dict[str, object]:
     leaving = (
         one for one in instances if tag_of(one, ROLE) == REPLACED or one["State"]["Name"] == "shutting-down"
     )
-    return {"changed": changed, "leaving": [one["InstanceId"] for one in leaving]}
+    return {
+        "changed": changed,
+        "leaving": sorted(one["InstanceId"] for one in leaving),
+        "instances": await_instances(client("ec2"), request),
+    }
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Plans a cluster's instances, subnets, security groups and routes, for the role provision.
 
-Instances, route tables and addresses have the form that amazon.aws returns.
+Instances, route tables and addresses have the form that the programs `survey` and `machines` return.
 """
 
 from __future__ import annotations
@@ -130,6 +130,17 @@ def settled_tables(
     }
 
 
+def settled_gateways(azs: Names, found: list[Item], subnet_ids: Item, tags: Item) -> Item:
+    """Return, by zone, the IDs of the NAT gateways that need no change."""
+    return {
+        az: one["nat_gateway_id"]
+        for az in azs
+        for one in found
+        if (one["subnet_id"], one["state"]) == (subnet_ids[f"public-{az}"], "available")
+        and _has_tags(one, f"nat-{az}", tags)
+    }
+
+
 def _has_tags(resource: Item, name: str, tags: Item) -> bool:
     wanted = {**tags, "Name": f"{tags['primacy:cluster']}-{name}"}
     return all(resource.get("tags", {}).get(key) == str(value) for key, value in wanted.items())
@@ -180,13 +191,3 @@ def ids_by_name(resources: list[Item], key: str, cluster: str) -> Item:
     """Map the Name tag of each of the cluster's resources to its `key`."""
     ours = (one for one in resources if one.get("tags", {}).get("primacy:cluster") == str(cluster))
     return {one["tags"].get("Name", ""): one[key] for one in ours}
-
-
-def without_data_volume(instances: list[Item], node_roles: Names) -> Names:
-    """Return the names of the nodes that list no volume on /dev/sdf."""
-    return [
-        one["tags"]["Name"]
-        for one in instances
-        if one["tags"]["primacy:role"] in node_roles
-        and all(volume["device_name"] != "/dev/sdf" for volume in one["block_device_mappings"])
-    ]

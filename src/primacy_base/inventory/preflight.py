@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 MAX_BUCKET_NAME_CHARS = 63
 _ANY_ACCOUNT_ID = "0" * 12
 _REGION = re.compile(r"[a-z]{2}(-[a-z]+)+-[0-9]$")
+
+
+def listed(values: Iterable[object]) -> str:
+    return ", ".join(map(str, values))
 
 
 def backup_copy_problem(

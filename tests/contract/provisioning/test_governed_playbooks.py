@@ -33,7 +33,7 @@ def region(tmp_path: Path) -> Iterator[Region]:
 
 
 def run(region: Region, *steps: str, **settings: object) -> str:
-    """Run steps such as `provision/rights` in one play, with the derived variables of the playbooks."""
+    """Run steps such as `provision/services` in one play, with the derived variables of the playbooks."""
     names = (dict(zip(("name", "tasks_from"), step.split("/"), strict=True)) for step in steps)
     play = {
         "hosts": "localhost",
@@ -69,7 +69,13 @@ def test_a_governed_cluster_is_built_and_removed_beside_foreign_resources_of_its
         "provision_machines": [DB1, APP1],
         "teardown_confirm": "shop",
     }
-    build = ("ownership/main", "provision/rights", "provision/machines", "provision/verify")
+    build = (
+        "ownership/main",
+        "provision/before",
+        "provision/services",
+        "provision/machines",
+        "provision/verify",
+    )
 
     run(region, *build, **settings, primacy_deletion_protection=True)
 

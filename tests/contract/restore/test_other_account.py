@@ -164,6 +164,6 @@ def test_the_role_refuses_first_and_then_works_with_the_two_printed_policies(s3,
         "--backup-copy=bucket",
     )
     s3.second_account().put_bucket_policy(Bucket="vault", Policy=subprocess.check_output(command, text=True))
-    region.play("provision", "rights", "backup", **settings)
+    region.play("provision", "before", "services", **settings)
 
     assert write(s3.controller(), f"primacy-primacy-{ACCOUNT}-{REGION}") == "COMPLETED"

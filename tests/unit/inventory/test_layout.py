@@ -127,13 +127,14 @@ def test_resources_of_another_cluster_are_not_found_by_name():
     assert layout.ids_by_name([*tables, {"id": "untagged"}], "id", 7) == {"x": "t7"}
 
 
-def test_only_nodes_need_a_data_volume():
-    instances = [
-        {"tags": {"Name": name, "primacy:role": role}, "block_device_mappings": [{"device_name": device}]}
-        for name, role, device in (("db1", "db", "/dev/sdf"), ("db2", "db", "xvda"), ("app1", "app", "xvda"))
-    ]
+def test_a_nat_gateway_is_settled_only_if_it_is_available_in_its_subnet_with_its_tags():
+    tags, subnets = {"primacy:cluster": "shop"}, {"public-a": "s1"}
+    fine = {"nat_gateway_id": "n", "subnet_id": "s1", "state": "available"}
+    fine["tags"] = {**tags, "Name": "shop-nat-a"}
 
-    assert layout.without_data_volume(instances, ["db"]) == ["db2"]
+    assert layout.settled_gateways(["a"], [fine], subnets, tags) == {"a": "n"}
+    for change in ({"state": "pending"}, {"subnet_id": "s2"}, {"tags": tags}):
+        assert layout.settled_gateways(["a"], [fine | change], subnets, tags) == {}
 
 
 OURS = {"primacy:cluster": "shop", "team": "payments"}

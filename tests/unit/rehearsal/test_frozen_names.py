@@ -26,7 +26,7 @@ def checkout(tmp_path_factory):
         ("roles/postgresql/files/new.sh", True),
         ("playbooks/site.yml", True),
         ("inventory/lab/group_vars/all/cluster.yml", True),
-        ("plugins/filter/cidr.py", True),
+        ("plugins/filter/tasks.py", True),
         ("src/failover_agent/config.py", True),
         ("requirements-node.lock", True),
         ("docs/how-to/backup-and-pitr.md", False),

@@ -22,7 +22,10 @@ LENIENT = LOWERED | {"primacy_strict_inventory": False}
     ],
 )
 def test_pools_above_a_lowered_limit_are_refused_only_by_a_strict_inventory(settings, error, warns):
-    play = Play({"db": ["db1", "db2"]}, settings, {}).run_role("preflight", "pooling")
+    network = {"primacy_azs": ["a", "b"], "primacy_vpc_cidr": "10.0.0.0/16", "primacy_egress": "endpoints"}
+    network["primacy_private_cidrs"] = ["10.0.1.0/24", "10.0.2.0/24"]
+
+    play = Play({"db": ["db1", "db2"]}, network | settings, {}).run_role("preflight", "settings")
 
     assert play.error == error
     assert [call.arg("msg").partition(":")[0] for call in play.called("debug")] == ["PoolsDoNotFit"] * warns

@@ -30,7 +30,7 @@ def s3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[S3Lab]:
 @pytest.fixture(scope="module")
 def region(s3: S3Lab) -> Region:
     made = Region(s3.region, s3.here)
-    made.play("provision", "rights", "backup", **BACKED_UP)
+    made.play("provision", "before", "services", **BACKED_UP)
     return made
 
 

@@ -56,10 +56,7 @@ REASONS = {
         "unit_set: Stop {{ unit_set_name }}",
     ],
     "it is skipped only if it needs something that the plan lists as new": [
-        "cluster_secrets: Generate the keys",
         "cluster_secrets: Issue certificates that are missing, expire soon or are outdated",
-        "cluster_secrets: Keep the secrets directory out of Git",
-        "cluster_secrets: Record the cluster that the secrets belong to",
         "exporters: Install the exporters' certificate and key",
         "failover_agent: Set up the agent",
         "monitor: Install the monitor's certificate and key, and the targets of events",

@@ -24,12 +24,12 @@ def services_allowed(region: Region) -> set[str]:
 def test_switching_off_removes_the_alarms_and_the_permissions_and_keeps_the_logs(tmp_path: Path) -> None:
     with empty_region(tmp_path) as region:
         cloudwatch, logs = region.lab.client("cloudwatch"), region.lab.client("logs")
-        region.play("provision", "rights", **ON, monitor_log_retention_days=7)
+        region.play("provision", "before", "services", **ON, monitor_log_retention_days=7)
         assert {"cloudwatch", "logs"} <= services_allowed(region)
         for alarm in (*alarms("primacy", ""), *alarms("primacy-2", "")[:1]):
             cloudwatch.put_metric_alarm(**alarm, Tags=[{"Key": "primacy:cluster", "Value": "primacy"}])
 
-        region.play("provision", "rights")
+        region.play("provision", "before", "services")
 
         assert services_allowed(region) == {"dynamodb", "ec2"}
         left = [alarm["AlarmName"] for alarm in cloudwatch.describe_alarms()["MetricAlarms"]]
@@ -44,7 +44,7 @@ def test_switching_off_removes_the_alarms_and_the_permissions_and_keeps_the_logs
 def test_each_service_that_the_nodes_call_gets_one_interface_endpoint(tmp_path: Path) -> None:
     wish = WISH | ON | {"primacy_sns_topic": "arn:aws:sns:eu-central-1:123456789012:db"}
     with empty_region(tmp_path) as region:
-        region.play("provision", "network", "interface_endpoint", "interface_endpoint", **wish)
+        region.play("provision", "before", "network", "interface_endpoint", "interface_endpoint", **wish)
 
         made = region.ec2.describe_vpc_endpoints()["VpcEndpoints"]
         assert sorted(one["ServiceName"].split(".")[-1] for one in made) == [

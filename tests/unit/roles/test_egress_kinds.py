@@ -48,7 +48,14 @@ def left(region: Region) -> list[object]:
 def test_a_nat_gateway_and_an_interface_endpoint_are_routed_and_removed_completely(tmp_path: Path) -> None:
     with empty_region(tmp_path) as region:
         region.play(
-            "provision", "network", "nat_gateways", "interface_endpoint", "routes", "endpoints", **WISH
+            "provision",
+            "before",
+            "network",
+            "nat_gateways",
+            "interface_endpoint",
+            "routes",
+            "endpoints",
+            **WISH,
         )
 
         (gateway,) = region.ec2.describe_nat_gateways()["NatGateways"]

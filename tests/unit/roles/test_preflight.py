@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from tests.support.plays import Play
 
 from primacy.controller.preflight import timings
 
@@ -20,7 +21,7 @@ FINE: dict[str, Any] = {
     "preflight_asks_the_account": False,
     "preflight_asked_at_s": 1.7e9,
     "preflight_host_time_s": 1.7e9 + 4,
-    "preflight__side": "reader",
+    "primacy_balancers": [],
     "primacy_cluster": "primacy",
     "ha_stack": "pgpool",
     "primacy_profile": "balanced",
@@ -57,82 +58,97 @@ SUBNETS = ["subnet-0a1b2c3d", "subnet-0a1b2c3e"]
 FENCED = {"method": "stop-instance", "when_unanswered": "wait", "undo": "automatic"}
 READER = {"name": "reader", "vip": "172.16.52.2", "leads_to": "reader"}
 WRITER = FINE["primacy_endpoints"][0]
-# The mistakes about networks, counts and stacks are molecule's (molecule/preflight).
 MISTAKES: list[tuple[str, str, dict[str, Any]]] = [
     ("timings", "TimingsImpossible", {"failover_agent_timings": {"margin_s": 0.1}}),
     ("timings", "TimingsImpossible", {"primacy_profile": "patient", "failover_agent_timings": {"ttl_s": 6}}),
-    ("timings", "DrillWindowImpossible", {"primacy_drill_window": "Son 03:00-04:00"}),
-    ("timings", "MaintenanceWindowImpossible", {"primacy_maintenance_window": "Sun 3-5"}),
-    ("version", "PostgresVersionMissing", {"postgresql_version": 12}),
-    ("fencing", "FencingMissing", {"primacy_fencing": {"method": "reboot"}}),
-    ("fencing", "FencingMissing", {"primacy_fencing": {"method": "stop-instance", "timeout": 5}}),
-    ("fencing", "IsolateNeedsSubnets", {"primacy_fencing": {"method": "isolate"}}),
-    ("fencing", "PacemakerNeedsFencing", {"ha_stack": "pacemaker"}),
+    ("settings", "DrillWindowImpossible", {"primacy_drill_window": "Son 03:00-04:00"}),
+    ("settings", "MaintenanceWindowImpossible", {"primacy_maintenance_window": "Sun 3-5"}),
+    ("settings", "PostgresVersionMissing", {"postgresql_version": 12}),
+    ("settings", "FencingMissing", {"primacy_fencing": {"method": "reboot"}}),
+    ("settings", "FencingMissing", {"primacy_fencing": {"method": "stop-instance", "timeout": 5}}),
+    ("settings", "IsolateNeedsSubnets", {"primacy_fencing": {"method": "isolate"}}),
+    ("settings", "PacemakerNeedsFencing", {"ha_stack": "pacemaker"}),
     (
-        "fencing",
+        "settings",
         "PacemakerNeedsFencing",
         {"ha_stack": "pacemaker", "primacy_fencing": {**FENCED, "undo": "person"}},
     ),
-    ("fencing", "QuorumHostMissing", {"ha_stack": "pacemaker", "primacy_fencing": FENCED}),
-    ("choices", "CheckPortTaken", {"primacy_check_port": 5432}),
-    ("choices", "CheckPortTaken", {"primacy_check_port": "eighty"}),
+    ("settings", "QuorumHostMissing", {"ha_stack": "pacemaker", "primacy_fencing": FENCED}),
+    ("settings", "CheckPortTaken", {"primacy_check_port": 5432}),
+    ("settings", "CheckPortTaken", {"primacy_check_port": "eighty"}),
     (
-        "balancer",
+        "settings",
         "EndpointTwice",
-        {"primacy_check_port": 8010, "primacy_endpoints": [{**READER, "name": "balancer"}]},
+        {"primacy_balancers": ["reader"], "primacy_endpoints": [{**READER, "name": "balancer"}]},
     ),
     (
-        "balancer",
+        "settings",
         "EndpointTwice",
-        {"preflight__side": "writer", "primacy_endpoints": [{**READER, "name": "writer-balancer"}]},
+        {"primacy_balancers": ["writer"], "primacy_endpoints": [{**READER, "name": "writer-balancer"}]},
     ),
-    ("pooling", "PoolerUnknown", {"primacy_pooler": "pgpool2"}),
-    ("pooling", "PoolPortTaken", {"primacy_pool_port": 5433}),
+    ("settings", "PoolerUnknown", {"primacy_pooler": "pgpool2"}),
+    ("settings", "PoolPortTaken", {"primacy_pool_port": 5433}),
     (
-        "pooling",
+        "settings",
         "PoolLeadsNowhere",
         {
             "primacy_pooler": "none",
             "primacy_endpoints": [{"name": "pool", "vip": "172.16.52.3", "leads_to": "pool"}],
         },
     ),
-    ("pooling", "PoolsDoNotFit", {"primacy_pool_connections": 181}),
-    ("pooling", "PoolsDoNotFit", {"primacy_pool_connections": 1}),
+    ("settings", "PoolsDoNotFit", {"primacy_pool_connections": 181}),
+    ("settings", "PoolsDoNotFit", {"primacy_pool_connections": 1}),
     (
-        "backup",
+        "settings",
         "ArchiveTwice",
         {"primacy_backup": True, "postgresql_archive_command": "cp %p /archive/%f"},
     ),
-    ("backup", "RetentionOutOfRange", {"primacy_backup": True, "primacy_backup_retention_days": 36}),
-    ("backup", "BackupWindowImpossible", {"primacy_backup": True, "primacy_backup_window": "night"}),
-    ("backup", "BadBucketName", {"primacy_backup_bucket": "s3://our-backups/primacy"}),
-    ("backup", "BadBucketName", {"primacy_backup_bucket": ""}),
-    ("backup", "BucketNameTooLong", {"primacy_cluster": "a" * 40}),
-    ("backup", "BadBackupKey", {"primacy_backup_kms_key": "alias/backups"}),
+    ("settings", "RetentionOutOfRange", {"primacy_backup": True, "primacy_backup_retention_days": 36}),
+    ("settings", "BackupWindowImpossible", {"primacy_backup": True, "primacy_backup_window": "night"}),
     (
-        "backup",
+        "settings",
+        "BadBucketName",
+        {"primacy_backup": True, "primacy_backup_bucket": "s3://our-backups/primacy"},
+    ),
+    ("settings", "BadBucketName", {"primacy_backup": True, "primacy_backup_bucket": ""}),
+    ("settings", "BucketNameTooLong", {"primacy_backup": True, "primacy_cluster": "a" * 40}),
+    ("settings", "BadBackupKey", {"primacy_backup": True, "primacy_backup_kms_key": "alias/backups"}),
+    (
+        "settings",
         "BadBackupKey",
-        {"primacy_backup_kms_key": "arn:aws:kms:us-east-1:123456789012:key/0a1b2c3d"},
+        {"primacy_backup": True, "primacy_backup_kms_key": "arn:aws:kms:us-east-1:123456789012:key/0a1b2c3d"},
     ),
     ("late_replay", "ReplayDelayImpossible", {"postgresql_replay_delay_min": "ten"}),
     ("late_replay", "ReplayDelayImpossible", {"postgresql_replay_delay_min": -5}),
     ("late_replay", "TooManyReplayLate", {"postgresql_replay_delay_min": 10}),
     ("clocks", "ClocksApart", {"preflight_host_time_s": 3600}),
     ("clocks", "ClocksApart", {"preflight_host_time_s": 4e9}),
-    ("names", "BadClusterName", {"primacy_cluster": "Blue Team"}),
-    ("names", "BadEndpointName", {"primacy_endpoints": [{**WRITER, "name": "the writer"}]}),
-    ("names", "EndpointTwice", {"primacy_endpoints": [WRITER, {**READER, "name": "writer"}]}),
-    ("names", "EndpointTwice", {"primacy_endpoints": [WRITER, {**READER, "vip": WRITER["vip"]}]}),
-    ("names", "EndpointNodesUnfit", {"primacy_endpoints": [WRITER, {**READER, "nodes": ["db7"]}]}),
-    ("names", "EndpointNodesUnfit", {"primacy_endpoints": [WRITER, {**READER, "nodes": []}]}),
-    ("names", "EndpointNodesUnfit", {"primacy_endpoints": [WRITER, {**READER, "nodes": ["db2", "db2"]}]}),
-    ("names", "EndpointNodesUnfit", {"primacy_endpoints": [{**WRITER, "nodes": ["db1"]}, READER]}),
-    ("named_network", "BadId", {"primacy_vpc_id": "subnet-0a1b2c3d"}),
-    ("named_network", "VpcNotNamed", {"primacy_private_subnet_ids": SUBNETS}),
-    ("named_network", "SubnetsNotPerZone", {**VPC, "primacy_private_subnet_ids": SUBNETS[:1]}),
-    ("named_network", "SubnetsNotPerZone", {**VPC, "primacy_public_subnet_ids": SUBNETS[:1] * 2}),
-    ("network", "SubnetsMissing", {**VPC, "primacy_public_subnet_ids": SUBNETS, "primacy_private_cidrs": []}),
-    ("network", "VirtualIpInsideVpc", {"primacy_endpoints": [{"name": "writer", "vip": "10.0.255.1"}]}),
+    ("settings", "BadClusterName", {"primacy_cluster": "Blue Team"}),
+    ("settings", "BadEndpointName", {"primacy_endpoints": [{**WRITER, "name": "the writer"}]}),
+    ("settings", "EndpointTwice", {"primacy_endpoints": [WRITER, {**READER, "name": "writer"}]}),
+    ("settings", "EndpointTwice", {"primacy_endpoints": [WRITER, {**READER, "vip": WRITER["vip"]}]}),
+    ("settings", "EndpointNodesUnfit", {"primacy_endpoints": [WRITER, {**READER, "nodes": ["db7"]}]}),
+    ("settings", "EndpointNodesUnfit", {"primacy_endpoints": [WRITER, {**READER, "nodes": []}]}),
+    ("settings", "EndpointNodesUnfit", {"primacy_endpoints": [WRITER, {**READER, "nodes": ["db2", "db2"]}]}),
+    ("settings", "EndpointNodesUnfit", {"primacy_endpoints": [{**WRITER, "nodes": ["db1"]}, READER]}),
+    ("settings", "BadId", {"primacy_vpc_id": "subnet-0a1b2c3d"}),
+    ("settings", "VpcNotNamed", {"primacy_private_subnet_ids": SUBNETS}),
+    ("settings", "SubnetsNotPerZone", {**VPC, "primacy_private_subnet_ids": SUBNETS[:1]}),
+    ("settings", "SubnetsNotPerZone", {**VPC, "primacy_public_subnet_ids": SUBNETS[:1] * 2}),
+    (
+        "settings",
+        "SubnetsMissing",
+        {**VPC, "primacy_public_subnet_ids": SUBNETS, "primacy_private_cidrs": []},
+    ),
+    ("settings", "VirtualIpInsideVpc", {"primacy_endpoints": [{"name": "writer", "vip": "10.0.255.1"}]}),
+    ("settings", "VirtualIpNotForwarded", {"primacy_endpoints": [{"name": "writer", "vip": "169.254.7.7"}]}),
+    ("settings", "BadNetwork", {"primacy_vpc_cidr": "10.0.0.1/16"}),
+    ("settings", "TooFewZones", {"primacy_azs": ["eu-central-1a"] * 2}),
+    ("settings", "SubnetOutsideVpc", {"primacy_public_cidrs": ["10.0.1.0/24", "10.1.1.0/24"]}),
+    ("settings", "SubnetsOverlap", {"primacy_public_cidrs": ["10.0.1.0/24", "10.0.1.128/25"]}),
+    ("settings", "NodeCountOutOfRange", {"primacy_node_count": 17}),
+    # Every problem is reported, not only the first.
+    ("settings", "BadClusterName", {"primacy_node_count": 17, "primacy_cluster": "Blue Team"}),
 ]
 PLAY = """
 - hosts: localhost
@@ -187,19 +203,29 @@ def test_each_mistake_is_refused_by_name_and_a_valid_inventory_passes(tmp_path: 
     }
     fine: list[dict[str, Any]] = [
         {},
-        {"tasks": "named_network", **there},
-        {"tasks": "network", **there},
+        {"tasks": "settings", **there},
         {"tasks": "clocks"},
     ]
-    whole, named, made, clock, *answers = asked(
-        [*fine, *({"tasks": tasks, **change} for tasks, _, change in MISTAKES)],
+    # One of the settings' mistakes shows that Ansible reports them. The next test has all.
+    mistakes = [one for one in MISTAKES if one[0] != "settings" or one[1] == "FencingMissing"]
+    whole, named, clock, *answers = asked(
+        [*fine, *({"tasks": tasks, **change} for tasks, _, change in mistakes)],
         tmp_path,
     )
 
-    assert {whole, named, made, clock} == {"passed"}
-    for (_, name, change), answer in zip(MISTAKES, answers, strict=True):
+    assert {whole, named, clock} == {"passed"}
+    for (_, name, change), answer in zip(mistakes, answers, strict=True):
         assert f"{name}:" in answer, change
         assert "HINT:" in answer
+
+
+@pytest.mark.parametrize(("name", "change"), [one[1:] for one in MISTAKES if one[0] == "settings"])
+def test_each_mistake_in_the_settings_is_refused_by_name(name: str, change: dict[str, Any]) -> None:
+    play = Play({}, FINE | change, {}).run_role("preflight", "settings")
+
+    [check] = play.called("assert")
+    assert play.error
+    assert [line for line in check.arg("fail_msg").splitlines() if line.startswith(name) and "HINT:" in line]
 
 
 @pytest.mark.parametrize(

@@ -74,8 +74,8 @@ class Laptop(Region):
     def reads_volumes(self, **selected: str) -> subprocess.CompletedProcess[str]:
         self.selected = selected
         return subprocess.run(
-            [sys.executable, "-m", "primacy.controller.read_volumes"],
-            input=json.dumps({"region": "eu-central-1", "instance_ids": ["i-0"]}),
+            [sys.executable, "-m", "primacy.controller.data_volumes"],
+            input=json.dumps({"region": "eu-central-1", "step": "size", "cluster": "shop"}),
             env=self.environment(),
             capture_output=True,
             text=True,
@@ -98,7 +98,7 @@ def test_a_profile_of_aws_login_works(laptop: Laptop) -> None:
 
     done = laptop.reads_volumes(AWS_PROFILE="login")
 
-    assert (done.returncode, done.stdout) == (0, "[]"), done.stderr
+    assert (done.returncode, done.stdout) == (0, "0"), done.stderr
 
 
 @pytest.mark.parametrize("profile", ["admin", "chained"])
@@ -107,7 +107,7 @@ def test_a_profile_that_asks_for_an_mfa_code_is_refused_with_the_remedy(laptop: 
 
     assert done.stderr.startswith("ProfileNeedsMfa: the AWS profile 'admin'")
     assert f"credential_process = aws configure export-credentials --profile {profile}`" in done.stderr
-    assert laptop.asked("AssumeRole", "DescribeVolumes") == []
+    assert laptop.asked("AssumeRole", "DescribeInstances") == []
 
 
 @pytest.mark.parametrize(
@@ -125,7 +125,7 @@ def test_a_profile_that_asks_for_an_mfa_code_is_refused_with_the_remedy(laptop: 
 def test_credentials_that_need_no_code_work(laptop: Laptop, selected: dict[str, str]) -> None:
     done = laptop.reads_volumes(**selected)
 
-    assert (done.returncode, done.stdout) == (0, "[]"), done.stderr
+    assert (done.returncode, done.stdout) == (0, "0"), done.stderr
 
 
 def test_a_command_without_a_terminal_gives_the_same_remedy(laptop: Laptop) -> None:

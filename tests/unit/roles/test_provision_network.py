@@ -33,13 +33,13 @@ def acl_of(region: Region) -> tuple[str, str]:
 
 
 def test_an_isolated_node_stays_isolated(region: Region) -> None:
-    region.play("provision", "fence_acl", **vpc(region), primacy_fencing=ISOLATE)
+    region.play("provision", "before", "fence_acl", **vpc(region), primacy_fencing=ISOLATE)
     by_tag = [{"Name": "tag:primacy:acl", "Values": ["fence"]}]
     (fence,) = region.ec2.describe_network_acls(Filters=by_tag)["NetworkAcls"]
     _, association = acl_of(region)
     region.ec2.replace_network_acl_association(AssociationId=association, NetworkAclId=fence["NetworkAclId"])
 
-    changed = region.play("provision", "fence_acl", **vpc(region), primacy_fencing=ISOLATE)
+    changed = region.play("provision", "before", "fence_acl", **vpc(region), primacy_fencing=ISOLATE)
 
     assert changed == 0
     assert acl_of(region)[0] == fence["NetworkAclId"]

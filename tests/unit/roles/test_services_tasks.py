@@ -25,17 +25,14 @@ WISH = {
 def test_everything_is_tagged_and_teardown_keeps_only_the_key_and_the_backup_copy(tmp_path: Path) -> None:
     with fresh_s3(tmp_path) as s3:
         region, client = Region(s3.region, tmp_path), s3.region.client
-        client("iam").create_role(RoleName="west-db", AssumeRolePolicyDocument="{}")
 
-        region.play("provision", "store", "key", "backup", **WISH)
+        region.play("provision", "before", "services", **WISH)
 
         role = client("iam").get_role(RoleName="west-backup-copy")["Role"]
         assert tags_from(role["Tags"])["team"] == "payments"
-        client("iam").delete_role_policy(RoleName="west-db", PolicyName="backup")
-        client("iam").delete_role(RoleName="west-db")
         assert region.play("ownership", **WISH) == 0
 
-        region.play("teardown", "backup", "store", **WISH)
+        region.play("teardown", "rights", "backup", "store", **WISH)
 
         assert [one["Name"].rpartition("-")[2] for one in client("s3").list_buckets()["Buckets"]] == ["copy"]
         assert (client("iam").list_roles()["Roles"], client("dynamodb").list_tables()["TableNames"]) == (

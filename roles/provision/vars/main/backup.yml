@@ -4,3 +4,4 @@ provision_stanza_name: "{{ primacy_cluster }}{{ '' if primacy_generation == 1 el
 provision_backup_bucket_name: >-
   {{ primacy_backup_bucket if primacy_backup_bucket != 'create'
   else ['primacy', primacy_cluster, provision_caller.account, primacy_region] | join('-') }}
+provision_caller: {account: "{{ provision_before.account }}"}

@@ -4,7 +4,9 @@ provision_iam_roles:
     is_needed: true
     role:
       description: What a database node of {{ primacy_cluster }} may do
-      inline: "{{ provision_node_policies | combine({} if provision_needs_key_policy else {'volume-keys': {}}) }}"
+      inline: >-
+        {{ provision_node_policies | combine({'backup': provision__backup_policy} if primacy_backup | bool else {},
+        {} if provision_needs_key_policy else {'volume-keys': {}}) }}
   - name: "{{ primacy_iam_prefix }}-mon"
     is_needed: "{{ provision_has_prometheus }}"
     role:
@@ -19,12 +21,14 @@ provision_iam_roles:
       description: What the NAT, application and quorum hosts of {{ primacy_cluster }} may do
       inline: {}
 
-# The inline policies of the nodes' role; an empty one is deleted. `backup`, `volume-keys` and `restore` are put by later tasks.
+# The inline policies of the nodes' role; an empty one is deleted. `volume-keys` and `restore` are put by later tasks.
 provision_node_policies: >-
   {{ provision__agent_policy | primacy.primacy.inline_policies(primacy_s3_statements,
   rotation=provision__rotation_policy if primacy_has_secrets_manager else none,
   partner=provision__partner_policy if primacy_pair else none) }}
 provision__agent_policy: "{{ lookup('ansible.builtin.template', 'node-policy.json.j2') | from_json }}"
+# The nodes may read and write backups, but not delete them permanently.
+provision__backup_policy: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json }}"
 provision__rotation_policy: >-
   {{ lookup('ansible.builtin.template', 'rotation-policy.json.j2') | from_json if primacy_rotated_roles else {} }}
 provision__partner_policy: "{{ lookup('ansible.builtin.template', 'partner-policy.yml.j2') | from_yaml }}"

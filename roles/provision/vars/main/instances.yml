@@ -49,7 +49,7 @@ provision_data_volume_speed: >-
   | dict2items | selectattr('value') | items2dict }}
 # Without a key, a volume uses the account's default EBS key.
 provision_key_arn: >-
-  {{ provision_made_key.key_arn | default('') if primacy_kms_key == 'create' else primacy_kms_key }}
+  {{ provision__services.result.volume_key.key_arn | default('') if primacy_kms_key == 'create' else primacy_kms_key }}
 provision_key_alias: alias/primacy-{{ primacy_cluster }}
 
 provision_fencing_method: "{{ primacy_fencing.method | default('none') }}"
@@ -57,5 +57,5 @@ provision_fencing_method: "{{ primacy_fencing.method | default('none') }}"
 # Check mode cannot start background jobs.
 provision_async: "{{ ansible_check_mode | ternary(0, 600) }}"
 
-# A new instance does not list its data volume immediately.
-provision_without_data_volume: "{{ provision_standing.instances | primacy.primacy.without_data_volume(provision_node_roles) }}"
+# The instances after machines.yml.
+provision_standing: {instances: "{{ provision__launched.result.instances }}"}

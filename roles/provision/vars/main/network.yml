@@ -25,17 +25,24 @@ provision_connect_subnets: >-
   + (private if provision_fencing_method != 'isolate' else []))
   | rejectattr('az', 'in', primacy_avoided_azs) | map(attribute='name') | list }}
 
+provision_igw: >-
+  {{ {'gateway_id': provision_before.gateway_ids[0]} if provision_before.gateway_ids | default([])
+  else provision_made_igw | default({}) }}
+provision_group_ids: "{{ provision_groups.result.ids }}"
+provision_gateways: "{{ provision_made_gateways | default(provision_settled_gateways) }}"
+provision_tables_before: "{{ provision__tables_listed.result }}"
+
 provision_targets: >-
   {{ primacy_azs
   | primacy.primacy.route_targets(provision_gateways if provision_gateway_azs else {}, provision_nat_azs,
   provision_usable_nats) }}
-provision_tables: "{{ provision_own_subnets | primacy.primacy.route_tables(provision_targets, provision_igw | default({})) }}"
+provision_tables: "{{ provision_own_subnets | primacy.primacy.route_tables(provision_targets, provision_igw) }}"
 provision_without_way_out: >-
   {{ provision_named_subnets | rejectattr('public')
   | primacy.primacy.missing_routes(provision_tables_by_subnet | default({}), provision_targets, provision_ways_out) }}
 provision_nats: "{{ provision_standing.instances | selectattr('tags.primacy:role', 'equalto', 'nat') }}"
 provision_usable_nats: "{{ provision_nats | rejectattr('placement.availability_zone', 'in', primacy_avoided_azs) }}"
-provision_nats_and_gateways: "{{ provision_nats + provision_own_gateways.result | default([]) }}"
+provision_nats_and_gateways: "{{ provision_nats + provision_before.nat_gateways | default([]) }}"
 
 # EC2 lists a route through a lost zone as active. An avoided zone's own table keeps it, for the zone's return.
 provision_unstranded_tables: >-
@@ -57,6 +64,8 @@ provision_subnets_with_table: >-
 # These are passed over, because a module takes more than a second to find nothing to change.
 provision_settled_subnets: >-
   {{ provision_own_subnets | primacy.primacy.settled_subnets(provision_before.subnets, provision_tags) }}
+provision_settled_gateways: >-
+  {{ provision_gateway_azs | primacy.primacy.settled_gateways(provision_before.nat_gateways, provision_subnet_ids, provision_tags) }}
 provision_settled_tables: >-
   {{ provision_tables
   | primacy.primacy.settled_tables(provision_tables_before.route_tables, provision_tags, provision_subnet_ids, provision_ways_out) }}
@@ -84,11 +93,11 @@ provision_network_request:
 # Excludes tables that only other subnets use: those get the routes to the virtual IPs and nothing else.
 provision_node_table_ids: >-
   {{ provision_route_table_ids
-  | difference(primacy_shared_route_table_ids | difference(provision_used_table_ids | default([]))) }}
+  | difference(primacy_shared_route_table_ids | difference(provision_used_table_ids | default([]))) | sort }}
 
 # The Elastic IP addresses, by the name of their NAT gateway.
 provision_allocations: >-
-  {{ provision_addresses.addresses | primacy.primacy.ids_by_name('allocation_id', primacy_cluster)
+  {{ provision_before.addresses | primacy.primacy.ids_by_name('allocation_id', primacy_cluster)
   | combine(dict(provision_allocated | map(attribute='item') | map('regex_replace', '^', primacy_cluster ~ '-nat-')
   | zip(provision_allocated | map(attribute='allocation_id', default='')))) }}
 provision_allocated: "{{ provision_new_addresses.results | reject('skipped') }}"

@@ -9,10 +9,10 @@ from primacy.controller import aws, program
 from primacy.controller.aws import Client
 from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
 from primacy.controller.network.dependents import Dependents
-from primacy.controller.network.vpc import GATEWAY, INSTANCE, SUBNET, VPC, Vpc
+from primacy.controller.network.vpc import VPC, Vpc
 from primacy_base.common.ownership import Owner
 
-STEPS = ("list", "groups", "admit", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
+STEPS = ("groups", "admit", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
 
 
 def run(client: Client, owner: Owner, step: str, request: dict[str, Any]) -> dict[str, Any]:
@@ -21,8 +21,6 @@ def run(client: Client, owner: Owner, step: str, request: dict[str, Any]) -> dic
     vpc = Vpc(client("ec2"), request["vpc_id"])
     dry = request.get("dry", False)
 
-    if step == "list":
-        return _list(vpc, owner)
     if step == "groups":
         return groups.apply(vpc, owner, request["groups"], dry=dry)
     if step == "admit":
@@ -56,23 +54,6 @@ def _interface_endpoints(
         result["zones"] = zones
         result["changed"] |= bool(zones)
     return result
-
-
-def _list(vpc: Vpc, owner: Owner) -> dict[str, Any]:
-    """Return what the role provision plans from. Instances have the field names of amazon.aws."""
-    return {
-        "instances": [
-            {
-                "instance_id": one.id,
-                "tags": one.tags,
-                "placement": {"availability_zone": one["Placement"]["AvailabilityZone"]},
-            }
-            for one in vpc.all(INSTANCE)
-            if one.creator == owner.cluster and one.state != "shutting-down"
-        ],
-        "subnets": [{**one.fields, "tags": one.tags} for one in vpc.all(SUBNET)],
-        "gateway_ids": [one.id for one in vpc.all(GATEWAY)],
-    }
 
 
 def _apply(changes: Iterable[endpoints.Change], *, dry: bool) -> dict[str, Any]:

@@ -26,7 +26,8 @@ def run(client: Client, owner: Owner, request: dict[str, Any], *, tags: bool) ->
         diff.change(f"{one.kind} {one.name}", "tags", {key: one.tags.get(key) for key in missing}, missing)
     if tags:
         untagged = [one for one in untagged if complete_tags(one, owner)]
-    found.sort(key=lambda one: (one.kind, one.name))  # AWS lists them in any order
+    # AWS lists them in any order. A teardown relies on the role PREFIX-db coming before -host and -mon.
+    found.sort(key=lambda one: (one.kind, one.name))
     return {
         "problems": problems,
         "untagged": [f"{one.kind} {one.name}" for one in untagged],
