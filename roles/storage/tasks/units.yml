@@ -7,13 +7,6 @@
     unit_set_service_text: "{{ lookup('ansible.builtin.template', 'failover-storage.service.j2') }}"
     unit_set_trigger_text: "{{ lookup('ansible.builtin.template', 'failover-storage.timer.j2') }}"
     unit_set_files: "{{ storage__files + (storage__at_boot if storage__is_on else []) }}"
-    storage__files:
-      - path: /etc/primacy/storage.json
-        state: "{{ 'file' if storage__is_on else 'absent' }}"
-        content: "{{ storage__settings | to_nice_json if storage__is_on else '' }}\n"
-      - path: /etc/systemd/system/failover-storage-boot.service
-        state: "{{ 'file' if storage__grows_at_boot else 'absent' }}"
-        content: "{{ lookup('ansible.builtin.template', 'failover-storage-boot.service.j2') }}"
 
 # Without autoscaling, the step before has disabled it.
 - name: Enable growth at boot, for a file system that cannot grow while it is mounted

@@ -1,7 +1,8 @@
 ---
 # The nodes' new IAM permissions may take some seconds to apply.
 - name: Verify that EC2 lets the node grow its data volume
-  primacy.primacy.host_program: {name: check_storage}
+  primacy.primacy.host_program:
+    name: check_storage
   register: storage__checked
   changed_when: false
   until: storage__checked is succeeded

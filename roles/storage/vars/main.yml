@@ -17,3 +17,10 @@ storage__at_boot:
   - {path: /etc/systemd/system/local-fs.target.wants, state: directory}
   - path: /etc/systemd/system/local-fs.target.wants/failover-storage-boot.service
     link: /etc/systemd/system/failover-storage-boot.service
+storage__files:
+  - path: /etc/primacy/storage.json
+    state: "{{ 'file' if storage__is_on else 'absent' }}"
+    content: "{{ storage__settings | to_nice_json if storage__is_on else '' }}\n"
+  - path: /etc/systemd/system/failover-storage-boot.service
+    state: "{{ 'file' if storage__grows_at_boot else 'absent' }}"
+    content: "{{ lookup('ansible.builtin.template', 'failover-storage-boot.service.j2') }}"
