@@ -33,7 +33,11 @@ def test_shared_code_imports_itself_relatively_so_that_ansible_and_the_copy_find
 
 
 def test_the_tasks_call_exactly_the_programs_that_the_module_has() -> None:
-    files = (*ROLES.glob("*/tasks/*.yml"), *ROOT.glob("playbooks/*.yml"))
+    files = (
+        *ROLES.glob("*/tasks/*.yml"),
+        *ROOT.glob("playbooks/*.yml"),
+        *ROOT.glob("playbooks/internal/*.yml"),
+    )
     tasks = "".join(path.read_text() for path in files)
 
     assert set(re.findall(r"host_program:\s+name: (\w+)", tasks)) == PROGRAMS.keys()
