@@ -9,11 +9,8 @@ from typing import Any
 
 import click
 
-from primacy.cli.cluster import clients
-from primacy.cli.cluster.connection import Cluster
-from primacy.cli.console.arguments import MainGroup
+from primacy.cli.console.arguments import COMMAND_WORDS, MainGroup
 from primacy.cli.console.version import print_version
-from primacy.cli.playbook import vault
 from primacy_base.common.lazy import LazyImports
 
 COMMANDS = {
@@ -85,6 +82,11 @@ COMMANDS = {
 
 # They work on both generations of a blue/green upgrade, or refuse a cluster that has two.
 OF_ALL_INSTANCES = ("bundle", "maintain", "migrate", "remove", "replace", "start", "stop", "teardown")
+# They change nothing by themselves. Their SSH connections stay open for the next command.
+READ_ONLY = (
+    *("status", "top", "doctor", "logs", "history", "wait", "dsn", "psql", "token"),
+    *("config show", "backup status", "backup list"),
+)
 
 
 @click.group(
@@ -136,6 +138,11 @@ def main(
 
     These options may also follow the command. Every command that changes something takes --dry-run and -y.
     """
+    from primacy.cli.cluster import clients  # not needed for help and completion
+    from primacy.cli.cluster.connection import Cluster
+    from primacy.cli.cluster.inventory import expire
+    from primacy.cli.playbook import vault
+
     if isinstance(sys.stdout, io.TextIOWrapper):  # logs and names may not fit the locale's encoding
         sys.stdout.reconfigure(errors="backslashreplace")
     vault.use(of_vault["vault_password_file"], of_vault["vault_id"], asks=of_vault["ask_vault_pass"])
@@ -147,5 +154,9 @@ def main(
     if context.invoked_subcommand == "migrate":  # it works on both, and tells them apart by their tags
         generation = ""
     asks = context.invoked_subcommand not in OF_ALL_INSTANCES
-    context.obj = cluster = Cluster(sources, generation=generation, asks_for_clients=asks)
+    is_read_only = " ".join(context.meta[COMMAND_WORDS]) in READ_ONLY
+    if not is_read_only:
+        expire(sources)
+    cluster = Cluster(sources, generation=generation, asks_for_clients=asks, shares_connections=is_read_only)
+    context.obj = cluster
     context.call_on_close(cluster.close)

@@ -78,11 +78,6 @@ class Instance(Server):
         is_known = any(key.get_base64() in file.read_text() for file in self.programs.glob("admin*.keys"))
         return paramiko.common.AUTH_SUCCESSFUL if is_known else paramiko.common.AUTH_FAILED
 
-    def _run(self, channel: paramiko.Channel, command: bytes) -> None:
-        super()._run(channel, command)
-        if not command.startswith(b"echo"):  # OpenSSH waits for this
-            channel.close()
-
     def boot(self, spec: Any) -> None:
         if not self.keys_file.exists():
             self.keys_file.write_text(f"{spec.authorized_key}\n")

@@ -42,6 +42,8 @@ class Server(paramiko.ServerInterface):
         self.logins = 0
         self.authorized: str | None = None  # the only key that is accepted, in Base64
         self.rejected = 0
+        self.refuses = 0  # the next sessions, as sshd does at MaxSessions
+        self.terminals: list[tuple[object, ...]] = []  # as requested, and each new size
         self.profile = ""  # what the login shell runs before a command
         self.programs = folder / name
         self.programs.mkdir()
@@ -106,7 +108,18 @@ class Server(paramiko.ServerInterface):
         return paramiko.common.AUTH_SUCCESSFUL
 
     def check_channel_request(self, _kind: str, _number: int) -> int:
+        if self.refuses:
+            self.refuses -= 1
+            return paramiko.common.OPEN_FAILED_CONNECT_FAILED
         return paramiko.common.OPEN_SUCCEEDED
+
+    def check_channel_pty_request(self, _channel: paramiko.Channel, *terminal: object) -> bool:
+        self.terminals.append(terminal[:3])
+        return True
+
+    def check_channel_window_change_request(self, _channel: paramiko.Channel, *size: int) -> bool:
+        self.terminals.append(size[:2])
+        return True
 
     def check_channel_exec_request(self, channel: paramiko.Channel, command: bytes) -> bool:
         threading.Thread(target=self._run, args=(channel, command), daemon=True).start()
@@ -140,3 +153,5 @@ class Server(paramiko.ServerInterface):
             channel.sendall_stderr(process.stderr.read())
             channel.send_exit_status(process.wait() % 256)
             channel.shutdown_write()
+            if "OpenSSH" in channel.get_transport().remote_version:  # it waits for this
+                channel.close()

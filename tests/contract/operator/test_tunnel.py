@@ -15,7 +15,7 @@ import paramiko
 import pytest
 
 from primacy.cli.cluster import inventory
-from primacy.cli.cluster.ssh import Link
+from primacy.cli.cluster.ssh import Direct
 from primacy_base.common import processes
 from primacy_base.common.wait import wait_until
 from primacy_base.inventory import access
@@ -129,7 +129,7 @@ def test_openssh_jumps_if_the_endpoint_does_not_answer(site: Site, tunnel: str) 
 
 
 def test_the_commands_jump_too(site: Site) -> None:
-    with contextlib.closing(Link(site.host(HANGS, avoided="a"))) as link:
+    with contextlib.closing(Direct(site.host(HANGS, avoided="a"))) as link:
         link.open(30)
 
         assert link.start(["echo", "hello"]).makefile().read() == b"hello\n"

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import subprocess
+import sys
 import time
 
 import click
@@ -15,7 +18,9 @@ from primacy.cli.cluster import inventory
 from primacy.cli.commands.ctl import take_node
 from primacy.cli.commands.logs import Entry, logs
 from primacy.cli.console.help import SECTIONS
-from primacy.cli.main import main
+from primacy.cli.console.summaries import SUMMARIES
+from primacy.cli.main import READ_ONLY, main
+from primacy.cli.shared import verbs
 
 
 @pytest.mark.parametrize(
@@ -102,6 +107,50 @@ def test_the_help_has_a_section_for_every_command_and_cuts_no_summary() -> None:
     assert set(main.commands) <= {name for names in SECTIONS.values() for name in names}
     assert set(re.findall(r"^  (\S+)", listed, re.MULTILINE)) == set(main.commands)
     assert "..." not in listed
+
+
+def test_the_list_of_commands_has_the_first_sentence_of_each_commands_help() -> None:
+    assert {name: one.get_short_help_str(sys.maxsize) for name, one in main.commands.items()} == SUMMARIES
+
+
+def imported_by(*words: str, **environment: str) -> tuple[str, set[str]]:
+    """Return a command's output, and the modules that it has imported."""
+    program = "import atexit, sys; atexit.register(lambda: print(*sys.modules, file=sys.stderr))\n"
+    program += "from primacy.cli.main import main; main(prog_name='primacy')"
+    argv = [sys.executable, "-c", program, *words]
+    done = subprocess.run(argv, env=os.environ | environment, capture_output=True, text=True)
+    return done.stdout, set(done.stderr.split())
+
+
+@pytest.mark.parametrize("is_completion", [False, True])
+def test_help_and_completion_import_no_command(is_completion: bool) -> None:
+    completing = {"_PRIMACY_COMPLETE": "bash_complete", "COMP_WORDS": "primacy st", "COMP_CWORD": "1"}
+
+    output, modules = imported_by(**completing) if is_completion else imported_by("--help")
+
+    assert "status" in output
+    assert not {"primacy.cli.commands", "primacy.cli.cluster", "primacy.node", "yaml"} & modules
+
+
+@pytest.mark.parametrize("command", ["status", "dsn", "psql", "history", "logs"])
+def test_a_daily_command_starts_without_the_slow_packages(command: str) -> None:
+    output, modules = imported_by(command, "--help")
+
+    assert f"primacy {command}" in output
+    assert not {"ansible", "botocore", "paramiko", "rich", "failover_agent.core.model"} & modules
+
+
+def test_status_has_the_options_of_failoverctl() -> None:
+    ours = [one.to_info_dict() for one in main.commands["status"].params if one.name != "node"]
+
+    assert ours == [one.to_info_dict() for one in verbs.parameters_of(["status"])]
+
+
+@pytest.mark.parametrize("words", READ_ONLY)
+def test_a_command_that_counts_as_read_only_exists_and_asks_for_no_consent(words: str) -> None:
+    done = CliRunner().invoke(main, [*words.split(), "--help"])
+
+    assert (done.exit_code, "--dry-run" in done.stdout) == (0, False)
 
 
 @pytest.mark.parametrize("bad", ["{file}", "={file}", "crm=missing.sql", "app={file}"])

@@ -16,10 +16,14 @@ from typing import Any
 import pytest
 import yaml
 from ansible.parsing.vault import VaultLib, VaultSecret
+from click.testing import CliRunner
 from tests.unit.ec2_lab.api_lab import IMAGE, fresh_lab
 from tests.unit.roles.region import ROOT, Region
 
 from primacy.cli.cluster import inventory as inventories
+from primacy.cli.cluster import listing
+from primacy.cli.main import main
+from primacy.cli.playbook import run_ansible
 from primacy.cli.playbook.run_ansible import INVENTORY_PLUGINS
 
 pytestmark = pytest.mark.playbook
@@ -254,6 +258,35 @@ def test_the_commands_cache_follows_an_inventory_that_only_ansible_cfg_names(
     rename(inventory, "shop")
 
     assert [host.name for host in inventories.read([]).hosts] == ["db7"]
+
+
+def test_ansible_runs_again_only_after_another_controller_has_changed_an_instance(
+    region: Region, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sources = [str(copy(tmp_path, "busy"))]
+    first = launch(region, "busy", "db1")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(os, "environ", region.environment() | {"XDG_CACHE_HOME": str(tmp_path / "cache")})
+    dsn = CliRunner().invoke(main, ["-i", *sources, "dsn"], catch_exceptions=False).stdout
+    hosts = json.loads(inventories.beside(sources, ".json").read_text())["hosts"]
+
+    def is_unchanged() -> bool | None:
+        return listing.is_unchanged("busy", region.ec2.meta.region_name, hosts)
+
+    with monkeypatch.context() as without_ansible:
+        without_ansible.delattr(run_ansible, "_program")
+        inventories.expire(sources)
+        assert CliRunner().invoke(main, ["-i", *sources, "dsn"], catch_exceptions=False).stdout == dsn != ""
+
+    region.ec2.create_tags(Resources=[first], Tags=[{"Key": "team", "Value": "a"}])
+    assert is_unchanged() is False
+    region.ec2.delete_tags(Resources=[first], Tags=[{"Key": "team"}])
+    assert is_unchanged() is True
+    region.ec2.stop_instances(InstanceIds=[first])
+    assert is_unchanged() is False
+    region.ec2.terminate_instances(InstanceIds=[first])
+    second = launch(region, "busy", "db1")
+    assert [host.instance_id for host in inventories.read(sources).hosts] == [second]
 
 
 @pytest.mark.parametrize("holder", ["db1", "db2"])

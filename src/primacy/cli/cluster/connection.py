@@ -25,9 +25,7 @@ from primacy.cli.console.text import note
 from primacy_base.common.wait import deadline
 
 if TYPE_CHECKING:
-    from paramiko import Channel
-
-    from primacy.cli.cluster.ssh import Link
+    from primacy.cli.cluster.link import Channel, Link
 
 __all__ = ["Cluster", "Host", "Result"]
 T = TypeVar("T")
@@ -83,15 +81,22 @@ class Cluster:
     """The hosts of an inventory, with one lasting SSH connection to each. Safe for use by many threads."""
 
     def __init__(
-        self, inventory: Sequence[str] = (), *, generation: str = "", asks_for_clients: bool = False
+        self,
+        inventory: Sequence[str] = (),
+        *,
+        generation: str = "",
+        asks_for_clients: bool = False,
+        shares_connections: bool = False,
     ) -> None:
         """`generation` is the option that names one during a blue/green upgrade. The default is the old one.
 
         With `asks_for_clients`, it is the one that has the clients, and the first use of the nodes says so.
+        With `shares_connections`, they stay open for later commands.
         """
         self.inventory = tuple(inventory)
         self._generation = generation
         self._asks_for_clients = asks_for_clients
+        self._shares_connections = shares_connections
         self._generations: clients.Generations | None = None
         self._required = generation  # or a hint that was printed before `finish` would address the new one
         self._chosen = generation
@@ -180,8 +185,6 @@ class Cluster:
 
     def link(self, host: Host | str, timeout_s: float = 60) -> Link:
         """Return the open connection to `host`, connecting if necessary, or raise Unreachable."""
-        from primacy.cli.cluster.ssh import Link
-
         name, end = _name(host), time.monotonic() + timeout_s
         with self._locked(name, "connect", timeout_s):
             if (link := self._links.get(name)) and link.is_open:
@@ -189,9 +192,8 @@ class Cluster:
             if link:
                 link.close()
                 self._refresh()
-            link = self._links[name] = Link(host if isinstance(host, Host) and not link else self.host(name))
-            link.open(min(link.host.connect_timeout_s, _left(end)))
-            return link
+            target = host if isinstance(host, Host) and not link else self.host(name)
+            return self._connect(target, min(target.connect_timeout_s, _left(end)))
 
     def run(
         self, host: Host | str, argv: Sequence[str], timeout_s: float = 30, stdin: bytes | str = b""
@@ -285,14 +287,33 @@ class Cluster:
         for link in list(self._links.values()):
             link.close()
 
-    def _relay(self, name: str, target: str, end: float) -> tuple[int, bytes]:
-        from primacy.cli.cluster.ssh import BROKEN
+    def _connect(self, host: Host, timeout_s: float) -> Link:
+        link: Link
+        if self._shares_connections:
+            from primacy.cli.cluster.multiplexed import Multiplexed, NoMaster
 
+            end = time.monotonic() + timeout_s
+            with contextlib.suppress(NoMaster):
+                link = self._links[host.name] = Multiplexed(host)
+                link.open(timeout_s)
+                return link
+            timeout_s = _left(end)
+
+        from primacy.cli.cluster.ssh import Direct  # slow to import
+
+        link = self._links[host.name] = Direct(host)
+        link.open(timeout_s)
+        return link
+
+    def _relay(self, name: str, target: str, end: float) -> tuple[int, bytes]:
         link = self.link(name, _left(end))
         if (channel := self._relays.get(name)) is None or channel.closed:
             with deadline(_left(end), link.close):
                 channel = self._relays[name] = link.start(["python3", "-Ic", RELAY, MONITOR_SOCKET])
-        with deadline(_left(end), lambda: close_channel(channel)), contextlib.suppress(*BROKEN, ValueError):
+        with (
+            deadline(_left(end), lambda: close_channel(channel)),
+            contextlib.suppress(*link.broken, ValueError),
+        ):
             channel.sendall(f"{target}\n".encode())
             answer = channel.makefile("rb")
             status, length = map(int, answer.readline().split())

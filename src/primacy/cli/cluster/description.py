@@ -7,9 +7,28 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
+from primacy.cli.cluster import cache, inventory
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.errors import Failure
 from primacy.cli.playbook.run_ansible import NAME_IT, play
+
+
+class Kept:
+    """An answer in the cache, which lasts while the inventory and its secrets directory are unchanged.
+
+    Create it after reading the inventory, and before working out the answer. It must hold no secret.
+    """
+
+    def __init__(self, sources: Sequence[str], name: str) -> None:
+        self._file = inventory.beside(sources, f".{name}")
+        self._fingerprint = inventory.fingerprint(sources)
+        kept = cache.load(self._file)
+        self.answer: Json = kept["answer"] if kept.get("fingerprint") == self._fingerprint else {}
+
+    def replace(self, answer: Json) -> None:
+        self.answer = answer
+        if self._fingerprint:
+            cache.store(self._file, {"fingerprint": self._fingerprint, "answer": answer})
 
 
 def describe(sources: Sequence[str], extra: Sequence[str] = (), settings: Sequence[str] = ()) -> Json:

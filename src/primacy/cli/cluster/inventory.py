@@ -1,24 +1,23 @@
 """Reads the hosts and their SSH settings from the inventory.
 
 The settings are Jinja templates and the hosts come from EC2, so Ansible renders them. That takes seconds,
-so the result is cached for a minute, or until the inventory's files or the AWS environment change.
+so the result is cached. It is used for as long as its inputs are unchanged and EC2 lists the same instances.
+If the inputs cannot be traced, or EC2 does not answer, it is used for a minute.
 """
 
 from __future__ import annotations
 
 import contextlib
-import hashlib
-import json
 import os
 import re
 import shlex
-import sys
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from primacy.cli.cluster import cache, inputs, listing
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, InventoryUnreadable
 from primacy.cli.console.text import note
@@ -26,18 +25,17 @@ from primacy.cli.playbook.run_ansible import (
     NAME_IT,
     NO_ANSWER,
     WITH_COLLECTION,
+    collection,
     inventory_options,
     names_inventory,
     no_inventory,
     render,
     setup_failure,
 )
-from primacy_base.common.files import write_durably
 from primacy_base.common.ownership import BEHIND
 from primacy_base.inventory import access, defaults, identity, zones
 
 FRESH_S = 60.0
-KEEP_S = 30 * 86400
 RENDER_TIMEOUT_S = 120.0
 RENDER_AGAIN_TIMEOUT_S = 20.0  # shorter, because the last result can stand in
 SETTINGS = (  # without the roles' defaults
@@ -48,6 +46,7 @@ SETTINGS = (  # without the roles' defaults
 )
 VARIABLES = (
     *SETTINGS,
+    *listing.VARIABLES,
     *("primacy_cluster", "primacy_region", "primacy_secrets_dir", "primacy_role", "primacy_az"),
     *("primacy_instance", "ec2_state", "group_names", "ansible_host", "ansible_port", "ansible_user"),
     *("ansible_ssh_private_key_file", "ansible_private_key_file", "ansible_ssh_common_args"),
@@ -130,13 +129,14 @@ class Inventory:
 
 
 def read(sources: Sequence[str]) -> Inventory:
-    """Return the inventory, from the cache if that is fresh. Without `sources`, Ansible's default applies."""
-    last_read = cached(sources)
-    with contextlib.suppress(OSError):
-        is_fresh = 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S
-        # An operator who has seen a stopped instance is about to start it.
-        if last_read and is_fresh and not any(host.needs_a_start for host in last_read.hosts):
-            return last_read
+    """Return the inventory, from the cache if that is right. Without `sources`, Ansible's default applies."""
+    kept = cache.load(_cache(sources))
+    last_read = _parsed(kept)
+    if last_read and _is_current(sources, kept, last_read):
+        _fetch_secrets(last_read)
+        return last_read
+
+    began = time.time()
     try:
         variables = _render(sources, RENDER_AGAIN_TIMEOUT_S if last_read else RENDER_TIMEOUT_S)
     except InventoryUnreadable as unreadable:
@@ -149,32 +149,43 @@ def read(sources: Sequence[str]) -> Inventory:
     try:
         inventory = parse(variables)
     except Failure as failure:
-        failure.hint += hints.if_lost(sources) if failure.name == "NoDatabaseNodes" else ""
+        if failure.name == "NoDatabaseNodes":
+            forget(sources)
+            failure.hint += hints.if_lost(sources)
         raise
-    if any(values.get("primacy_secrets") == "secrets-manager" for values in variables.values()):
-        _fetch_secrets(inventory)
+    _fetch_secrets(inventory)
     if inventory.outage:
         note(Failure.parse(inventory.outage).message)
         return inventory
-    with contextlib.suppress(OSError):  # a read-only home only makes the next command slower
-        file = _cache(sources)
-        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        write_durably(file, json.dumps({"files": _stamps(inventory.sources), "hosts": variables}))
-        for old in file.parent.iterdir():
-            if time.time() - old.stat().st_mtime > KEEP_S:
-                old.unlink()
+    found = inputs.of(inventory.sources, inventory.secrets_dir, collection())
+    digest = found.digest()
+    kept = {"files": _stamps(inventory.sources), "hosts": variables, "inputs": asdict(found)}
+    cache.store(_cache(sources), kept | {"digest": "" if found.changed_since(began) else digest})
     return inventory
 
 
 def cached(sources: Sequence[str]) -> Inventory | None:
     """Return the inventory as it was last read, however long ago, unless its files have changed since."""
-    try:
-        kept = json.loads(_cache(sources).read_text())
-        inventory = parse(kept["hosts"])
-        # The cache's name does not cover an inventory that only ansible.cfg names.
-        return inventory if kept["files"] == _stamps(inventory.sources) else None
-    except (OSError, ValueError, KeyError, Failure):
-        return None
+    return _parsed(cache.load(_cache(sources)))
+
+
+def fingerprint(sources: Sequence[str]) -> str:
+    """Return a digest of the hosts last read, their inputs and the secrets; empty if that is not all."""
+    kept = cache.load(_cache(sources))
+    if not (inventory := _parsed(kept)) or not _has_same_inputs(kept) or not kept["inputs"]["is_traceable"]:
+        return ""
+    return cache.digest((kept["hosts"], kept["digest"]), [inventory.secrets_dir])
+
+
+def beside(sources: Sequence[str], suffix: str) -> Path:
+    """Return a further file of the cache for this inventory."""
+    return _cache(sources).with_suffix(suffix)
+
+
+def expire(sources: Sequence[str]) -> None:
+    """Make the next reading use the cache only if that is proven right, or if Ansible fails."""
+    with contextlib.suppress(OSError):
+        os.utime(_cache(sources), (time.time() - FRESH_S,) * 2)
 
 
 def forget(sources: Sequence[str]) -> None:
@@ -186,7 +197,7 @@ def forget(sources: Sequence[str]) -> None:
 def last_primary(sources: Sequence[str]) -> str:
     """Return the node that a command last found to be the primary, or ""."""
     try:
-        return _cache(sources).with_suffix(".primary").read_text(errors="replace")
+        return beside(sources, ".primary").read_text(errors="replace")
     except OSError:
         return ""
 
@@ -221,8 +232,42 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
     return Inventory(name, region, secrets, hosts, table, sources, settings, avoided, outage)
 
 
+def _parsed(kept: Mapping[str, Any]) -> Inventory | None:
+    try:
+        inventory = parse(kept["hosts"])
+        # The cache's name does not cover an inventory that only ansible.cfg names.
+        return inventory if kept["files"] == _stamps(inventory.sources) else None
+    except (OSError, ValueError, KeyError, Failure):
+        return None
+
+
+def _has_same_inputs(kept: Mapping[str, Any]) -> bool:
+    try:
+        return bool(inputs.Inputs(**kept["inputs"]).digest() == kept["digest"])
+    except (KeyError, TypeError):  # another release has written it
+        return False
+
+
+def _is_current(sources: Sequence[str], kept: Mapping[str, Any], inventory: Inventory) -> bool:
+    if not _has_same_inputs(kept):
+        return False
+    is_recent = False
+    with contextlib.suppress(OSError):
+        is_recent = 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S
+    # An operator who has seen a stopped instance is about to start it.
+    is_recent = is_recent and not any(host.needs_a_start for host in inventory.hosts)
+    if not (is_recent or kept["inputs"]["is_traceable"]):
+        return False
+    if not kept["inputs"]["lists_instances"]:
+        return True
+    is_unchanged = listing.is_unchanged(inventory.name, inventory.region, kept["hosts"])
+    return is_recent if is_unchanged is None else is_unchanged
+
+
 def _fetch_secrets(inventory: Inventory) -> None:
     """Update the working copy, which has the SSH key. Raises Failure only if there is none yet."""
+    if inventory.settings.get("primacy_secrets") != "secrets-manager":
+        return
     from primacy.controller import aws  # slow to import, and most clusters never need it
     from primacy.controller.secret_store import Refused, account, working_copy
 
@@ -298,13 +343,6 @@ def _stamps(sources: Sequence[str]) -> dict[str, int]:
 def _cache(sources: Sequence[str]) -> Path:
     """Return the cache file, named after everything that may select another cluster or other settings."""
     named = [source for source in sources or os.environ.get("ANSIBLE_INVENTORY", "").split(",") if source]
-    key = (
-        str(Path.cwd()),
-        sys.executable,
-        [str(Path(source)) for source in named],
-        _stamps(named),
-        [file.stat().st_mtime_ns for file in Path().glob("ansible.cfg")],
-        sorted(pair for pair in os.environ.items() if pair[0].startswith(("AWS_", "ANSIBLE_", "PRIMACY_"))),
-    )
-    home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    return home / "primacy" / f"{hashlib.sha256(repr(key).encode()).hexdigest()[:32]}.json"
+    config = [file.stat().st_mtime_ns for file in Path().glob("ansible.cfg")]
+    key = (cache.surroundings(), [str(Path(source)) for source in named], _stamps(named), config)
+    return cache.directory() / f"{cache.digest(key)[:32]}.json"

@@ -1,4 +1,4 @@
-"""One SSH connection, made by fabric with the options that Ansible's ssh would use.
+"""A command's own SSH connection, made by fabric with the options that Ansible's ssh would use.
 
 Left to itself, fabric accepts any host key, ignores HostKeyAlias, and does not notice that a ProxyCommand
 has ended. So `ssh -G` resolves the options, and fabric is given an open socket and the host's known keys.
@@ -16,7 +16,6 @@ import socket
 import subprocess
 import tempfile
 import threading
-from collections.abc import Sequence
 from pathlib import Path
 
 import fabric  # type: ignore[import-untyped]
@@ -25,14 +24,10 @@ from paramiko.hostkeys import HostKeyEntry
 
 from primacy.cli.cluster.inventory import Host
 from primacy.cli.cluster.keys import Keys, openssh
-from primacy.cli.console.errors import HostKeyRejected, Interrupted, Unreachable
-from primacy.cli.console.text import printable
+from primacy.cli.cluster.link import ALIVE_EVERY_S, SILENT_S, Link, Terminal
+from primacy.cli.console.errors import HostKeyRejected, Unreachable
 from primacy_base.common.wait import deadline
 
-ALIVE_EVERY_S = 2.0
-SILENT_S = 10.0  # a host that does not answer for this long is taken for dead
-BROKEN = (paramiko.SSHException, OSError, EOFError)
-BEGINS = "primacy-output-begins"  # what precedes this line was printed by a file such as ~/.bashrc
 # Kills the process group $0 when its input ends, which happens however this process dies. The AWS CLI's
 # tunnel would outlive us: it ignores the end of its own input, and keeps one of the endpoint's connections.
 REAPER = 'read -r _; kill -s KILL -- "-$0"'
@@ -52,12 +47,13 @@ class _RejectUnknown(paramiko.MissingHostKeyPolicy):
         )
 
 
-class Link:
-    """A connection to one host. It closes itself when the host stops answering."""
+class Direct(Link):
+    """A connection that ends with the command."""
+
+    broken = (paramiko.SSHException, *Link.broken)
 
     def __init__(self, host: Host) -> None:
-        self.host = host
-        self.closed = threading.Event()
+        super().__init__(host)
         self._socket: socket.socket | None = None
         self._proxy: subprocess.Popen[bytes] | None = None
         self._reaper: subprocess.Popen[bytes] | None = None
@@ -69,11 +65,10 @@ class Link:
         return not self.closed.is_set() and self._transport is not None and self._transport.is_active()
 
     def open(self, timeout_s: float) -> None:
-        """Connect and log in within `timeout_s`, or raise Unreachable."""
         try:
             with deadline(timeout_s, self.close):
                 self._log_in(timeout_s)
-        except (*BROKEN, ValueError, Unreachable) as error:
+        except (*self.broken, ValueError, Unreachable) as error:
             failure = self._explain(error, timeout_s)
             self.close()
             raise failure from None
@@ -81,36 +76,17 @@ class Link:
             self._proxy_errors.close()
         threading.Thread(target=self._watch, daemon=True).start()
 
-    def start(self, argv: Sequence[str], terminal: tuple[str, int, int] | None = None) -> paramiko.Channel:
-        """Start `argv` as root, on a terminal (type, columns, lines) if one is given."""
+    def _execute(self, command: bytes, terminal: Terminal | None) -> paramiko.Channel:
         assert self._transport is not None
         try:
             channel = self._transport.open_session(timeout=SILENT_S)
             if terminal:
                 channel.get_pty(*terminal)
-        except BROKEN as error:
+        except self.broken as error:
             why = str(error) or "the connection was lost"
             raise Unreachable(self.host.name, f"could not open an SSH session: {why}") from None
-        command = shlex.join(["exec", "sudo", "-n", "--", *argv])
-        try:
-            channel.exec_command(os.fsencode(command if terminal else f"echo {BEGINS}; {command}"))
-            if not terminal:
-                self._skip_greeting(channel)
-        except BROKEN:
-            raise Interrupted(self.host.name, "the connection was lost") from None
+        channel.exec_command(command)
         return channel
-
-    def _skip_greeting(self, channel: paramiko.Channel) -> None:
-        greeting = bytearray()
-        while not greeting.endswith(f"{BEGINS}\n".encode()):
-            if byte := channel.recv(1):
-                greeting += byte
-            elif channel.recv_exit_status() < 0:
-                raise EOFError
-            else:  # such as an image's "Please login as the user admin"
-                text = printable((greeting + channel.recv_stderr(500))[:500].decode(errors="replace").strip())
-                hint = "Check the inventory's ansible_user, and that user's shell."
-                raise Unreachable(self.host.name, f"the login runs no commands: {text}", hint)
 
     def close(self) -> None:
         """End the connection and its ProxyCommand, which wakes every thread that waits for the host."""
@@ -197,10 +173,8 @@ class Link:
                 f"the host key of {error.hostname} differs from the one in the inventory's known_hosts file",
                 f"Find out why. If you replaced the key: ssh-keygen -R {error.hostname} -f KNOWN_HOSTS",
             )
-        if self.host.is_off:
-            return Unreachable(name, f"the instance is {self.host.state}", "Start the instance.")
-        if self.closed.is_set() or isinstance(error, TimeoutError):
-            return Unreachable(name, f"no answer to SSH in {timeout_s:.3g} s")
+        if self.host.is_off or self.closed.is_set() or isinstance(error, TimeoutError):
+            return self._silent(timeout_s)
         self._proxy_errors.seek(0)
         stderr = " ".join(self._proxy_errors.read(1000).decode(errors="replace").split())
         if stderr and not isinstance(error, paramiko.AuthenticationException):
@@ -222,7 +196,7 @@ class Link:
     def _watch(self) -> None:
         assert self._transport is not None
         while not self.closed.wait(ALIVE_EVERY_S) and self._transport.is_active():
-            with deadline(SILENT_S, self.close), contextlib.suppress(*BROKEN):
+            with deadline(SILENT_S, self.close), contextlib.suppress(*self.broken):
                 self._transport.global_request("keepalive@openssh.com", wait=True)
         self.close()
 

@@ -21,9 +21,7 @@ from primacy.cli.console.errors import Interrupted, SessionLost
 from primacy_base.common.wait import wait_until
 
 if TYPE_CHECKING:
-    from paramiko import Channel
-
-    from primacy.cli.cluster.ssh import Link
+    from primacy.cli.cluster.link import Channel, Link
 
 CHUNK_BYTES = 32768
 INTERRUPT_S = 10.0

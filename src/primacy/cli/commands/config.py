@@ -11,7 +11,7 @@ import click
 
 from primacy.cli.cluster.choose import choose
 from primacy.cli.cluster.connection import Cluster, Host
-from primacy.cli.cluster.description import describe
+from primacy.cli.cluster.description import Kept, describe
 from primacy.cli.cluster.remote import Json
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import escaped, note
@@ -66,18 +66,8 @@ def show(cluster: Cluster, *, words: Sequence[str], is_all: bool, node: str | No
             return any(word.lower() in setting["name"].lower() for word in words)
         return is_all or not setting["is_default"]
 
-    secrets = vault.indirect_values(cluster.inventory)
-    settings = list(_of_inventory(cluster))
-    if secrets is None:
-        message = "Ansible could not tell which settings come from Vault or a lookup"
-        raise Failure("InventoryUnreadable", message, "`primacy plan` shows why.")
     host, parameters = _of_postgresql(cluster, node)
-
-    censor = Censor(secrets)
-    defined = {parameter["name"] for parameter in parameters}
-    for setting in (*settings, *parameters):
-        if setting.pop("is_text", not setting["is_default"]):
-            setting["value"] = _without_secrets(setting["name"], setting["value"], censor, defined)
+    settings = _censored(cluster, parameters)
 
     settings = list(filter(is_shown, settings))
     parameters = list(filter(is_shown, parameters))
@@ -89,6 +79,43 @@ def show(cluster: Cluster, *, words: Sequence[str], is_all: bool, node: str | No
         return
     _print("The inventory", settings)
     _print(f"PostgreSQL on {host}", parameters)
+
+
+def _censored(cluster: Cluster, parameters: Sequence[Json]) -> list[Json]:
+    """Hide the secrets in `parameters`, and return the inventory's settings without theirs.
+
+    The cache must not have the secrets, so it has the values that were found to contain none, and the names
+    of the parameters that did. Any other value takes a run of Ansible.
+    """
+    defined = {parameter["name"] for parameter in parameters}
+    texts = [parameter for parameter in parameters if parameter.pop("is_text")]
+    for text in texts:
+        text["value"] = _without_secrets(text["name"], text["value"], Censor(()), defined)
+    texts = [text for text in texts if text["value"] not in (HIDDEN, "", None)]
+
+    kept = Kept(cluster.inventory, "settings")
+    public, secret = kept.answer.get("public", []), kept.answer.get("secret", [])
+    is_known = all(text["name"] in secret or [text["name"], text["value"]] in public for text in texts)
+    custom = sorted(name for name in defined if "." in name)  # they decide which settings are hidden
+    if not (is_known and kept.answer.get("custom") == custom):
+        secrets = vault.indirect_values(cluster.inventory)
+        settings = list(_of_inventory(cluster))
+        if secrets is None:
+            message = "Ansible could not tell which settings come from Vault or a lookup"
+            raise Failure("InventoryUnreadable", message, "`primacy plan` shows why.")
+        censor = Censor(secrets)
+        for setting in settings:
+            if not setting["is_default"]:
+                setting["value"] = _without_secrets(setting["name"], setting["value"], censor, defined)
+        secret = [one["name"] for one in texts if censor.text(one["value"]) != one["value"]]
+        seen = ([one["name"], one["value"]] for one in texts if one["name"] not in secret)
+        public += [pair for pair in seen if pair not in public]
+        kept.replace({"settings": settings, "custom": custom, "public": public, "secret": secret})
+
+    for text in texts:
+        if text["name"] in secret:
+            text["value"] = HIDDEN
+    return list(kept.answer["settings"])
 
 
 def _of_inventory(cluster: Cluster) -> Iterator[Json]:

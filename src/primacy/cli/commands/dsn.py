@@ -8,7 +8,7 @@ from urllib.parse import urlsplit, urlunsplit
 import click
 
 from primacy.cli.cluster.connection import Cluster
-from primacy.cli.cluster.description import describe
+from primacy.cli.cluster.description import Kept, describe
 from primacy.cli.console.errors import Failure
 from primacy.cli.console.text import note, say
 
@@ -37,7 +37,11 @@ def dsn(cluster: Cluster, endpoint: str | None, driver: str, jdbc: bool, as_json
     The default is the first, which usually is the writer. The password is not printed, only where it is.
     """
     name = cluster.name  # also fetches the CA certificate, which the string names, from Secrets Manager
-    summary = describe(cluster.inventory)["summary"]
+    kept = Kept(cluster.inventory, "dsn")
+    if not kept.answer:
+        described = describe(cluster.inventory)["summary"]
+        kept.replace({key: described[key] for key in ("connections", "password")})
+    summary = kept.answer
     connections: dict[str, str] = summary["connections"]
     if convert := {"jdbc": for_jdbc, "asyncpg": for_asyncpg}.get("jdbc" if jdbc else driver):
         connections = {one: convert(uri) for one, uri in connections.items()}

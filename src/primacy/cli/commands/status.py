@@ -22,7 +22,22 @@ from primacy.cli.shared import failoverctl, verbs
 from primacy.cli.shared.completion import NodeName
 
 
-@click.command(params=verbs.parameters_of(["status"]))
+# The first three options are those of failoverctl, which is slow to import. A test compares them.
+@click.command()
+@click.option("--watch", "-w", is_flag=True, help="Repeat until interrupted, even while the agent is down.")
+@click.option(
+    "--interval",
+    "interval_s",
+    type=click.FloatRange(0.1, 3600),
+    metavar="SECONDS",
+    help="The time between updates; implies --watch. Default: 2.",
+)
+@click.option(
+    "--json",
+    "as_json",
+    is_flag=True,
+    help="Print the status, or the error's fields, as JSON; with --watch, one object per line.",
+)
 @click.option("--node", type=NodeName(), metavar="NAME", help="Show only what this node knows.")
 @click.pass_obj
 def status(

@@ -26,6 +26,7 @@ MEANT = {
     "uninstall": "remove",
     "show-config": "config show",
 }
+COMMAND_WORDS = "primacy.command_words"  # in the context's `meta`, such as ["config", "show"]
 _WANTS_JSON = "primacy.wants_json"
 # As in PostgreSQL and the EC2 console, GB means GiB.
 _IN_GIB = {"m|mb|mi|mib": 1 / 1024, "g|gb|gi|gib": 1, "t|tb|ti|tib": 1024}
@@ -154,6 +155,7 @@ class MainGroup(SectionedGroup):
         left = list(args)
         command: click.Command = self
         words = 0
+        context.meta[COMMAND_WORDS] = []
         while left and left[0] != "--" and words <= OWN_WORDS.get(command.name or "", len(args)):
             word = left.pop(0)
             if option := _option(command, word):
@@ -165,7 +167,9 @@ class MainGroup(SectionedGroup):
             else:
                 others.append(word)
                 if isinstance(command, click.Group):
-                    command = command.get_command(context, word) or command
+                    if inner := command.get_command(context, word):
+                        command = inner
+                        context.meta[COMMAND_WORDS].append(word)
                 elif not word.startswith("-"):
                     words += 1
                 continue

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import sys
-
 import click
+from click.shell_completion import CompletionItem
+
+from primacy.cli.console.summaries import SUMMARIES
 
 # The arguments of each command's examples. The list of commands shows the first, and its own help all.
 SECTIONS: dict[str, dict[str, tuple[str, ...]]] = {
@@ -124,11 +125,15 @@ class SectionedGroup(click.Group):
             _give_examples(command, f"primacy {cmd_name}", EXAMPLES[cmd_name])
         return command
 
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        names = (name for name in sorted(SUMMARIES) if name.startswith(incomplete))
+        options = click.Command.shell_complete(self, ctx, incomplete)
+        return [*(CompletionItem(name, help=SUMMARIES[name]) for name in names), *options]
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002
         width = max(map(len, EXAMPLES))
         for title, names in SECTIONS.items():
             with formatter.section(title):
                 for name in names:
-                    summary = self.commands[name].get_short_help_str(sys.maxsize)
-                    formatter.write_dl([(name.ljust(width), summary)])
+                    formatter.write_dl([(name.ljust(width), SUMMARIES[name])])
                     formatter.write(f"{'':{formatter.current_indent + width}}  $ {EXAMPLES[name][0]}\n")

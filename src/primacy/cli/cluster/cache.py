@@ -1,0 +1,71 @@
+"""The user's private cache: where its files are, and the digests that tell whether one is still right."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import os
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+from primacy_base.common.files import write_durably
+
+KEEP_S = 30 * 86400
+NOT_ENTERED = ("__pycache__", "secrets", "pgpool-image")  # nor are hidden directories, as by Ansible
+
+
+def directory() -> Path:
+    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "primacy"
+
+
+def surroundings() -> object:
+    """Return the parts of this process's environment that may select another cluster or other settings."""
+    variables = (pair for pair in os.environ.items() if pair[0].startswith(("AWS_", "ANSIBLE_", "PRIMACY_")))
+    return str(Path.cwd()), sys.executable, sorted(variables)
+
+
+def load(file: Path) -> dict[str, Any]:
+    """Return a file's document, which is empty if there is none."""
+    try:
+        return dict(json.loads(file.read_bytes()))
+    except (OSError, ValueError, TypeError):
+        return {}
+
+
+def store(file: Path, document: dict[str, Any]) -> None:
+    """Write a document for this user alone, and remove those that have not been used for long."""
+    with contextlib.suppress(OSError):  # a read-only home only makes the next command slower
+        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        write_durably(file, json.dumps(document))
+        for old in file.parent.iterdir():
+            if old.is_file() and time.time() - old.stat().st_mtime > KEEP_S:
+                old.unlink()
+
+
+def digest(value: object, paths: Iterable[Path] = ()) -> str:
+    """Return a digest of a value, and of the names and contents of these files and directories."""
+    hashed = hashlib.sha256(repr(value).encode())
+    for file in files_in(paths):
+        hashed.update(bytes(file) + b"\0" + hashlib.sha256(content(file)).digest())
+    return hashed.hexdigest()
+
+
+def content(file: Path) -> bytes:
+    try:
+        return file.read_bytes() if file.is_file() else b""
+    except OSError:
+        return b""
+
+
+def files_in(paths: Iterable[Path]) -> Iterator[Path]:
+    """Yield those of the paths that are files, and the files below the others."""
+    for path in paths:
+        if os.path.isfile(path):  # noqa: PTH113  # also False without permission
+            yield path
+        for parent, directories, names in os.walk(path, followlinks=True):
+            directories[:] = sorted(one for one in directories if one[0] != "." and one not in NOT_ENTERED)
+            yield from (Path(parent, name) for name in sorted(names) if name[0] != ".")
