@@ -28,13 +28,6 @@ HANGS = "exec sleep 600"
 FAILS = "echo no such endpoint >&2; exit 254"
 
 
-class Node(Server):
-    def _run(self, channel: paramiko.Channel, command: bytes) -> None:
-        super()._run(channel, command)
-        if command == b"cat":  # OpenSSH waits for this
-            channel.close()
-
-
 class JumpHost(Server):
     def check_channel_direct_tcpip_request(self, _id: int, _origin: object, target: tuple[str, int]) -> int:
         threading.Thread(target=self._forward, args=(self._transports[-1], target), daemon=True).start()
@@ -53,7 +46,7 @@ class Site:
 
     def __init__(self, place: Path) -> None:
         self.place = place
-        self.node = Node("db2", place)
+        self.node = Server("db2", place)
         self.nat = JumpHost("nat-b", place)
         self.secrets = place / "Ann's secrets"
         (self.secrets / "ssh").mkdir(parents=True)

@@ -21,12 +21,17 @@ def environment(cluster: Cluster) -> dict[str, str]:
 
 
 def primacy(
-    cluster: Cluster, *words: str, stdin: str = "", check: bool = True, timeout_s: float = 180
+    cluster: Cluster,
+    *words: str,
+    stdin: str = "",
+    check: bool = True,
+    timeout_s: float = 180,
+    cache: Path | None = None,
 ) -> subprocess.CompletedProcess[str]:
-    """Run `primacy` to its end."""
+    """Run `primacy` to its end. With another `cache`, it stands for another controller."""
     done = subprocess.run(
         [PRIMACY, *words],
-        env=environment(cluster),
+        env=environment(cluster) | ({"XDG_CACHE_HOME": str(cache)} if cache else {}),
         input=stdin,
         capture_output=True,
         text=True,

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from pathlib import Path
 
 import pytest
 
@@ -21,7 +22,7 @@ from tests.lab.conftest import SPEC
 
 from .command import PRIMACY, environment, primacy, start
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 NAME = "select current_setting('cluster_name')"
 
@@ -194,3 +195,51 @@ def test_when_the_primary_dies_nothing_is_sent_again_and_the_others_answer(clust
     assert {json.loads(line)["node"] for line in merged.stdout.splitlines()} == others
     assert victim in merged.stderr
     assert (named.returncode, named.stdout) == (1, "")
+
+
+def test_reports_start_no_ansible_and_are_right_after_a_failover_and_a_replacement(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    ours, theirs = tmp_path / "ours", tmp_path / "theirs"
+
+    def ask(*words: str) -> str:
+        return primacy(cluster, *words, cache=ours).stdout.strip()
+
+    def reports() -> set[str]:
+        """Return the nodes that the reports take for the primary."""
+        ask("dsn")
+        shown, status = (json.loads(ask(*words.split(), "--json")) for words in ("config show", "status"))
+        return {shown["node"], status["holder"], ask("psql", "-Atc", NAME)}
+
+    def written() -> dict[Path, int]:
+        """Each run of Ansible writes one of these."""
+        files = (file for file in (ours / "primacy").iterdir() if file.suffix != ".primary")
+        return {file: file.stat().st_mtime_ns for file in files}
+
+    def logins(node: str) -> int:
+        return cluster.lab.execute(node, "journalctl", "--unit=ssh", "--output=cat").count(
+            "Accepted publickey"
+        )
+
+    first = cluster.primary()
+    assert reports() == {first}
+    for file in written():
+        os.utime(file, (time.time() - 600,) * 2)
+    before = written(), logins(first)
+    assert (reports(), (written(), logins(first))) == ({first}, before)
+
+    cluster.lab.fault("crash", first)
+    try:
+        wait_for("a failover", lambda: json.loads(ask("status", "--json"))["holder"] not in ("", first), 120)
+    finally:
+        cluster.lab.fault("start", first)
+    cluster.wait_until_healthy(SPEC.nodes)
+    assert reports() == {cluster.primary()}
+
+    standby = cluster.successor()
+    started = ("psql", "--node", standby, "-Atc", "select pg_postmaster_start_time()")
+    old = ask(*started)
+    primacy(cluster, "replace", standby, "--yes", timeout_s=1800, cache=theirs)
+
+    assert old != ask(*started) == cluster.query(standby, started[-1])
+    assert reports() == {cluster.primary()}
