@@ -15,7 +15,7 @@ from typing import Any
 from . import Refused, defaults
 
 Item = Mapping[str, Any]
-PROGRAM = Path(__file__).resolve().parents[1] / "cli/cluster/tunnel.py"
+PROGRAM = Path(__file__).resolve().parents[2] / "primacy/cli/cluster/tunnel.py"
 OPEN_TUNNEL = "ec2-instance-connect open-tunnel"
 JUMP_SETTINGS = (
     "ansible_user",
