@@ -30,6 +30,7 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{BASE}/hosts/aws_s3/transfers.py": "runs on Debian's botocore, with the caller's credentials",
         f"{PRIMACY}/node/backup/bucket.py": "S3 on a node, with the repository's endpoint and CA",
         f"{PRIMACY}/node/rotation/secret.py": "Secrets Manager on a node, which has no primacy.controller",
+        "src/primacy/cli/cluster/listing.py": "every command runs it, and boto3 is slow to import",
         "plugins/inventory/cluster.py": "must load without boto3, and checks the endpoint before any request",
     },
     "session_options": {},  # common/session_options.py builds them from a table

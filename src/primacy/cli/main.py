@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import io
 import sys
 from pathlib import Path
@@ -80,6 +82,7 @@ COMMANDS = {
     "wait": "on_node:wait",
 }
 
+GC_AFTER_OBJECTS = 200_000
 # They work on both generations of a blue/green upgrade, or refuse a cluster that has two.
 OF_ALL_INSTANCES = ("bundle", "maintain", "migrate", "remove", "replace", "start", "stop", "teardown")
 # They change nothing by themselves. Their SSH connections stay open for the next command.
@@ -138,6 +141,10 @@ def main(
 
     These options may also follow the command. Every command that changes something takes --dry-run and -y.
     """
+    # Imports create many objects and no garbage. Looking for it would cost a quarter of a short command.
+    gc.set_threshold(GC_AFTER_OBJECTS)
+    atexit.register(gc.freeze)
+
     from primacy.cli.cluster import clients  # not needed for help and completion
     from primacy.cli.cluster.connection import Cluster
     from primacy.cli.cluster.inventory import expire

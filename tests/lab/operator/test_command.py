@@ -212,9 +212,9 @@ def test_reports_start_no_ansible_and_are_right_after_a_failover_and_a_replaceme
         return {shown["node"], status["holder"], ask("psql", "-Atc", NAME)}
 
     def written() -> dict[Path, int]:
-        """Each run of Ansible writes one of these."""
+        """Each run of Ansible replaces one of these."""
         files = (file for file in (ours / "primacy").iterdir() if file.suffix != ".primary")
-        return {file: file.stat().st_mtime_ns for file in files}
+        return {file: file.stat().st_ino for file in files}
 
     def logins(node: str) -> int:
         return cluster.lab.execute(node, "journalctl", "--unit=ssh", "--output=cat").count(

@@ -261,6 +261,9 @@ def _is_current(sources: Sequence[str], kept: Mapping[str, Any], inventory: Inve
     if not kept["inputs"]["lists_instances"]:
         return True
     is_unchanged = listing.is_unchanged(inventory.name, inventory.region, kept["hosts"])
+    if is_unchanged and kept["inputs"]["is_traceable"]:
+        with contextlib.suppress(OSError):
+            _cache(sources).touch()  # or it would be removed as unused
     return is_recent if is_unchanged is None else is_unchanged
 
 

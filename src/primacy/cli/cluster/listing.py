@@ -7,9 +7,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
 from primacy_base.common.errors import Failure
+
+if TYPE_CHECKING:
+    from mypy_boto3_ec2 import EC2Client
+    from mypy_boto3_ec2.type_defs import FilterTypeDef
 
 VARIABLES = ("ec2_public_ip_address", "ec2_instance_type")  # rendered only to be compared here
 # As in plugins/inventory/cluster.py.
@@ -34,7 +38,8 @@ def is_unchanged(cluster: str, region: str, hosts: Mapping[str, Mapping[str, Any
     config = Config(connect_timeout=CONNECT_S, read_timeout=READ_S, retries={"total_max_attempts": 1})
     try:
         mfa.refuse_prompt()
-        ec2 = botocore.session.get_session().create_client("ec2", region_name=region, config=config)
+        session = botocore.session.get_session()
+        ec2 = cast("EC2Client", session.create_client("ec2", region_name=region, config=config))
         return _instances(ec2, cluster) == listed and _are_usable(
             ec2, {*re.findall(r"--endpoint (\S+)", tunnels)}
         )
@@ -51,24 +56,24 @@ def _as_rendered(values: Mapping[str, Any]) -> tuple[object, ...]:
     )
 
 
-def _instances(ec2: Any, cluster: str) -> dict[str, tuple[object, ...]]:
-    filters = [
+def _instances(ec2: EC2Client, cluster: str) -> dict[str, tuple[object, ...]]:
+    filters: list[FilterTypeDef] = [
         {"Name": "tag:primacy:cluster", "Values": [cluster]},
         {"Name": "instance-state-name", "Values": list(STATES)},
     ]
     reservations = ec2.describe_instances(Filters=filters)["Reservations"]  # without MaxResults, one page
-    found = {}
+    found: dict[str, tuple[object, ...]] = {}
     for one in sorted(
         (one for some in reservations for one in some["Instances"]), key=lambda one: one["InstanceId"]
     ):
         tags = {tag["Key"]: tag["Value"] for tag in one["Tags"]}
         if tags.get("Name") and tags.get("primacy:role") not in LEFT_OUT:
-            more = map(one.get, ("PrivateIpAddress", "PublicIpAddress", "InstanceType"))
+            more = one.get("PrivateIpAddress"), one.get("PublicIpAddress"), one["InstanceType"]
             found[tags["Name"]] = (one["InstanceId"], one["State"]["Name"], tags, *more)
     return found
 
 
-def _are_usable(ec2: Any, endpoint_ids: set[str]) -> bool:
+def _are_usable(ec2: EC2Client, endpoint_ids: set[str]) -> bool:
     if not endpoint_ids:
         return True
     answer = ec2.describe_instance_connect_endpoints(InstanceConnectEndpointIds=sorted(endpoint_ids))

@@ -125,7 +125,7 @@ class Session:
     def makefile(self, _mode: str = "rb") -> io.BufferedReader:
         return io.BufferedReader(_Stream(self.recv))
 
-    def makefile_stderr(self) -> io.BufferedReader:
+    def makefile_stderr(self, _mode: str = "rb") -> io.BufferedReader:
         return io.BufferedReader(_Stream(self.recv_stderr))
 
     def settimeout(self, timeout_s: float | None) -> None:

@@ -65,10 +65,11 @@ class Direct(Link):
         return not self.closed.is_set() and self._transport is not None and self._transport.is_active()
 
     def open(self, timeout_s: float) -> None:
+        failures: tuple[type[Exception], ...] = (*self.broken, ValueError, Unreachable)
         try:
             with deadline(timeout_s, self.close):
                 self._log_in(timeout_s)
-        except (*self.broken, ValueError, Unreachable) as error:
+        except failures as error:
             failure = self._explain(error, timeout_s)
             self.close()
             raise failure from None
