@@ -1,4 +1,4 @@
-"""Create the secrets directory with its folders, and say whether its keys need any work.
+"""Create the secrets directory with its subdirectories, and say whether its keys need any work.
 
 src/primacy_base/inventory/identity.py has refused the directory if it is another cluster's.
 """
