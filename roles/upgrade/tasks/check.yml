@@ -24,7 +24,8 @@
           {% for finding in upgrade__report.findings | default([]) if finding.severity == 'error' %}
           UpgradeRefused: on {{ inventory_hostname }}: {{ finding.message }} HINT: {{ finding.hint }}
           {% else %}
-          UpgradeRefused: on {{ inventory_hostname }}: {{ upgrade__report.message }} HINT: {{ upgrade__report.remedy }}
+          UpgradeRefused: on {{ inventory_hostname }}: {{ upgrade__report.message | default('') }} HINT: {{
+          upgrade__report.remedy | default('') }}
           {% endfor %}
           PostgreSQL {{ upgrade__version }} is installed, and {{ upgrade__plan.from_version }} continues to serve.
 
