@@ -3,7 +3,7 @@
 - name: Apply the memory limits, and verify the server
   primacy.primacy.host_program:
     name: activate_settings
-    arguments: "{{ postgresql__common | combine(postgresql__activation) }}"
+    arguments: "{{ postgresql__common | combine(postgresql__activation | default({})) }}"
   register: postgresql__live
   when: not ansible_check_mode
   vars:

@@ -89,6 +89,6 @@
   ansible.builtin.include_role:
     name: "{{ upgrade__step[0] }}"
     tasks_from: "{{ upgrade__step[1] }}"
-  loop: [[postgresql, verify], [monitor, main]]
+  loop: [[postgresql, activate], [monitor, main]]
   loop_control:
     loop_var: upgrade__step

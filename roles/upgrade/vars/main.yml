@@ -47,7 +47,7 @@ upgrade__plan_fields:
 upgrade__units: /etc/systemd/system
 upgrade__files:
   - path: /opt/failover-agent/start-monitor.sh
-    content: "{{ lookup('ansible.builtin.file', role_path ~ '/../monitor/files/start.sh') }}\n"
+    content: "{{ lookup('ansible.builtin.file', 'start-monitor.sh') }}\n"
   - path: "{{ upgrade__units }}/failover-upgrade.service"
     content: "{{ lookup('ansible.builtin.template', 'failover-upgrade.service.j2') }}"
   - path: "{{ upgrade__units }}/failover-upgrade-boot.service"
