@@ -35,12 +35,12 @@ def retire(dry: bool = False) -> dict[str, object]:
         return {"changed": False}
 
     if not dry:
-        system.systemctl("disable", TIMER)
         system.systemctl("stop", TIMER, "failover-backup.service")
         # These fail if the units were never installed, or PostgreSQL is down.
         for unit in ("failover-backup-ledger.timer", "failover-backup.path"):
             system.run("systemctl", "disable", "--now", unit)
         system.run(*AS_POSTGRES, "--drop-ledger")
+        system.systemctl("disable", TIMER)  # last, so that an interrupted run is repeated
     diff = {
         "after_header": f"unit {TIMER}",
         "before": {"at boot": "enabled"},
