@@ -51,7 +51,7 @@ class FilterModule:
             "conf_problem": sizing.conf_problem,
             "extension_packages": extensions.packages,
             "extensions_declared": extensions.normalized,
-            "extensions_known": extensions.known,
+            "extensions_supported": extensions.supported,
             "conf_lines": refusing(conf.lines),
             "slot_limit": refusing(conf.slot_limit),
             "conf_quoted": refusing(conf.quoted),

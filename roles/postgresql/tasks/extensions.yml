@@ -4,7 +4,7 @@
   primacy.primacy.declared_objects:
     port: "{{ postgresql_port }}"
     extensions: >-
-      {{ postgresql__extensions | primacy.primacy.extensions_known | primacy.primacy.extensions_declared(postgresql__is_sized) }}
+      {{ postgresql__extensions | primacy.primacy.extensions_supported | primacy.primacy.extensions_declared(postgresql__is_sized) }}
     only_possible: true
   register: postgresql__made
 

@@ -152,16 +152,16 @@ class Extensions:
 
     def _version_changes(self, session: Any, declared: Extension, dry: bool) -> list[Change]:
         """Raises ValueError for a version that cannot be reached."""
-        name, asked = declared["name"], declared["version"]
+        name, wanted = declared["name"], declared["version"]
         if name not in self._available:
             if dry:  # a real run would have installed its package
                 return [_absent(declared)]
             raise ValueError("it is not available on this node")
 
         available = self._available[name]
-        version = available.default_version if asked in (None, "latest") else asked
+        version = available.default_version if wanted in (None, "latest") else asked
         (installed,) = session.execute(INSTALLED, (name,)).fetchone() or (None,)
-        if installed is not None and (asked is None or installed == version):
+        if installed is not None and (wanted is None or installed == version):
             return []
         if version not in available.versions:
             raise ValueError(f"its version {version} is not available, only {', '.join(available.versions)}")

@@ -25,8 +25,8 @@ def read_pgpool(directory: str) -> str:
 
 def read_pgbouncer(directory: str) -> dict[str, Any]:
     """Return PgBouncer's version, empty if it is not installed, and whether it has a copy of the secrets."""
-    said = run(str(PGBOUNCER), "--version").out if PGBOUNCER.exists() else ""
-    version = "".join(re.findall(r"(?m)^PgBouncer (.*)", said))
+    output = run(str(PGBOUNCER), "--version").out if PGBOUNCER.exists() else ""
+    version = "".join(re.findall(r"(?m)^PgBouncer (.*)", output))
     return {"version": version, "has_userlist": Path(directory, "userlist.txt").exists()}
 
 

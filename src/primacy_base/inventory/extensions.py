@@ -80,6 +80,6 @@ def _text(value: object) -> str | None:
     return None if value in (None, "") else str(value)
 
 
-def known(declared: Declared) -> list[Mapping[str, Any]]:
+def supported(declared: Declared) -> list[Mapping[str, Any]]:
     """Return the extensions whose package or library this module derives, and which update.yml creates."""
     return [one for one in declared if one["name"] in {*PACKAGES, *_PRELOADED.split()}]

@@ -59,8 +59,8 @@ def _in_diff(arguments: Result, result: Result) -> Iterator[Difference]:
 
 def _in_output(result: Result) -> Iterator[Difference]:
     answer = result.get("result")
-    said = answer.get("msg") if isinstance(answer, Mapping) else None
-    for text in (result.get("stdout"), result.get("msg"), said):
+    changes = answer.get("msg") if isinstance(answer, Mapping) else None
+    for text in (result.get("stdout"), result.get("msg"), changes):
         yield from (Difference(*fields) for fields in LINE.findall(str(text or "")))
 
 

@@ -206,7 +206,7 @@ def test_pg_cron_outside_its_one_database_is_refused(given: dict[str, str], more
 
 
 def test_an_update_creates_only_the_extensions_whose_needs_it_knows() -> None:
-    assert extensions.known(declared("pg_cron", "aws_s3")) == [CRON]
+    assert extensions.supported(declared("pg_cron", "aws_s3")) == [CRON]
 
 
 @pytest.mark.parametrize("is_sized", [True, False])
