@@ -159,7 +159,7 @@ class Extensions:
             raise ValueError("it is not available on this node")
 
         available = self._available[name]
-        version = available.default_version if wanted in (None, "latest") else asked
+        version = available.default_version if wanted in (None, "latest") else wanted
         (installed,) = session.execute(INSTALLED, (name,)).fetchone() or (None,)
         if installed is not None and (wanted is None or installed == version):
             return []
