@@ -8,6 +8,6 @@
   ansible.builtin.apt:
     name: "{{ app_host__packages }}"
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
     lock_timeout: 900 # tasks/begin.yml may still hold the lock
   when: app_host__packages is not subset(primacy__found_packages)

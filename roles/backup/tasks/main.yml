@@ -11,7 +11,7 @@
   ansible.builtin.apt:
     name: pgbackrest
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   when: "'pgbackrest' not in primacy__found_packages"
 
 - name: Write the backup configuration and units, and start the timers

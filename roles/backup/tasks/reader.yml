@@ -4,7 +4,7 @@
   ansible.builtin.apt:
     name: pgbackrest
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
 
 - name: Write the repository configuration
   file_set:

@@ -26,7 +26,7 @@
   ansible.builtin.apt:
     name: "{{ exporters__packages }}"
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   when: exporters__packages is not subset(primacy__found_packages)
 
 - name: Install the exporters' certificate and key

@@ -4,7 +4,7 @@
   ansible.builtin.apt:
     name: "{{ failover_agent_packages }}"
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   when: failover_agent_packages is not subset(primacy__found_packages)
 
 # `.complete` is written last, so an interrupted installation starts over.

@@ -6,7 +6,7 @@
   ansible.builtin.apt:
     name: nftables
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   when: "'nftables' not in primacy__found_packages"
 
 - name: Configure forwarding and masquerading

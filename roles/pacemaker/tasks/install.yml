@@ -26,7 +26,7 @@
   ansible.builtin.apt:
     name: "{{ pacemaker__packages }}"
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   register: pacemaker__installed
 
 - name: Hold the packages, because an upgrade would restart them

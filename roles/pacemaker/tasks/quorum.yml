@@ -7,7 +7,7 @@
   ansible.builtin.apt:
     name: corosync-qnetd
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   register: pacemaker__installed
 
 - name: Create the quorum device's CA and the client certificate

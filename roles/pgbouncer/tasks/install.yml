@@ -7,7 +7,7 @@
   ansible.builtin.apt:
     name: "{{ pgbouncer__packages }}"
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   when: pgbouncer__packages is not subset(primacy__found_packages)
 
 - name: Create the pgbouncer user

@@ -2,8 +2,9 @@
 - name: Update the package lists
   ansible.builtin.apt:
     update_cache: true
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   changed_when: false
+  when: primacy__apt_lists_s > 0
 
 - name: Look up the available pgpool-II version
   ansible.builtin.command:
@@ -39,7 +40,7 @@
       ansible.builtin.apt:
         name: "{{ pgpool__packages }}"
         install_recommends: false
-        cache_valid_time: 3600
+        cache_valid_time: "{{ primacy__apt_lists_s }}"
       when: pgpool__packages is not subset(primacy__found_packages)
 
     - name: Create the pgpool user

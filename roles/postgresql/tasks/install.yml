@@ -7,7 +7,7 @@
   ansible.builtin.apt:
     name: "{{ postgresql__all_packages }}"
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   register: postgresql__installed
   failed_when: postgresql__installed is failed and postgresql__installed.msg | default('') is not match('No package matching')
   when: postgresql__all_packages is not subset(primacy__found_packages)

@@ -13,3 +13,7 @@ primacy__found_users: "{{ primacy__found.users | default([]) }}"
 primacy__found_ext4: "{{ primacy__found.ext4 | default([]) }}"
 # The entries of /etc/primacy and /etc/systemd/system, the markers of the agent's complete releases, and its active primacy-node.
 primacy__found_paths: "{{ primacy__found.paths | default([]) }}"
+
+# apt's cache_valid_time; 0 leaves its lists alone. Our playbooks without host_base, such as the rotation of certificates, work on hosts
+# that have their packages, and must not need a mirror.
+primacy__apt_lists_s: "{{ 0 if hostvars[primacy_controller].check_unknown_settings is defined and not primacy__found else 3600 }}"

@@ -20,7 +20,7 @@
   ansible.builtin.apt:
     name: "{{ prometheus__commands | list }}"
     install_recommends: false
-    cache_valid_time: 3600
+    cache_valid_time: "{{ primacy__apt_lists_s }}"
   when: prometheus__commands | list is not subset(primacy__found_packages)
 
 - name: Write the targets, the rules, the client certificate and the routes of alerts

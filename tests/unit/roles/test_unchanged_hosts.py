@@ -25,12 +25,18 @@ FOUND = {
     "users": ["primacy_monitor", "primacy_exporter", "pgpool", "pgbouncer"],
     "paths": [f"{RELEASE}/.complete", NODE_PROGRAM],
 }
+BUILT = {"stdout": json.dumps({"release": "now"}), "stdout_lines": ["complete"]}  # the wheel, and the release
 WATCH = ["file_set", "verify_pooler"]
 AGENT = ["command", "file_set", "file_set", "file_set", "gate_rules", "file_set", "agent_restart_due"]
 
 
 def calls(role: str, **found: list[str]) -> list[str]:
-    live = {"result": {"found": FOUND | found}}
+    play = played(role, {"result": {"found": FOUND | found}})
+    assert play.error == ""
+    return [call.name for call in play.calls if call.name not in ("assert", "meta")]
+
+
+def played(role: str, live: dict[str, Any]) -> Play:
     variables = {
         "ansible_facts": {"distribution": "Debian", "distribution_major_version": "13"},
         "group_names": ["db"],
@@ -42,15 +48,13 @@ def calls(role: str, **found: list[str]) -> list[str]:
     }
     modules: dict[str, Any] = {
         "settle_host": live,
-        "command": {"stdout": json.dumps({"release": "now"})},  # builds the wheel, on the controller
+        "command": {"stdout": "4.6.1-2"} if role == "pgpool" else BUILT,
         "file_set": {"changed_paths": []},
         "read_pgbouncer": {"result": {"version": "1.24.1"}},
         "pgbouncer_auth": {"result": {"is_primary": True}},
     }
     facts = {"db1": {"host_base__live": live}, "localhost": {"check_unknown_settings": []}}
-    play = Play({"db": ["db1"]}, variables, modules, host_variables=facts).run_role(role, hosts="db")
-    assert play.error == ""
-    return [call.name for call in play.calls if call.name not in ("assert", "meta")]
+    return Play({"db": ["db1"]}, variables, modules, host_variables=facts).run_role(role, hosts="db")
 
 
 @pytest.mark.parametrize(
@@ -85,6 +89,15 @@ def test_whatever_installs_a_package_refreshes_old_lists_because_host_base_may_n
     ]
 
     assert stale == []
+
+
+@pytest.mark.parametrize("role", ["failover_agent", "pgpool", "pgbouncer", "exporters"])
+def test_a_playbook_without_host_base_needs_no_mirror(role: str) -> None:
+    def ages(live: dict[str, Any]) -> set[int]:
+        return {call.arg("cache_valid_time") for call in played(role, live).called("apt")}
+
+    assert ages({}) == {0}
+    assert ages({"result": {"found": FOUND | {"packages": []}}}) == {3600}
 
 
 def test_the_units_of_0_4_0_are_renamed_before_an_installed_release_is_activated() -> None:
