@@ -181,6 +181,7 @@ class Play:
             role = target["name"]
             tasks_from = target.get("tasks_from", "main")
             if role in self._skipped_roles:
+                _load(ROOT / "roles" / role / "tasks" / f"{tasks_from}.yml")  # it must exist
                 self.calls += [Call(host, f"{role}/{tasks_from}", task, "vars", templar) for host in chosen]
             else:
                 inner = _with_role(scope, role)
@@ -238,8 +239,11 @@ class Play:
         self.calls.append(call)
 
         match module:
-            case "assert" if not _holds(task[action]["that"], templar):
-                return {"failed": True, "msg": call.arg("fail_msg")}
+            case "assert":
+                # Ansible renders the messages first, even if the assertion holds.
+                messages = {key: call.arg(key) for key in task[action].keys() - {"that"}}
+                if not _holds(task[action]["that"], templar):
+                    return {"failed": True, "msg": messages["fail_msg"]}
             case "fail":
                 return {"failed": True, "msg": call.arg("msg")}
             case "set_fact":

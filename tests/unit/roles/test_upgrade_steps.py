@@ -92,7 +92,8 @@ class Run:
         answer = {"changed": True, "findings": [], "expected_downtime_s": 9}
         if fails:
             answer = {"error": "Failed", "message": "as planned", "remedy": ""}
-        return {"rc": int(fails), "stdout": json.dumps(answer), "stderr": "", "answer": answer}
+        output = {"stdout": json.dumps(answer), "stderr": "", "stderr_lines": []}
+        return {"rc": int(fails), "answer": answer} | output
 
 
 def test_an_upgrade_follows_a_backup_and_the_standbys_are_compared_before_the_end():
@@ -126,6 +127,22 @@ def test_a_check_takes_no_step(nodes, settings):
     run = Run(nodes, **settings)
 
     assert (run.steps.keys() - HARMLESS, run.play.error) == (set(), "")
+
+
+def test_a_check_that_passes_reports_the_expected_downtime():
+    run = Run(three(), **CHECK_ONLY)
+
+    assert run.play.error == ""
+    assert ["about 9 s" in call.arg("msg") for call in run.play.called("debug")] == [True] * 3
+
+
+def test_staging_installs_every_file_that_the_last_unit_runs():
+    entries = Run(three(), postgresql_port=5432, **CHECK_ONLY).play.called("file_set")[0].arg("entries")
+
+    files = {entry["path"]: entry.get("content") for entry in entries}
+    script = "/opt/failover-agent/start-monitor.sh"
+    assert script in files["/etc/systemd/system/failover-upgrade-finish.service"]
+    assert "failover-monitor.service" in files[script]
 
 
 @pytest.mark.parametrize(
