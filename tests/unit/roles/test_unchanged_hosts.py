@@ -53,7 +53,7 @@ def played(role: str, live: dict[str, Any]) -> Play:
         "read_pgbouncer": {"result": {"version": "1.24.1"}},
         "pgbouncer_auth": {"result": {"is_primary": True}},
     }
-    facts = {"db1": {"host_base__live": live}, "localhost": {"check_unknown_settings": []}}
+    facts: dict[str, Any] = {"db1": {"host_base__live": live}, "localhost": {"check_unknown_settings": []}}
     return Play({"db": ["db1"]}, variables, modules, host_variables=facts).run_role(role, hosts="db")
 
 
