@@ -85,9 +85,10 @@ COMMANDS = {
 GC_AFTER_OBJECTS = 200_000
 # They work on both generations of a blue/green upgrade, or refuse a cluster that has two.
 OF_ALL_INSTANCES = ("bundle", "maintain", "migrate", "remove", "replace", "start", "stop", "teardown")
-# They change nothing by themselves. Their SSH connections stay open for the next command.
+# They change nothing, and their SSH connections stay open for the next command. `psql` is not among them:
+# a statement cannot be sent again, so it gets the whole hour of a new tunnel.
 READ_ONLY = (
-    *("status", "top", "doctor", "logs", "history", "wait", "dsn", "psql", "token"),
+    *("status", "top", "doctor", "logs", "history", "wait", "dsn", "token"),
     *("config show", "backup status", "backup list"),
 )
 
@@ -162,7 +163,7 @@ def main(
         generation = ""
     asks = context.invoked_subcommand not in OF_ALL_INSTANCES
     is_read_only = " ".join(context.meta[COMMAND_WORDS]) in READ_ONLY
-    if not is_read_only:
+    if not is_read_only and context.invoked_subcommand != "psql":  # scripts call it in loops
         expire(sources)
     cluster = Cluster(sources, generation=generation, asks_for_clients=asks, shares_connections=is_read_only)
     context.obj = cluster

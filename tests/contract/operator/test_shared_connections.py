@@ -172,6 +172,16 @@ def test_a_full_connection_is_joined_by_another(site: Site) -> None:
         assert (cluster.run("db1", ["true"]).ok, site.db1.logins) == (True, 2)
 
 
+def test_ever_new_credentials_do_not_use_up_the_endpoints_connections(
+    site: Site, sockets: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for token in "abc":
+        monkeypatch.setenv("AWS_SESSION_TOKEN", token)
+        assert command("true").ok
+
+    assert (site.db1.logins, len(masters(sockets))) == (3, 2)
+
+
 def test_an_old_master_gets_no_new_sessions(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(multiplexed, "REUSED_FOR_S", 0)
 

@@ -209,7 +209,7 @@ def test_reports_start_no_ansible_and_are_right_after_a_failover_and_a_replaceme
         """Return the nodes that the reports take for the primary."""
         ask("dsn")
         shown, status = (json.loads(ask(*words.split(), "--json")) for words in ("config show", "status"))
-        return {shown["node"], status["holder"], ask("psql", "-Atc", NAME)}
+        return {shown["node"], status["holder"]}
 
     def written() -> dict[Path, int]:
         """Each run of Ansible replaces one of these."""
@@ -227,6 +227,7 @@ def test_reports_start_no_ansible_and_are_right_after_a_failover_and_a_replaceme
         os.utime(file, (time.time() - 600,) * 2)
     before = written(), logins(first)
     assert (reports(), (written(), logins(first))) == ({first}, before)
+    assert (ask("psql", "-Atc", NAME), written()) == (first, before[0])
 
     cluster.lab.fault("crash", first)
     try:
@@ -234,7 +235,7 @@ def test_reports_start_no_ansible_and_are_right_after_a_failover_and_a_replaceme
     finally:
         cluster.lab.fault("start", first)
     cluster.wait_until_healthy(SPEC.nodes)
-    assert reports() == {cluster.primary()}
+    assert {*reports(), ask("psql", "-Atc", NAME)} == {cluster.primary()}
 
     standby = cluster.successor()
     started = ("psql", "--node", standby, "-Atc", "select pg_postmaster_start_time()")

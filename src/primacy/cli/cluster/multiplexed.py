@@ -26,8 +26,9 @@ from primacy_base.common.wait import deadline
 
 PERSIST_VARIABLE = "PRIMACY_SSH_PERSIST_S"
 PERSIST_S = 900
-# An Instance Connect Endpoint ends a tunnel after an hour. A session that begins now gets at least the rest.
-REUSED_FOR_S = 1800.0
+REUSED_FOR_S = 1800.0  # an Instance Connect Endpoint ends a tunnel after an hour
+# That endpoint has 20 connections in all. Each new set of AWS credentials would leave more of them open.
+PER_HOST_MAX = 2
 PROBE_S = 2.0  # for one round trip; a master that takes longer is replaced
 DIRECTORY_BYTES_MAX = 68  # a socket's path has at most 103, and ssh adds 17 to our 17
 # They precede the inventory's options, because an option's first value wins.
@@ -38,7 +39,7 @@ OPTIONS = (
 # Starts the master whose socket is $0, prints ssh's status, and reads the master's process ID. It ends the
 # ProxyCommand with the master, because the AWS CLI's tunnel ignores the end of its input.
 LAUNCHER = """
-trap 'kill -s KILL 0' EXIT PIPE
+trap 'rm -f "$0"; kill -s KILL 0' EXIT PIPE
 "$@" </dev/null >/dev/null
 echo $?
 read -r pid
@@ -78,6 +79,8 @@ class Multiplexed(Link):
             raise NoMaster(str(error)) from None
         began = time.monotonic()
         if not self._reuse(newest, min(PROBE_S, timeout_s / 2)):
+            if _count_masters(newest.parent, self.host) >= PER_HOST_MAX:
+                raise NoMaster(f"{self.host.name} has enough masters")
             self._launch(newest, timeout_s - (time.monotonic() - began))
         threading.Thread(target=self._watch, daemon=True).start()
 
@@ -118,14 +121,14 @@ class Multiplexed(Link):
         """True if there is a young master through which the host answers."""
         with contextlib.suppress(OSError, EOFError, Unreachable):
             if 0 <= time.time() - newest.lstat().st_mtime < REUSED_FOR_S:
-                self._socket = newest.resolve()
+                self._socket = newest.parent / newest.readlink()
                 self._session(b"exit", None, timeout_s).close()
                 self._control = mux.Control(self._socket, SILENT_S)
                 return True
         return False
 
     def _launch(self, newest: Path, timeout_s: float) -> None:
-        path = newest.with_name(os.urandom(8).hex())
+        path = newest.with_name(_prefix(self.host) + os.urandom(4).hex())
         self._launching = launcher = subprocess.Popen(
             ["/bin/sh", "-c", LAUNCHER, path, *_master_argv(self.host, path, timeout_s)],
             stdin=subprocess.PIPE,
@@ -202,6 +205,20 @@ def _name(host: Host) -> str:
     paths = [Path(os.path.expanduser(one)) for one in (*files, "~/.ssh/config", "~/.ssh/known_hosts")]  # noqa: PTH111
     login = (host.instance_id, host.address, arguments, str(cache.directory()), cache.surroundings())
     return cache.digest(login, paths)[:16]
+
+
+def _prefix(host: Host) -> str:
+    """Return the beginning of the name of each socket for this host."""
+    return cache.digest((host.instance_id, host.address, str(cache.directory())))[:8]
+
+
+def _count_masters(directory: Path, host: Host) -> int:
+    """Count the sockets, except those that a crash may have left. A probe would renew ControlPersist."""
+    count = 0
+    for path in directory.glob(f"{_prefix(host)}*"):
+        with contextlib.suppress(OSError):
+            count += time.time() - path.stat().st_mtime < REUSED_FOR_S + _persist_s()
+    return count
 
 
 def _directory() -> Path:
