@@ -37,7 +37,7 @@ class Shop:
         return {"db1": {"group_names": ["db"], "ansible_inventory_sources": [str(self.folder)], **secrets}}
 
     def write(self, text: str, name: str = "group_vars/all/more.yml") -> None:
-        (self.folder / name).parent.mkdir(exist_ok=True)
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
         (self.folder / name).write_text(text)
 
     def read_later(self) -> int:
@@ -113,6 +113,7 @@ def test_a_changed_input_is_read(shop: Shop, monkeypatch: pytest.MonkeyPatch, ch
         """a: "{{ lookup('file', somewhere) }}" """,
         """a: "{{ query('env', 'A' ~ b) }}" """,
         """a: "{{ '/etc/flag' is exists }}" """,
+        """a: "{{ {'b': {'c': 1}} | combine(lookup('pipe', 'date')) }}" """,
         """a: "{{ now() }}" """,
         """a: "{{ ec2_image_id }}" """,
         "plugin: amazon.aws.aws_ec2",
@@ -126,6 +127,48 @@ def test_an_inventory_with_an_unknown_input_is_rendered_again_after_a_minute(sho
     assert (shop.read_later(), shop.read_later(), inventory.fingerprint(["shop"])) == (1, 1, "")
     inventory.read(["shop"])
     assert shop.renderings == 2
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("group_vars/all/secrets/db.yml", """a: "{{ lookup('pipe', 'date') }}" """),
+        ("../ansible.cfg", "[defaults]\nvars_plugins_enabled = host_group_vars,ours"),
+    ],
+)
+def test_an_unknown_input_is_found_wherever_ansible_looks(shop: Shop, name: str, text: str) -> None:
+    shop.write(text, name)
+
+    assert (shop.read_later(), shop.read_later()) == (1, 1)
+
+
+@pytest.mark.guard
+def test_a_variable_in_ansible_cfg_may_select_another_cluster(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shop.write("[defaults]\ninventory = clusters/${STAGE}", "../ansible.cfg")
+    monkeypatch.setenv("STAGE", "production")
+    assert (shop.read_later(), shop.read_later()) == (1, 0)
+
+    monkeypatch.setenv("STAGE", "staging")
+
+    assert (inventory.cached(["shop"]), shop.read_later()) == (None, 1)
+
+
+def test_neither_the_hosts_nor_an_answer_last_for_ever(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    shop.read_later()
+    description.Kept(["shop"], "dsn").replace({"a": 1})
+    monkeypatch.setattr(inventory, "LASTS_S", 0)
+
+    assert (shop.read_later(), description.Kept(["shop"], "dsn").answer) == (1, {})
+
+
+def test_a_user_without_a_home_has_no_cache(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("XDG_CACHE_HOME")
+    monkeypatch.delenv("HOME")
+    monkeypatch.setattr("pwd.getpwuid", {}.__getitem__)
+
+    assert (shop.read_later(), shop.read_later()) == (1, 1)
 
 
 def test_an_edit_while_ansible_runs_is_not_taken_for_read(shop: Shop) -> None:

@@ -15,11 +15,14 @@ from typing import Any
 from primacy_base.common.files import write_durably
 
 KEEP_S = 30 * 86400
-NOT_ENTERED = ("__pycache__", "secrets", "pgpool-image")  # nor are hidden directories, as by Ansible
+BESIDE_INVENTORY = ("secrets", "pgpool-image")  # in group_vars and host_vars, these names are ordinary
 
 
 def directory() -> Path:
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "primacy"
+    try:
+        return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "primacy"
+    except RuntimeError:  # a container's user may have no home
+        return Path(os.devnull, "primacy")
 
 
 def surroundings() -> object:
@@ -62,10 +65,12 @@ def content(file: Path) -> bytes:
 
 
 def files_in(paths: Iterable[Path]) -> Iterator[Path]:
-    """Yield those of the paths that are files, and the files below the others."""
+    """Yield those of the paths that are files, and the files below the others that Ansible would read."""
     for path in paths:
         if os.path.isfile(path):  # noqa: PTH113  # also False without permission
             yield path
         for parent, directories, names in os.walk(path, followlinks=True):
-            directories[:] = sorted(one for one in directories if one[0] != "." and one not in NOT_ENTERED)
+            has_variables = {"group_vars", "host_vars"} & {path.name, *Path(parent).relative_to(path).parts}
+            skipped = ("__pycache__", *(() if has_variables else BESIDE_INVENTORY))
+            directories[:] = sorted(one for one in directories if one[0] != "." and one not in skipped)
             yield from (Path(parent, name) for name in sorted(names) if name[0] != ".")

@@ -20,6 +20,7 @@ PACKAGES = Path(__file__).resolve().parents[3]
 OF_PACKAGES = (
     "primacy/cli/cluster",
     "primacy/cli/commands/config.py",
+    "primacy/node/ctl/settings.json",
     "primacy_base/inventory",
     "primacy_base/plan",
 )
@@ -28,13 +29,17 @@ OF_COLLECTION = (
     "roles/primacy",
     "plugins/filter",
     "plugins/inventory",
+    "playbooks/group_vars",
     "playbooks/internal/describe.yml",
 )
 CONFIGS = ("ansible.cfg", "~/.ansible.cfg", "/etc/ansible/ansible.cfg", "~/.aws/config")
 NAMING_CONFIGS = ("ANSIBLE_CONFIG", "AWS_CONFIG_FILE")
 
 _COMMENT = re.compile(r"^\s*#.*", re.MULTILINE)
-_TEMPLATE = re.compile(r"{{.*?}}|{%.*?%}", re.DOTALL)
+# A nested dictionary also ends with two braces, so an expression lasts to the last two before the next one.
+_TEMPLATE = re.compile(r"{{.*?}}(?:(?:(?!{[{%]).)*}})?|{%.*?%}", re.DOTALL)
+_EXPANDED = re.compile(r"\$\{?(\w+)")  # Ansible expands environment variables in the paths of its settings
+_VARS_PLUGINS = re.compile(r"^(vars_plugins|ANSIBLE_VARS_(ENABLED|PLUGINS))", re.MULTILINE)
 _CALL = r"""\b(?:lookup|query|q)\(\s*['"](?:ansible\.builtin\.)?"""
 _ENV = re.compile(rf"""{_CALL}env['"],\s*['"](\w+)['"]\s*(?:\)|,\s*default=)""")
 _FILE = re.compile(
@@ -63,16 +68,19 @@ class Inputs:
     is_traceable: bool = True
     lists_instances: bool = False  # our plugin is among its sources
 
+    def environment(self) -> str:
+        """Return a digest of the variables as they are now."""
+        return cache.digest([os.environ.get(name) for name in self.variables])
+
     def digest(self) -> str:
-        """Return a digest of the inputs as they are now."""
-        values = [os.environ.get(name) for name in self.variables]
-        has_secrets = [Path(path, "secrets").is_dir() for path in self.paths]
+        """Return a digest of the files and the installed packages as they are now."""
+        has_secrets = [os.path.isdir(Path(path).parent / "secrets") for path in self.paths]  # noqa: PTH112
         installed = [
             Path(one).stat().st_mtime_ns
             for one in sys.path
             if one.endswith("-packages") and Path(one).is_dir()
         ]
-        return cache.digest((values, has_secrets, installed), map(Path, self.paths))
+        return cache.digest((has_secrets, installed), map(Path, self.paths))
 
     def changed_since(self, moment: float) -> bool:
         """True if Ansible, started at that time, may have read an earlier version of a file."""
@@ -84,11 +92,15 @@ class Inputs:
 
 def of(sources: Sequence[str], secrets_dir: Path, collection: Path) -> Inputs:
     """Return the inputs of the inventory whose sources Ansible has reported."""
-    found = Inputs(is_traceable=bool(sources))
+    configs = list(_configs())
+    settings = [cache.content(file).decode(errors="replace") for file in configs]
+    settings += [f"{name}={value}" for name, value in os.environ.items() if name.startswith("ANSIBLE_")]
+    found = Inputs(is_traceable=bool(sources) and not any(map(_VARS_PLUGINS.search, settings)))
+    found.variables += _EXPANDED.findall("\n".join(settings))
     directories = [path if path.is_dir() else path.parent for path in map(Path, sources)]
     beside = [one / name for one in (*directories, Path.cwd()) for name in ("group_vars", "host_vars")]
     own = [*map(Path, sources), *beside]
-    read = [*own, *_configs()]
+    read = [*own, *configs]
     for file in cache.files_in(own):
         text = cache.content(file).decode(errors="replace")
         if _DYNAMIC.search(text) or "\0" in text:
@@ -111,5 +123,5 @@ def of(sources: Sequence[str], secrets_dir: Path, collection: Path) -> Inputs:
 def _configs() -> Iterator[Path]:
     for name in (*CONFIGS, *map(os.environ.get, NAMING_CONFIGS)):
         if name:
-            path = Path(os.path.expanduser(name))  # noqa: PTH111  # a container's user may have no home
+            path = Path(os.path.expanduser(os.path.expandvars(name)))  # noqa: PTH111  # there may be no home
             yield path / "ansible.cfg" if os.path.isdir(path) else path  # noqa: PTH112

@@ -1,8 +1,8 @@
 """Reads the hosts and their SSH settings from the inventory.
 
 The settings are Jinja templates and the hosts come from EC2, so Ansible renders them. That takes seconds,
-so the result is cached. It is used for as long as its inputs are unchanged and EC2 lists the same instances.
-If the inputs cannot be traced, or EC2 does not answer, it is used for a minute.
+so the result is cached. It lasts a day, while its inputs are unchanged and EC2 lists the same instances.
+If the inputs cannot be traced, or EC2 does not answer, it lasts a minute.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ from primacy_base.common.ownership import BEHIND
 from primacy_base.inventory import access, defaults, identity, zones
 
 FRESH_S = 60.0
+LASTS_S = 86400.0  # bounds the effect of an input that `inputs` misses, and renews the plugin's last listing
 RENDER_TIMEOUT_S = 120.0
 RENDER_AGAIN_TIMEOUT_S = 20.0  # shorter, because the last result can stand in
 SETTINGS = (  # without the roles' defaults
@@ -160,6 +161,7 @@ def read(sources: Sequence[str]) -> Inventory:
     found = inputs.of(inventory.sources, inventory.secrets_dir, collection())
     digest = found.digest()
     kept = {"files": _stamps(inventory.sources), "hosts": variables, "inputs": asdict(found)}
+    kept |= {"rendered_at": began, "environment": found.environment()}
     cache.store(_cache(sources), kept | {"digest": "" if found.changed_since(began) else digest})
     return inventory
 
@@ -174,7 +176,10 @@ def fingerprint(sources: Sequence[str]) -> str:
     kept = cache.load(_cache(sources))
     if not (inventory := _parsed(kept)) or not _has_same_inputs(kept) or not kept["inputs"]["is_traceable"]:
         return ""
-    return cache.digest((kept["hosts"], kept["digest"]), [inventory.secrets_dir])
+    if inventory.secrets_dir == Path():  # the inventory leaves it to a role
+        return ""
+    rendering = (kept["rendered_at"], kept["hosts"], kept["digest"])
+    return cache.digest(rendering, [Path(os.path.realpath(inventory.secrets_dir))])  # `dsn` prints that path
 
 
 def beside(sources: Sequence[str], suffix: str) -> Path:
@@ -235,21 +240,20 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
 def _parsed(kept: Mapping[str, Any]) -> Inventory | None:
     try:
         inventory = parse(kept["hosts"])
-        # The cache's name does not cover an inventory that only ansible.cfg names.
-        return inventory if kept["files"] == _stamps(inventory.sources) else None
-    except (OSError, ValueError, KeyError, Failure):
+        # The cache's name covers neither an inventory that only ansible.cfg names, nor the variables that
+        # these read. Either may select another cluster, for which this one must never stand in.
+        now = _stamps(inventory.sources), inputs.Inputs(**kept["inputs"]).environment()
+        return inventory if now == (kept["files"], kept["environment"]) else None
+    except (OSError, ValueError, KeyError, TypeError, Failure):  # also if another release has written it
         return None
 
 
 def _has_same_inputs(kept: Mapping[str, Any]) -> bool:
-    try:
-        return bool(inputs.Inputs(**kept["inputs"]).digest() == kept["digest"])
-    except (KeyError, TypeError):  # another release has written it
-        return False
+    return bool(inputs.Inputs(**kept["inputs"]).digest() == kept["digest"])
 
 
 def _is_current(sources: Sequence[str], kept: Mapping[str, Any], inventory: Inventory) -> bool:
-    if not _has_same_inputs(kept):
+    if not (0 <= time.time() - kept["rendered_at"] < LASTS_S and _has_same_inputs(kept)):
         return False
     is_recent = False
     with contextlib.suppress(OSError):
@@ -261,9 +265,6 @@ def _is_current(sources: Sequence[str], kept: Mapping[str, Any], inventory: Inve
     if not kept["inputs"]["lists_instances"]:
         return True
     is_unchanged = listing.is_unchanged(inventory.name, inventory.region, kept["hosts"])
-    if is_unchanged and kept["inputs"]["is_traceable"]:
-        with contextlib.suppress(OSError):
-            _cache(sources).touch()  # or it would be removed as unused
     return is_recent if is_unchanged is None else is_unchanged
 
 
@@ -346,6 +347,6 @@ def _stamps(sources: Sequence[str]) -> dict[str, int]:
 def _cache(sources: Sequence[str]) -> Path:
     """Return the cache file, named after everything that may select another cluster or other settings."""
     named = [source for source in sources or os.environ.get("ANSIBLE_INVENTORY", "").split(",") if source]
-    config = [file.stat().st_mtime_ns for file in Path().glob("ansible.cfg")]
+    config = [file.stat().st_mtime_ns for file in Path().glob("ansible.cfg") if file.is_file()]
     key = (cache.surroundings(), [str(Path(source)) for source in named], _stamps(named), config)
     return cache.directory() / f"{cache.digest(key)[:32]}.json"
