@@ -1,31 +1,18 @@
 ---
-- name: Verify the instances and their encryption, then apply the data volumes' minimum size, IOPS, throughput and tags
+- name: Verify the instances and their encryption
   primacy.primacy.controller:
-    program: together
+    program: verify_machines
     request:
-      stages:
-        - verify_machines:
-            region: "{{ primacy_region }}"
-            instances: "{{ provision_standing.instances }}"
-            planned: "{{ provision_machines | map(attribute='name') | list }}"
-            kms_key: "{{ provision_key_arn }}"
-            is_replacing: "{{ replace_request is defined }}"
-        - data_volumes: "{{ provision_request | combine(provision_data_volume_speed) }}"
+      region: "{{ primacy_region }}"
+      instances: "{{ provision_standing.instances }}"
+      planned: "{{ provision_machines | map(attribute='name') | list }}"
+      kms_key: "{{ provision_key_arn }}"
+      is_replacing: "{{ replace_request is defined }}"
       dry: "{{ ansible_check_mode }}"
   register: provision__verified
   check_mode: false
-  vars:
-    provision_request:
-      step: apply
-      region: "{{ primacy_region }}"
-      cluster: "{{ primacy_cluster | string }}"
-      size_gib: "{{ primacy_data_volume_gib | int }}"
-      autoscaling: "{{ primacy_data_volume_max_gib | int > 0 }}"
 
-- name: Record the data volumes' sizes for the nodes
-  ansible.builtin.set_fact:
-    provision_data_volumes: {result: "{{ provision__verified.result.data_volumes }}"}
-
+# Before the next task, whose hints let the user go on without another run.
 - name: Allow the nodes to start instances with the key that their volumes have
   primacy.primacy.controller:
     program: role_policy
@@ -38,4 +25,19 @@
   check_mode: false
   when: provision_needs_key_policy
   vars:
-    provision_volume_keys: "{{ provision__verified.result.verify_machines.node_keys }}"
+    provision_volume_keys: "{{ provision__verified.result.node_keys }}"
+
+- name: Apply the data volumes' minimum size, IOPS, throughput and tags
+  primacy.primacy.controller:
+    program: data_volumes
+    request: "{{ provision_request | combine(provision_data_volume_speed) }}"
+  register: provision_data_volumes
+  check_mode: false
+  vars:
+    provision_request:
+      step: apply
+      region: "{{ primacy_region }}"
+      cluster: "{{ primacy_cluster | string }}"
+      size_gib: "{{ primacy_data_volume_gib | int }}"
+      autoscaling: "{{ primacy_data_volume_max_gib | int > 0 }}"
+      dry: "{{ ansible_check_mode }}"
