@@ -188,6 +188,7 @@ def test_when_the_primary_dies_nothing_is_sent_again_and_the_others_answer(clust
             cluster.lab.fault("start", victim)
         cluster.wait_until_healthy(SPEC.nodes)
         log(cluster, victim, "after the crash")
+        Screen(logs.stderr.fileno()).expect(f"{victim} answers again")
         followed.expect(f"{victim} primacy-test: after the crash")
 
     others = set(cluster.nodes()) - {victim}
