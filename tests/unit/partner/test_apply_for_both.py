@@ -114,7 +114,7 @@ def test_runs_that_succeed_without_attaching_are_a_failure(both: Both) -> None:
 
 def test_the_second_cluster_never_creates_the_database_but_has_a_plan(both: Both) -> None:
     assert "not ready to be copied" in both.dr.refusal()
-    assert both.dr.step("check", check_mode=True)["silence"] == ""
+    assert both.dr.step("check", dry=True)["silence"] == ""
 
 
 def test_a_pair_of_an_earlier_release_is_applied_one_at_a_time_unless_asked(both: Both) -> None:

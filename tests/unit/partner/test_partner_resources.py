@@ -43,11 +43,11 @@ def test_both_clusters_route_through_one_peering_and_share_one_witness(lab, conn
 def test_check_mode_says_whether_a_step_is_due_and_does_not_take_it(shop, standby, step):
     files = shop.files()
 
-    assert shop.step(step, name=NAME, check_mode=True)["changed"]
+    assert shop.step(step, name=NAME, dry=True)["changed"]
     assert (peering_states(shop), shop.files()) == ([], files)
     assert shop.step(step, name=NAME)["changed"]
     standby.step(step, name=NAME)
-    assert not shop.step(step, name=NAME, check_mode=True)["changed"]
+    assert not shop.step(step, name=NAME, dry=True)["changed"]
 
 
 def test_a_request_that_an_interrupted_run_left_is_accepted_by_the_other_cluster(shop, standby):

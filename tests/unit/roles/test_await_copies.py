@@ -113,7 +113,8 @@ def test_the_playbooks_show_the_progress_until_the_node_streams(tmp_path, role, 
     states = ("rewind 10 %", "clone 40 %", "clone 80 %", "streaming")
     two_nodes = ({"holder": "db1", "members": status(state)["members"][:2]} for state in states)
     (tmp_path / "answers").write_text("".join(json.dumps(one) + "\n" for one in two_nodes))
-    (tmp_path / "failoverctl").write_text(f"#!/bin/sh\ncd {tmp_path}; head -n 1 answers; sed -i 1d answers\n")
+    answer = "head -n 1 answers; sed -i '1{$!d}' answers"  # the last one stays
+    (tmp_path / "failoverctl").write_text(f"#!/bin/sh\ncd {tmp_path}; {answer}\n")
     (tmp_path / "failoverctl").chmod(0o755)
     task = {"ansible.builtin.include_role": {"name": role, "tasks_from": tasks}}
     play = {
@@ -137,4 +138,4 @@ def test_the_playbooks_show_the_progress_until_the_node_streams(tmp_path, role, 
 
     assert done.returncode == 0, done.stdout
     assert all(f"(item=db2 {state})" in done.stdout for state in states[:-1]), done.stdout
-    assert (tmp_path / "answers").read_text() == ""
+    assert len((tmp_path / "answers").read_text().splitlines()) == 1
