@@ -1,5 +1,5 @@
 ---
-# The rules are in preflight_cluster.py and preflight_network.py of src/primacy_base/inventory.
+# The rules are in src/primacy_base/inventory/preflight_*.py.
 - name: Check the nodes, windows, fencing, pooling, backups, names, endpoints and network
   ansible.builtin.assert:
     that: preflight_problems | length == 0

@@ -100,6 +100,7 @@ def _inconsistent(values: Mapping[str, Any], own_settings: tuple[str, ...]) -> l
     found: list[str] = []
     version = int(defaults.setting(values, "postgresql_version"))
     declared = values.get("postgresql_roles")
+    slot_limit = "postgresql_max_slot_wal_keep_size"
     steps: list[Callable[[], object]] = [
         lambda: roles.declared(declared),
         lambda: databases.declared(values.get("postgresql_databases"), version),
@@ -121,7 +122,7 @@ def _inconsistent(values: Mapping[str, Any], own_settings: tuple[str, ...]) -> l
         lambda: storage.check(values),
         lambda: conf.lines(values.get("postgresql_settings")),
         lambda: conf.check_owner(values.get("postgresql_settings"), own_settings),
-        lambda: conf.slot_limit(values.get("postgresql_max_slot_wal_keep_size", "2GB")),
+        lambda: slot_limit in values and conf.slot_limit(values[slot_limit]),
         lambda: conf.check_preset(values.get("postgresql_settings")),
         lambda: pooling.pgpool_lines(values.get("pgpool_settings")),
         lambda: pooling.pgpool_splits(values.get("pgpool_split_roles"), values.get("pgpool_settings")),

@@ -139,7 +139,8 @@ def test_each_refusal_names_a_setting_that_exists() -> None:
 
 def test_no_role_playbook_or_inventory_has_a_second_name() -> None:
     """Ansible would notice the undefined variable only on a host, and not at all behind `default`."""
-    names = re.compile(rf"(?<!program: )\b({'|'.join(second_names.settings())})\b(?!=)")
+    of_a_program = r': "\{\{ \w+_request\b'  # in the stages of `together`
+    names = re.compile(rf"(?<!program: )\b({'|'.join(second_names.settings())})\b(?!=|{of_a_program})")
     tops = ("roles", "playbooks", "molecule", "inventory", "docs")
     listed = subprocess.check_output(("git", "ls-files", *tops), cwd=ROOT, text=True).split()
     files = (name for name in listed if name.endswith((".yml", ".j2", ".md")) and (ROOT / name).is_file())

@@ -126,7 +126,7 @@ def test_every_role_that_reads_a_shared_default_depends_on_the_role_that_has_it(
         if path.is_relative_to(ROLES) and shared.search(path.read_text())
     }
 
-    for role in readers - {"primacy"}:
+    for role in readers - {"primacy", "settings"}:  # which only describes them
         meta = yaml.safe_load((ROLES / role / "meta/main.yml").read_text())
         assert {"role": "primacy"} in meta["dependencies"], role
 

@@ -24,7 +24,7 @@ ON_WHOLE_CLUSTERS = {
     "update",
     "upgrade",
 }
-ONLY_VARIABLES = {"primacy"}
+ONLY_VARIABLES = {"primacy", "settings"}
 ON_THE_ACCOUNT = {"ownership"}  # tests/contract/provisioning runs it in a crowded account
 WITHIN_OTHERS = {"unit_set"}  # the scenarios prewarm, rotation, storage and monitor run it
 ROLES = sorted(
