@@ -6,13 +6,12 @@ Instances that Primacy did not launch, such as pooler hosts, are left out.
 from __future__ import annotations
 
 import re
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from cryptography import x509
 
-from primacy.controller import aws, program
+from primacy.controller import aws, program, threads
 from primacy.controller.aws import Client, code_of, where
 from primacy_base.common.ownership import CLUSTER, REPLACED, ROLE, SPARE, tag_of
 
@@ -143,8 +142,7 @@ def _other_regions(brief: Client, ec2: EC2Client, cluster: str) -> list[str]:
 
     regions = [one["RegionName"] for one in ec2.describe_regions()["Regions"]]
     clients = [brief("ec2", region) for region in regions]
-    with ThreadPoolExecutor(8) as threads:
-        return [region for region, has in zip(regions, threads.map(has_cluster, clients), strict=True) if has]
+    return [region for region, has in zip(regions, threads.each(has_cluster, clients), strict=True) if has]
 
 
 def main(region: str, cluster: str, secrets_dir: str) -> dict[str, Any]:
