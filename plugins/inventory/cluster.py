@@ -23,6 +23,10 @@ from ansible_collections.primacy.primacy.src.primacy_base.inventory import (
     last_listing,
     zones,
 )
+from ansible_collections.primacy.primacy.src.primacy_base.inventory.ec2_states import (
+    LISTED_INSTANCES,
+    USABLE_ENDPOINTS,
+)
 
 if TYPE_CHECKING:
     from boto3.session import Session
@@ -73,10 +77,7 @@ options:
     default: true
 """
 COLLECTION = Path(__file__).resolve().parents[2]
-# A stopped node is still a member; only a terminated one is not.
-STATES = ("pending", "running", "stopping", "stopped")
 DATA_DEVICE = "/dev/sdf"
-USABLE_ENDPOINTS = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CONNECT_TIMEOUT_S = 5
 READ_TIMEOUT_S = 15
 FALLBACK_AFTER_S = 8  # without an answer, if the last listing can be used instead
@@ -244,7 +245,7 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
         groups = ["aws_ec2", re.sub(r"\W", "_", tags["primacy:role"])]
         if instance["placement"]["availability_zone"] in avoided:
             groups.append(zones.GROUP)
-        elif instance["state"]["name"] in STATES[:2]:
+        elif instance["state"]["name"] in LISTED_INSTANCES[:2]:
             groups.append("up")
         for group in groups:
             self.inventory.add_host(name, self.inventory.add_group(group))
@@ -302,7 +303,7 @@ def _client(session: Session, *, has_fallback: bool) -> EC2Client:
 def _describe(ec2: EC2Client, cluster: str) -> list[dict[str, Any]]:
     filters: list[FilterTypeDef] = [
         {"Name": "tag:primacy:cluster", "Values": [cluster]},
-        {"Name": "instance-state-name", "Values": list(STATES)},
+        {"Name": "instance-state-name", "Values": list(LISTED_INSTANCES)},
     ]
     found = [
         camel_dict_to_snake_dict(instance)

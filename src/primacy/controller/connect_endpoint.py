@@ -18,12 +18,12 @@ from primacy.controller.network.vpc import CONNECT, GROUP, Part, Vpc, listed, ta
 from primacy_base.common.errors import Failure
 from primacy_base.common.ownership import Owner
 from primacy_base.common.wait import poll
+from primacy_base.inventory.ec2_states import USABLE_ENDPOINTS
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client
     from mypy_boto3_ec2.type_defs import Ec2InstanceConnectEndpointTypeDef, IpPermissionTypeDef
 
-USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CREATING = "create-in-progress"
 DELETING = "delete-in-progress"
 PATIENCE_S = 900.0
@@ -51,7 +51,7 @@ def id_of(endpoint: Ec2InstanceConnectEndpointTypeDef) -> str:
 def create(ec2: EC2Client, owner: Owner, vpc_id: str, *subnets: str, dry: bool = False) -> dict[str, object]:
     """Start to create an endpoint, unless the VPC has one. One of ours that failed is replaced."""
     found = endpoints(ec2, vpc_id)
-    if any(one["State"] in USABLE for one in found):
+    if any(one["State"] in USABLE_ENDPOINTS for one in found):
         return {"changed": False, "awaited": []}
     if coming := [id_of(one) for one in found if one["State"] == CREATING]:
         return {"changed": False, "awaited": coming}

@@ -10,16 +10,14 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
 
 from primacy_base.common.errors import Failure
+from primacy_base.common.ownership import REPLACED, ROLE, SPARE
+from primacy_base.inventory.ec2_states import LISTED_INSTANCES, USABLE_ENDPOINTS
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client
     from mypy_boto3_ec2.type_defs import FilterTypeDef
 
 VARIABLES = ("ec2_public_ip_address", "ec2_instance_type")  # rendered only to be compared here
-# As in plugins/inventory/cluster.py.
-STATES = ("pending", "running", "stopping", "stopped")
-USABLE_ENDPOINTS = ("create-complete", "update-in-progress", "update-complete", "update-failed")
-LEFT_OUT = ("spare", "replaced")
 CONNECT_S, READ_S = 2, 3  # without an answer, Ansible's plugin asks again with more patience
 
 
@@ -59,7 +57,7 @@ def _as_rendered(values: Mapping[str, Any]) -> tuple[object, ...]:
 def _instances(ec2: EC2Client, cluster: str) -> dict[str, tuple[object, ...]]:
     filters: list[FilterTypeDef] = [
         {"Name": "tag:primacy:cluster", "Values": [cluster]},
-        {"Name": "instance-state-name", "Values": list(STATES)},
+        {"Name": "instance-state-name", "Values": list(LISTED_INSTANCES)},
     ]
     reservations = ec2.describe_instances(Filters=filters)["Reservations"]  # without MaxResults, one page
     found: dict[str, tuple[object, ...]] = {}
@@ -67,7 +65,7 @@ def _instances(ec2: EC2Client, cluster: str) -> dict[str, tuple[object, ...]]:
         (one for some in reservations for one in some["Instances"]), key=lambda one: one["InstanceId"]
     ):
         tags = {tag["Key"]: tag["Value"] for tag in one["Tags"]}
-        if tags.get("Name") and tags.get("primacy:role") not in LEFT_OUT:
+        if tags.get("Name") and tags.get(ROLE) not in (SPARE, REPLACED):
             more = one.get("PrivateIpAddress"), one.get("PublicIpAddress"), one["InstanceType"]
             found[tags["Name"]] = (one["InstanceId"], one["State"]["Name"], tags, *more)
     return found

@@ -10,7 +10,6 @@ from botocore.exceptions import ClientError
 from primacy.controller.connect_endpoint import (
     CREATING,
     DELETING,
-    USABLE,
     endpoints,
     id_of,
     is_ours,
@@ -19,6 +18,7 @@ from primacy.controller.network.vpc import VPC, Vpc, created_by
 from primacy.controller.preflight.findings import Finding, Problem
 from primacy.controller.preflight.shared_network import admits, node_networks, shut_out
 from primacy_base.common.ownership import Owner
+from primacy_base.inventory.ec2_states import USABLE_ENDPOINTS
 
 if TYPE_CHECKING:
     from mypy_boto3_ec2 import EC2Client
@@ -40,7 +40,7 @@ class ConnectEndpoint:
         if not self._request.get("connect_endpoint"):
             return False
         try:
-            return not any(one["State"] in (*USABLE, CREATING) for one in self._in_the_vpc())
+            return not any(one["State"] in (*USABLE_ENDPOINTS, CREATING) for one in self._in_the_vpc())
         except ClientError:
             return False  # `check` reports it, and the other permissions can still be checked
 
@@ -51,7 +51,7 @@ class ConnectEndpoint:
         here = self._in_the_vpc()
         if not here:
             return list(self._of_the_quota())
-        here = [one for one in here if one["State"] in (*USABLE, CREATING)] or here
+        here = [one for one in here if one["State"] in (*USABLE_ENDPOINTS, CREATING)] or here
         others = [one for one in here if not is_ours(one, self._owner) and one["State"] != DELETING]
         return [problem for one in others for problem in self._of_another(one, new=new)]
 
@@ -62,7 +62,7 @@ class ConnectEndpoint:
         return [one for vpc in vpcs for one in endpoints(self._ec2, vpc)]
 
     def _of_the_quota(self) -> Iterator[Problem]:
-        found = [one for one in endpoints(self._ec2) if one["State"] in (*USABLE, CREATING)]
+        found = [one for one in endpoints(self._ec2) if one["State"] in (*USABLE_ENDPOINTS, CREATING)]
         if len(found) >= PER_REGION:
             yield Problem(
                 "ConnectEndpointQuota",
@@ -76,7 +76,7 @@ class ConnectEndpoint:
     def _of_another(self, endpoint: Ec2InstanceConnectEndpointTypeDef, *, new: bool) -> Iterator[Problem]:
         name = id_of(endpoint)
         named = f"--region {self._request['region']} --instance-connect-endpoint-id {name}"
-        if endpoint["State"] not in (*USABLE, CREATING):
+        if endpoint["State"] not in (*USABLE_ENDPOINTS, CREATING):
             remedy = f"aws ec2 delete-instance-connect-endpoint {named}"
             yield _unusable(name, endpoint["State"], "create-complete", remedy)
         elif new and endpoint.get("PreserveClientIp"):
