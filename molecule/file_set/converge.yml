@@ -14,7 +14,7 @@
     - role: file_set
   tasks:
     - name: Write one of everything
-      file_set:
+      primacy.primacy.file_set:
         entries:
           - {path: "{{ converge_dir }}", state: directory, mode: "0750"}
           - {path: "{{ converge_dir }}/deeper/still", state: directory}

@@ -32,7 +32,7 @@
           - secret f nobody nogroup 640
 
     - name: Ask for what it must refuse, and for a second content of what it must keep
-      file_set:
+      primacy.primacy.file_set:
         entries: ["{{ item }}"]
       loop:
         - {path: "{{ verify_dir }}/script", content: "if\n", mode: "0755", validate: sh -n %s}

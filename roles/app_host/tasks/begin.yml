@@ -2,7 +2,7 @@
 # Starts the installation early, while the playbook configures other hosts. packages.yml waits for it, and repeats it and reports the
 # error if it failed.
 - name: Mask the server that comes with pgbench
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ app_host__masks }}"
   when: app_host__packages is not subset(primacy__found_packages)
 

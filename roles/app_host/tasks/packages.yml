@@ -1,6 +1,6 @@
 ---
 - name: Mask the server that comes with pgbench, and set the TCP retransmission limit
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ app_host__masks + [app_host__sysctl] }}"
   notify: Apply the TCP retransmission limit
 

@@ -1,6 +1,6 @@
 ---
 - name: Install the CA certificate, the password file and a service per endpoint
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: /etc/primacy, state: directory}
       - path: /etc/primacy/ca.crt

@@ -15,7 +15,7 @@
   when: "'pgbackrest' not in primacy__found_packages"
 
 - name: Write the backup configuration and units, and start the timers
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ backup__files + backup__units }}"
     units: >-
       {{ [{'name': 'failover-backup.timer'}, {'name': 'failover-backup-ledger.timer'}]

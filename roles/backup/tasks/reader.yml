@@ -7,7 +7,7 @@
     cache_valid_time: "{{ primacy__apt_lists_s }}"
 
 - name: Write the repository configuration
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - path: "{{ backup_reader_config }}"
         content: "{{ lookup('ansible.builtin.template', 'pgbackrest.conf.j2') }}"

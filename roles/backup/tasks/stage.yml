@@ -1,6 +1,6 @@
 ---
 # For the role upgrade: every file of this role that depends on PostgreSQL's version.
 - name: Stage pgBackRest's settings
-  file_set:
+  primacy.primacy.file_set:
     root: "{{ upgrade__staged }}"
     entries: [{path: /etc/pgbackrest.conf, content: "{{ lookup('ansible.builtin.template', 'pgbackrest.conf.j2') }}"}]

@@ -19,7 +19,7 @@
 
 # Before the packages, which start their units at once.
 - name: Override the packaged units
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ exporters__overrides }}"
 
 - name: Install the exporters
@@ -30,7 +30,7 @@
   when: exporters__packages is not subset(primacy__found_packages)
 
 - name: Install the exporters' certificate and key
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ exporters__folder }}", state: directory}
       - {path: "{{ exporters__folder }}/ca.crt", content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"}

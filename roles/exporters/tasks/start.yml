@@ -10,7 +10,7 @@
   when: exporters__on_node
 
 - name: Link further metrics, and start the exporters, or restart them if their files have changed
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ exporters__links }}"
     units: "{{ exporters__units }}"
 

@@ -1,6 +1,6 @@
 ---
 - name: Write the gate's rules and the systemd units
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ failover_agent__unit_files }}"
   register: failover_agent__units
 

@@ -5,7 +5,7 @@
   when: failover_agent__adopts != '' and not ansible_check_mode
 
 - name: Install the bootstrap token
-  file_set:
+  primacy.primacy.file_set:
     entries: [{path: "{{ failover_agent__token }}", content: "{{ primacy_bootstrap_token }}\n", mode: "0600"}]
   no_log: true
   register: failover_agent__token_written

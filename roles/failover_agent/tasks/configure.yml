@@ -6,14 +6,14 @@
   when: postgresql__certificates is not defined # the role postgresql has not run
 
 - name: Install the agent's passwords, certificate and key
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ failover_agent__secrets + failover_agent__source_ca }}"
   no_log: true
   register: failover_agent__delivered
   vars: {plan__effect: agent}
 
 - name: Write the agent's settings
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: /var/lib/failover-agent/upgrade/prepared.json, state: absent} # files staged for an upgrade are stale now
       - {path: /etc/failover-agent, state: directory, mode: "0700"}

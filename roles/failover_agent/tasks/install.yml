@@ -6,7 +6,7 @@
     or [failover_agent__release_dir ~ '/.complete', failover_agent__node_program] is not subset(primacy__found_paths)
 
 - name: Activate the release
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ failover_agent__home }}", state: directory}
       - path: "{{ failover_agent__home }}/fingerprint"

@@ -2,7 +2,7 @@
 # pip runs on only one node per platform. The controller caches the result next to the wheel and copies it to the other nodes, also in
 # later runs.
 - name: Write the pinned dependency versions
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ failover_agent__release_dir }}", state: directory}
       - path: "{{ failover_agent__release_dir }}/constraints.txt"

@@ -1,7 +1,7 @@
 ---
 # For the role upgrade: every file of this role that depends on PostgreSQL's version.
 - name: Stage the agent's settings
-  file_set:
+  primacy.primacy.file_set:
     root: "{{ upgrade__staged }}"
     entries:
       - path: "{{ failover_agent__config }}"

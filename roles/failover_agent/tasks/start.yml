@@ -4,7 +4,7 @@
   when: primacy_bootstrap_token is truthy
 
 - name: Write the gate's rules and the systemd units, remove a used bootstrap token, close the gate, and start the agent
-  file_set:
+  primacy.primacy.file_set:
     entries: >-
       {{ failover_agent__unit_files + failover_agent__helper_units
       + ([] if primacy_bootstrap_token else [{'path': failover_agent__token, 'state': 'absent'}]) }}

@@ -9,5 +9,5 @@
   register: host_base__pgdg_source
 
 - name: Add PostgreSQL's apt repository
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ host_base__pgdg_source.entries }}"

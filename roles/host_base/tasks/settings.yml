@@ -1,7 +1,7 @@
 ---
 # Runs before packages are installed, so that masked units cannot interfere with apt and chrony starts with its time servers.
 - name: Write host names, kernel parameters, journal settings, time servers and unit masks
-  file_set:
+  primacy.primacy.file_set:
     entries: >-
       {{ host_base__files + host_base__program + (host_base__clock if host_base_time_servers else []) + host_base__masks
       + ([] if host_base__has_pgdg else host_base__without_pgdg) }}

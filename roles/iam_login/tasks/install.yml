@@ -4,7 +4,7 @@
 
 # The verifier reads the settings for every login.
 - name: Write the verifier's settings and unit, and start it, or restart it with a new release or unit
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ iam_login__settings_file }}", content: "{{ iam_login__settings | to_nice_json }}\n"}
       - {path: "{{ iam_login__unit }}", content: "{{ lookup('ansible.builtin.file', 'failover-iam-login.service') }}\n"}

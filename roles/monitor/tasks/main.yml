@@ -19,7 +19,7 @@
   when: "'primacy_monitor' not in primacy__found_users"
 
 - name: Install the monitor's certificate and key, and the targets of events
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ monitor__folder }}", state: directory}
       - {path: "{{ monitor__folder }}/ca.crt", content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"}
@@ -39,6 +39,6 @@
   vars: {monitor__ends_lockout: true}
 
 - name: Write the monitor's settings and units, start them, and restart the monitor if its files have changed
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ monitor__files + monitor__drill_files + monitor__job_files }}"
     units: "{{ [monitor__unit] + monitor__triggers | map('community.general.dict_kv', 'name') }}"

@@ -1,6 +1,6 @@
 ---
 - name: Write the kernel parameters, the NAT rules and their unit, and start it
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - path: /etc/sysctl.d/61-primacy-nat.conf
         content: "{{ lookup('ansible.builtin.template', 'sysctl.conf.j2') }}"

@@ -1,6 +1,6 @@
 ---
 - name: Write the unit settings and the resource agents
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ pacemaker__files }}"
   register: pacemaker__written
 
@@ -15,7 +15,7 @@
   check_mode: false
 
 - name: Install the Corosync key
-  file_set:
+  primacy.primacy.file_set:
     entries: ["{{ pacemaker__key }}"]
   no_log: true
   register: pacemaker__delivered

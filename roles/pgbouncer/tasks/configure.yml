@@ -1,6 +1,6 @@
 ---
 - name: Install the CA certificate, the host certificate and its key
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ pgbouncer__certificates }}"
   no_log: true
   register: pgbouncer__delivered
@@ -9,7 +9,7 @@
   notify: Reload or restart PgBouncer
 
 - name: Write the PgBouncer configuration and unit, and start it
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ [pgbouncer__mask] + pgbouncer__files + (pgbouncer__no_userlist if pgbouncer__has_auth_dbname else []) }}"
     units: [{name: primacy-pgbouncer.service}]
   vars:

@@ -1,7 +1,7 @@
 ---
 # For apply_settings.yml. It always reloads, because an interrupted run may have written the file.
 - name: Write PgBouncer's access rules
-  file_set:
+  primacy.primacy.file_set:
     entries: ["{{ pgbouncer__hba_file }}"]
 
 - name: Reload PgBouncer if it is running # noqa: command-instead-of-module

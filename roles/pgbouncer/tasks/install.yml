@@ -1,6 +1,6 @@
 ---
 - name: Mask the distribution's unit
-  file_set:
+  primacy.primacy.file_set:
     entries: ["{{ pgbouncer__mask }}"]
 
 - name: Install PgBouncer, nftables, and psycopg for the pool watch

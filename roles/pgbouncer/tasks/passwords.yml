@@ -47,7 +47,7 @@
 
 # PgBouncer notices by itself when this file changes.
 - name: Write PgBouncer's auth_file
-  file_set:
+  primacy.primacy.file_set:
     entries: >-
       {{ [pgbouncer__directory] + (pgbouncer__auth_user if pgbouncer__has_auth_dbname else [])
       + (pgbouncer__userlist if not pgbouncer__has_auth_dbname or pgbouncer__installed.result.has_userlist else []) }}

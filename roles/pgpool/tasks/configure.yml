@@ -3,7 +3,7 @@
   ansible.builtin.import_tasks: report_readers.yml
 
 - name: Install the CA certificate, the host certificate and its key
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ [pgpool__directory] + pgpool__certificates }}"
   no_log: true
   # Check mode issues no certificates, so there may be none to install.
@@ -13,7 +13,7 @@
   vars: {plan__effect: pooler}
 
 - name: Write the pgpool configuration, pool_hba.conf and the unit, and start it
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ [pgpool__mask] + pgpool__files }}"
     units: [{name: primacy-pgpool.service}]
   register: pgpool__written

@@ -1,7 +1,7 @@
 ---
 # For apply_settings.yml. It always reloads, because an interrupted run may have written the file.
 - name: Write pgpool's access rules
-  file_set:
+  primacy.primacy.file_set:
     entries: ["{{ pgpool__hba_file }}"]
 
 - name: Reload pgpool if it is running # noqa: command-instead-of-module

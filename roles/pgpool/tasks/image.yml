@@ -10,14 +10,14 @@
   ansible.builtin.import_tasks: report_readers.yml
 
 - name: Write the Dockerfile
-  file_set:
+  primacy.primacy.file_set:
     root: "{{ pgpool_image_dir }}"
     entries:
       - path: /Dockerfile
         content: "{{ lookup('ansible.builtin.template', 'Dockerfile.j2') }}"
 
 - name: Write pgpool's files for the image
-  file_set:
+  primacy.primacy.file_set:
     root: "{{ pgpool_image_dir }}/root"
     entries: "{{ pgpool__files + pgpool__image_files }}"
 

@@ -33,7 +33,7 @@
   when: pgpool__is_there
   block:
     - name: Mask the distribution's unit
-      file_set:
+      primacy.primacy.file_set:
         entries: ["{{ pgpool__mask }}"]
 
     - name: Install pgpool-II

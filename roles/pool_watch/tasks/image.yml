@@ -1,6 +1,6 @@
 ---
 # Takes pgpool_image_dir, the build context of the container image.
 - name: Write the pool watch and its unit
-  file_set:
+  primacy.primacy.file_set:
     root: "{{ pgpool_image_dir }}/root"
     entries: "{{ pool_watch__files + pool_watch__units }}"

@@ -7,7 +7,7 @@
   ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
 
 - name: Write the pool watch's password
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ pool_watch__passwords }}"
   no_log: true
   register: pool_watch__login
@@ -15,7 +15,7 @@
 
 # Restarting the watch does not affect sessions.
 - name: Write the pool watch and its unit, and start it
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ pool_watch__files + pool_watch__units }}"
     units: [{name: primacy-pool-watch.service, restart: true}]
     changed_before: "{{ pool_watch__login is changed }}"

@@ -9,7 +9,7 @@
   failed_when: postgresql__share.result | default('') == '' and not ansible_check_mode # which has not installed PostgreSQL
 
 - name: Install the extension aws_s3, its program and the list of buckets
-  file_set:
+  primacy.primacy.file_set:
     entries: >-
       {{ (role_path ~ '/files/aws_s3') | primacy.primacy.aws_s3_entries(program_dir=postgresql__s3_dir, program=postgresql__s3_program,
       share_dir=postgresql__s3_share_dir, settings=postgresql__s3_settings | to_nice_json) }}

@@ -1,7 +1,7 @@
 ---
 # PostgreSQL does not start without a file that pg_hba.conf includes, so these are written before it, and removed after it.
 - name: Write the LDAP bind passwords
-  file_set:
+  primacy.primacy.file_set:
     entries: >-
       {%- set entries = [{'path': postgresql__config_dir, 'state': 'directory', 'group': 'postgres', 'mode': '0750'}] -%}
       {%- for name, content in postgresql__bind_files.items() -%}

@@ -1,6 +1,6 @@
 ---
 - name: Install the CA certificate, and the certificates and keys of PostgreSQL and replication
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ postgresql__server_files + (postgresql__replicator_files if postgresql__has_replicator else []) }}"
   no_log: true
   # Check mode issues no certificates, so there may be none to install.

@@ -30,12 +30,12 @@
       when: postgresql_ldap_sync is truthy and 'python3-ldap' not in primacy__found_packages
 
     - name: Install the program of the LDAP sync
-      file_set:
+      primacy.primacy.file_set:
         entries: "{{ 'ldap_sync' | primacy.primacy.host_program_files('/usr/local/lib/primacy-ldap-sync.py') }}"
       when: postgresql_ldap_sync is truthy
 
     - name: Write or remove the directory's CA and the LDAP sync
-      file_set:
+      primacy.primacy.file_set:
         entries:
           - {path: /etc/primacy, state: directory}
           - path: /etc/primacy/postgres.keytab
@@ -86,7 +86,7 @@
   when: postgresql_kerberos_principal is truthy
 
 - name: Start the timer of the LDAP sync
-  file_set:
+  primacy.primacy.file_set:
     entries: []
     units: [{name: primacy-ldap-sync.timer}]
     changed_before: "{{ postgresql__directory is changed }}"

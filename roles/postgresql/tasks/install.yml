@@ -1,6 +1,6 @@
 ---
 - name: Keep Debian from creating or starting a PostgreSQL cluster
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ postgresql__debian_files }}"
 
 - name: Install PostgreSQL

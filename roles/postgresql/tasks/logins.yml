@@ -14,6 +14,6 @@
   delegate_to: "{{ groups['prove_primary'][0] }}"
 
 - name: Record the digests
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: /etc/primacy/logins.json, content: "{{ postgresql__digests.result | to_nice_json }}\n", mode: "0600"}

@@ -1,7 +1,7 @@
 ---
 # For the role upgrade: every file of this role that depends on the version.
 - name: Stage PostgreSQL's unit and settings
-  file_set:
+  primacy.primacy.file_set:
     root: "{{ upgrade__staged }}"
     entries:
       - path: /etc/systemd/system/primacy-postgresql.service
@@ -10,7 +10,7 @@
       - {path: "{{ postgresql__config_dir }}/pg_hba.conf", content: "{{ postgresql__files['pg_hba.conf'] }}"}
 
 - name: Create the parent of the new data directory
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ postgresql_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
 

@@ -1,7 +1,7 @@
 ---
 # On a new host, install.yml has written Debian's files, and volume.yml mounts the volume and writes to it.
 - name: Write the units for PostgreSQL, its memory limits and the data volume, and the LDAP timeouts
-  file_set:
+  primacy.primacy.file_set:
     entries: >-
       {{ (postgresql__debian_files if postgresql__has_packages else []) + postgresql__unit_files + postgresql__memory_files
       + ([] if primacy_has_aws_s3 else postgresql__no_buckets) + (postgresql__volume_directories if postgresql__has_volume else []) }}

@@ -31,6 +31,6 @@
   when: primacy_identifier_file | default('') is file and not ansible_check_mode
 
 - name: Give the postgres user ownership of the data volume
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ postgresql__volume_directories }}"
   when: not (ansible_check_mode and postgresql__units is changed)

@@ -9,7 +9,7 @@
   ansible.builtin.import_tasks: bind_passwords.yml
 
 - name: Write postgresql.conf, pg_hba.conf and pg_ident.conf
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ postgresql__settings_folder + postgresql__settings_files }}"
   notify: [Reload PostgreSQL if it is running, Remove unused LDAP bind passwords]
   vars:

@@ -7,7 +7,7 @@
 
 # Before the packages, which start their units at once.
 - name: Override the packaged units
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: /etc/systemd/system/prometheus.service.d, state: directory}
       - path: /etc/systemd/system/prometheus.service.d/60-primacy.conf
@@ -24,7 +24,7 @@
   when: prometheus__commands | list is not subset(primacy__found_packages)
 
 - name: Write the targets, the rules, the client certificate and the routes of alerts
-  file_set:
+  primacy.primacy.file_set:
     entries: >-
       {{ {prometheus__folder: prometheus__files | combine(prometheus__main_file), prometheus__alertmanager_folder: prometheus__routes_file}
       | primacy.primacy.private_entries('prometheus') }}

@@ -6,7 +6,7 @@
   changed_when: false
 
 - name: Start Prometheus and Alertmanager, or restart them if their files have changed
-  file_set:
+  primacy.primacy.file_set:
     entries: []
     units:
       - name: prometheus-alertmanager

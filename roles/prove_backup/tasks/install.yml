@@ -25,6 +25,6 @@
     tasks_from: locales
 
 - name: Create the directory for the data
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ postgresql_data_mount }}", state: directory, owner: postgres, group: postgres, mode: "0700"}

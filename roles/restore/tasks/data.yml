@@ -3,7 +3,7 @@
 #   /var/lib/primacy-restore        pgBackRest's configuration
 #   DATA_DIR.restoring              progress files, removed once the cluster is up
 - name: Create the directories
-  file_set:
+  primacy.primacy.file_set:
     entries:
       - {path: "{{ restore__dir }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
       - {path: "{{ postgresql_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}

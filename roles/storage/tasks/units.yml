@@ -10,6 +10,6 @@
 
 # Without autoscaling, the step before has disabled it.
 - name: Enable growth at boot, for a file system that cannot grow while it is mounted
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ storage__at_boot }}"
   when: storage__did_not_grow and not storage__is_on

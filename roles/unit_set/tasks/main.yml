@@ -1,7 +1,7 @@
 ---
 # Skipped only if there is nothing to write, and the host is known to have nothing to remove.
 - name: Write or remove the units of {{ unit_set_name }}
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ unit_set_files + unit_set__units }}"
     units: "{{ [{'name': unit_set_name ~ '.' ~ unit_set_trigger}] if unit_set_is_on else [] }}"
   register: unit_set__written

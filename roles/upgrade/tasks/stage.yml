@@ -15,7 +15,7 @@
     loop_var: upgrade__role
 
 - name: Install the units that switch the files and finish the upgrade
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ 'switch_version' | primacy.primacy.host_program_files(upgrade__program ~ '.py') + upgrade__files }}"
 
 - name: Load the units

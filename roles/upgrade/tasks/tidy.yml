@@ -4,7 +4,7 @@
   changed_when: true
 
 - name: Remove the upgrade's units
-  file_set:
+  primacy.primacy.file_set:
     entries: "{{ upgrade__files | reverse | map('combine', {'state': 'absent'}) }}"
 
 - name: Remove the program that they ran
