@@ -14,6 +14,7 @@ import pytest
 from click.testing import CliRunner
 
 from primacy.cli.main import main
+from primacy.controller import build_wheel
 from primacy.controller.build_wheel import build, project_of, release_of, sources
 
 ROOT = Path(__file__).parents[2]
@@ -68,6 +69,7 @@ def test_only_what_nodes_run_changes_the_release(
     [
         "from primacy_base.hosts.tool import first",
         "import primacy_base.hosts.tool.first",
+        "from ...primacy_base.hosts.tool import (\n    first,\n)",
         "runpy.run_module('primacy_base.hosts.tool.first')",
     ],
 )
@@ -84,6 +86,16 @@ def test_the_wheel_has_the_host_modules_that_node_programs_need(tmp_path: Path, 
         (tmp_path / "src" / name).write_text(text)
 
     assert set(sources(tmp_path)) == {Path("src", name) for name in needed}
+
+
+def test_a_dry_call_builds_nothing_and_answers_as_a_real_one_once_the_wheel_is_cached(tmp_path: Path) -> None:
+    assert build_wheel.main(str(ROOT), str(tmp_path), dry=True)["wheel"] == ""
+    assert list(tmp_path.iterdir()) == []
+
+    built = build_wheel.main(str(ROOT), str(tmp_path))
+
+    assert Path(built["wheel"]).is_file()
+    assert build_wheel.main(str(ROOT), str(tmp_path), dry=True) == built
 
 
 def test_the_wheel_installs_only_commands_whose_code_it_has() -> None:

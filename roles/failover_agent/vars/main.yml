@@ -8,8 +8,8 @@ failover_agent__config: /etc/failover-agent/agent.yml
 failover_agent__release_dir: "{{ failover_agent__home }}/releases/{{ failover_agent__wheel.release }}"
 failover_agent__node_program: "{{ failover_agent__home }}/current/venv/bin/primacy-node"
 failover_agent__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
-# The output of build_wheel.py: {release, wheel, constraints, built}.
-failover_agent__wheel: "{{ failover_agent__built.stdout | from_json }}"
+# The answer of build_wheel.py: {release, wheel, constraints}.
+failover_agent__wheel: "{{ failover_agent__built.result }}"
 failover_agent__installer: "{{ lookup('ansible.builtin.file', 'install_release.sh') }}"
 # The cached result of pip for this node's platform and these pip arguments.
 failover_agent__packed: >-

@@ -18,7 +18,7 @@ upgrade__packages: >-
   {{ ['postgresql-' ~ upgrade__version, 'postgresql-client-' ~ upgrade__version]
   + (primacy_audit_packages + primacy_extension_packages + postgresql_extension_packages | default([], true)
   if inventory_hostname in groups['db'] else []) }}
-upgrade__release: "{{ (failover_agent__built.stdout | from_json).release }}"
+upgrade__release: "{{ failover_agent__built.result.release }}"
 upgrade__request:
   cluster: "{{ primacy_cluster }}"
   version: "{{ upgrade__version }}"

@@ -1,8 +1,6 @@
 """Builds the nodes' wheel, cached by the content of its sources.
 
-Usage: build_wheel.py REPOSITORY CACHE_DIR. Prints JSON: release (a content hash), wheel and constraints
-(paths), and built (false if cached). A new release restarts every agent, so the hash covers only what
-nodes run. This file runs as a script with the controller's Python, and imports nothing of Primacy.
+A new release restarts every agent, so the hash covers only what nodes run.
 """
 
 from __future__ import annotations
@@ -14,15 +12,18 @@ import json
 import os
 import re
 import stat
-import sys
 import tomllib
 import zipfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
+from primacy.controller import program
+
 PACKAGES = ("failover_agent", "primacy_base/common", "primacy/node")
 ON_DEMAND = "primacy_base/hosts"  # only the modules that PACKAGES import; roles deliver the others themselves
+# Any import of that package, and any string that names a module in it, but not the word in a sentence.
+MAY_NAME_ON_DEMAND = re.compile(rb"\.hosts\b|\bimport (?:\([^)]*|[\w ,]*)\bhosts\b")
 # Shipped but not hashed: no agent should restart for the text of `failoverctl explain`, or of a README.
 DOCUMENTATION = ("ctl/settings.json", "ctl/errors/*.toml", "*.md")
 CONSTRAINTS = "requirements-node.lock"
@@ -31,35 +32,45 @@ CONSTRAINTS = "requirements-node.lock"
 def sources(repository: Path) -> list[Path]:
     """Return the files that the wheel contains, sorted and relative to the repository."""
     src = repository / "src"
-    found = {path for package in PACKAGES for path in (src / package).rglob("*") if _is_source(path)}
+    found = {name for package in PACKAGES for name in _files(src, package)}
     unread = set(found)
     while unread:
-        unread = {path for importer in unread for path in _on_demand_imports(src, importer)} - found
+        unread = {name for importer in unread for name in _on_demand_imports(src, importer)} - found
         found |= unread
-    return sorted(path.relative_to(repository) for path in (*found, *src.glob("primacy*/__init__.py")))
+    found |= {f"{path.parent.name}/{path.name}" for path in src.glob("primacy*/__init__.py")}
+    return [Path("src", name) for name in sorted(found, key=lambda name: name.split("/"))]
 
 
-def _is_source(path: Path) -> bool:
-    return path.is_file() and "__pycache__" not in path.parts and not path.name.startswith(".")
+def _files(src: Path, package: str) -> Iterator[str]:
+    """Yield names relative to `src`. They are strings, because comparing paths took most of the time."""
+    for directory, inner, names in os.walk(src / package):
+        inner[:] = [name for name in inner if name != "__pycache__"]
+        relative = os.path.relpath(directory, src)
+        for name in names:
+            if not name.startswith(".") and Path(directory, name).is_file():
+                yield f"{relative}/{name}"
 
 
-def _on_demand_imports(src: Path, importer: Path) -> Iterator[Path]:
+def _on_demand_imports(src: Path, importer: str) -> Iterator[str]:
     """Yield the modules of ON_DEMAND that a file imports or names in a string, and their packages."""
-    is_inside = importer.is_relative_to(src / ON_DEMAND)
-    if importer.suffix != ".py" or not (is_inside or b"hosts" in importer.read_bytes()):  # parsing is slow
+    if not importer.endswith(".py"):
         return
+    code = (src / importer).read_bytes()
+    if not (importer.startswith(f"{ON_DEMAND}/") or (b"hosts" in code and MAY_NAME_ON_DEMAND.search(code))):
+        return  # parsing is slow
     targets = []
-    for node in ast.walk(ast.parse(importer.read_bytes())):
+    for node in ast.walk(ast.parse(code)):
         if isinstance(node, ast.ImportFrom):
-            base = importer.parents[node.level - 1] if node.level else src
-            targets += [base.joinpath(*(node.module or "").split("."), alias.name) for alias in node.names]
+            base = importer.split("/")[: -node.level] if node.level else []
+            base += node.module.split(".") if node.module else []
+            targets += [[*base, alias.name] for alias in node.names]
         elif isinstance(node, ast.Import):
-            targets += [src.joinpath(*alias.name.split(".")) for alias in node.names]
+            targets += [alias.name.split(".") for alias in node.names]
         elif isinstance(node, ast.Constant) and re.fullmatch(r"primacy_base(\.\w+)+", str(node.value)):
-            targets.append(src.joinpath(*str(node.value).split("."), "__main__"))  # for `python -m`
-    for name in {name for target in targets for name in (target, *target.parents)}:
-        if name.is_relative_to(src / ON_DEMAND):
-            yield from filter(Path.is_file, (name.with_suffix(".py"), name / "__init__.py"))
+            targets.append([*str(node.value).split("."), "__main__"])  # for `python -m`
+    for name in {"/".join(target[: end + 1]) for target in targets for end in range(len(target))}:
+        if f"{name}/".startswith(f"{ON_DEMAND}/"):
+            yield from (file for file in (f"{name}.py", f"{name}/__init__.py") if (src / file).is_file())
 
 
 def project_of(repository: Path) -> dict[str, Any]:
@@ -125,20 +136,20 @@ def _digest(content: bytes) -> str:
     return base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=").decode()
 
 
-def main() -> None:
-    """Build the wheel unless it is cached, and print its location."""
-    repository, cache = Path(sys.argv[1]).resolve(), Path(sys.argv[2])
-    files = sources(repository)
-    release = release_of(repository, files)
-    directory = cache / release
-    built = not any(directory.glob("*.whl"))
-    if built:
-        build(repository, files, release, directory)
-    (wheel,) = directory.glob("*.whl")
-    constraints = str(repository / CONSTRAINTS)
-    answer = {"release": release, "wheel": str(wheel), "constraints": constraints, "built": built}
-    json.dump(answer, sys.stdout)
+def main(repository: str, cache: str, dry: bool = False) -> dict[str, str]:
+    """Return the release, which is a content hash, and the paths of its wheel and constraints.
+
+    Builds the wheel unless it is cached. With `dry`, the path of a missing one is empty.
+    """
+    root = Path(repository).resolve()
+    files = sources(root)
+    release = release_of(root, files)
+    directory = Path(cache, release)
+    if not dry and not any(directory.glob("*.whl")):
+        build(root, files, release, directory)
+    wheel = next(directory.glob("*.whl"), "")
+    return {"release": release, "wheel": str(wheel), "constraints": str(root / CONSTRAINTS)}
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

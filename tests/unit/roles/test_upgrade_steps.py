@@ -19,7 +19,7 @@ VARIABLES = {
     "postgresql_data_mount": "/srv/postgresql",
     "primacy_backup": True,
     "primacy_has_secrets_manager": False,
-    "failover_agent__built": {"stdout": '{"release": "now"}'},
+    "failover_agent__built": {"result": {"release": "now"}},
     "failover_agent__waited": {"result": {"holder": "db1"}},
 }
 # A part of each command that changes or protects data.
