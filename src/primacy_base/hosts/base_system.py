@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import platform
 import pwd
 import re
 import socket
@@ -31,7 +32,19 @@ def settle(name: str, keepalive_s: int, keys_file: str, keys: Sequence[str], dry
 
     root = Path("/")
     found = {**packages(root), "users": _system_users(), "ext4": _mounted_ext4(), "paths": paths(root)}
-    return reported(changes) | {"active": active, "found": found}
+    return reported(changes) | {"active": active, "found": found, "system": system(root)}
+
+
+def system(root: Path) -> dict[str, str]:
+    """Return what the roles take from Ansible's facts, so that an upgrade shows without gathering them."""
+    release = platform.freedesktop_os_release()
+    debian = root / "etc/debian_version"
+    return {
+        "id": release["ID"],
+        "version_id": release.get("VERSION_ID", ""),
+        "debian_version": debian.read_text().strip() if debian.exists() else "",
+        "machine": platform.machine(),
+    }
 
 
 def packages(root: Path) -> dict[str, list[str]]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from pathlib import Path
 from typing import Any
@@ -25,9 +24,8 @@ FOUND = {
     "users": ["primacy_monitor", "primacy_exporter", "pgpool", "pgbouncer"],
     "paths": [f"{RELEASE}/.complete", NODE_PROGRAM],
 }
-BUILT = {"stdout": json.dumps({"release": "now"}), "stdout_lines": ["complete"]}  # the wheel, and the release
 WATCH = ["file_set", "verify_pooler"]
-AGENT = ["command", "file_set", "file_set", "file_set", "gate_rules", "file_set", "agent_restart_due"]
+AGENT = ["file_set", "file_set", "file_set", "gate_rules", "file_set", "agent_restart_due"]
 
 
 def calls(role: str, **found: list[str]) -> list[str]:
@@ -48,7 +46,8 @@ def played(role: str, live: dict[str, Any]) -> Play:
     }
     modules: dict[str, Any] = {
         "settle_host": live,
-        "command": {"stdout": "4.6.1-2"} if role == "pgpool" else BUILT,
+        "build_wheel": {"result": {"release": "now"}},
+        "command": {"stdout": "4.6.1-2" if role == "pgpool" else "", "stdout_lines": ["complete"]},
         "file_set": {"changed_paths": []},
         "read_pgbouncer": {"result": {"version": "1.24.1"}},
         "pgbouncer_auth": {"result": {"is_primary": True}},
@@ -61,7 +60,7 @@ def played(role: str, live: dict[str, Any]) -> Play:
     ("role", "expected"),
     [
         ("host_base", ["file_set", "settle_host"]),
-        ("failover_agent", AGENT),
+        ("failover_agent", ["build_wheel", *AGENT]),
         ("monitor", ["file_set", "prepare_monitor", "file_set"]),
         ("iam_login", []),
         ("pgpool", ["file_set", "file_set", *WATCH]),
@@ -101,7 +100,7 @@ def test_a_playbook_without_host_base_needs_no_mirror(role: str) -> None:
 
 
 def test_the_units_of_0_4_0_are_renamed_before_an_installed_release_is_activated() -> None:
-    assert calls("failover_agent", paths=[f"{RELEASE}/.complete"]) == ["command", *AGENT]
+    assert calls("failover_agent", paths=[f"{RELEASE}/.complete"]) == ["build_wheel", "command", *AGENT]
 
 
 def test_the_link_in_a_release_of_0_4_0_is_not_taken_for_its_own_program(tmp_path: Path) -> None:
@@ -127,6 +126,14 @@ def test_a_package_that_is_removed_or_open_to_autoremove_is_not_found(tmp_path: 
     (tmp_path / "var/lib/apt/extended_states").write_text(marks)
 
     assert base_system.packages(tmp_path) == {"packages": ["a", "b"], "held": ["b"]}
+
+
+def test_the_system_differs_after_an_upgrade_of_debian(tmp_path: Path) -> None:
+    other = base_system.system(tmp_path)
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/debian_version").write_text("13.1\n")
+
+    assert base_system.system(tmp_path) == other | {"debian_version": "13.1"} != other
 
 
 def test_the_plan_shows_the_changes_that_a_host_program_names() -> None:
