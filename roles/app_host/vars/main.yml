@@ -15,6 +15,4 @@ app_host__sysctl:
     # Written by Primacy; docs/how-to/connect.md says what it is for.
     -net.ipv4.tcp_retries2 = {{ app_host_tcp_retries2 }}
 app_host__ca_on_nodes: /etc/primacy/tls/ca.crt
-# A node need not be in primacy_client_cidrs. A refusal by pg_hba.conf still comes from a server with the cluster's certificate.
-app_host__is_reached: >-
-  {{ app_host__answer.stdout | default('') in app_host__check.in_recovery or 'pg_hba.conf' in app_host__answer.stderr | default('') }}
+app_host__problem: "{{ app_host__answer.result.problem | default(app_host__answer.msg) }}"

@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from primacy_base.hosts import clients
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.unit.roles.region import ROOT
 
@@ -120,3 +121,18 @@ def test_a_server_in_the_wrong_state_fails_the_check(server: tuple[Path, int]) -
 
     assert done.returncode != 0
     assert "EndpointUnreachable" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("database", "password", "problem"),
+    [("postgres", PASSWORD, ""), ("postgres", "wrong", "password"), ("it's \\ not", PASSWORD, "it's \\ not")],
+)
+def test_one_attempt_names_its_problem(
+    server: tuple[Path, int], database: str, password: str, problem: str
+) -> None:
+    connection = {"host": "127.0.0.1", "port": server[1], "user": "app", "dbname": database}
+
+    found = clients.log_in(connection, timeout_s=0, password=password)["problem"]
+
+    assert problem in found if problem else found == ""
+    assert password not in found
