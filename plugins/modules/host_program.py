@@ -84,6 +84,7 @@ PROGRAMS = {  # the module and the function of each
     "install_library": ("install_library", "install"),
     "load_cib": ("load_cib", "load"),
     "locked_out_roles": ("read_objects", "locked_out"),
+    "log_in": ("clients", "log_in"),
     "login_digests": ("read_objects", "login_digests"),
     "make_locales": ("make_locales", "make_locales"),
     "outdated_collations": ("collations", "outdated"),
