@@ -1,5 +1,5 @@
 ---
-# Takes failover_agent__wait: timeout_s, nodes (default: all) and routed.
+# Takes failover_agent__wait: timeout_s, nodes (default: all), routed, and brief for a status without the fields that vary.
 # After import_role, the status that met the condition is failover_agent__healthy.
 - name: Wait until the cluster is healthy
   primacy.primacy.host_program:

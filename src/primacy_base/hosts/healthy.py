@@ -187,9 +187,9 @@ def wait_healthy(
 ) -> dict[str, Any]:
     """Wait. With `stalled_s`, the result has `progress` for another call, for as long as there is any."""
     read = Progress(lambda _timeout_s: agent_status(), nodes, progress or {})
-    status, found = wait(read, nodes, routed, timeout_s)
+    _, found = wait(read, nodes, routed, timeout_s)
     again = found and stalled_s and not read.has_stalled(stalled_s)
-    return {"status": status, "problems": ", ".join(found), "progress": read.record if again else {}}
+    return {"problems": ", ".join(found), "progress": read.record if again else {}}
 
 
 def _state_of(node: str, status: ClusterStatus) -> str:

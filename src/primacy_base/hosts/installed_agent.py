@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ..common import programs
+from ..common.cluster_status import ClusterStatus
 from ..common.errors import Failure
 from .system import POSTGRES, STATUS_S, is_active, must, reported, run, unit_problems
 
@@ -65,18 +66,32 @@ def require_node_program(node: str, path: str, other_remedy: str) -> None:
 
 
 def require_healthy(
-    node: str, timeout_s: float, nodes: Sequence[str] | None = None, routed: bool = False
+    node: str, timeout_s: float, nodes: Sequence[str] | None = None, routed: bool = False, brief: bool = False
 ) -> Any:
-    """Wait for `nodes` or else all, and perhaps the route. Return the status that met the conditions."""
+    """Wait for `nodes` or else all, and perhaps the route. Return the status that met the conditions.
+
+    With `brief`, return only what stays the same while the cluster has the same primary.
+    """
     conditions = ["--healthy"] if nodes is None else [f"--node={name}" for name in nodes]
     argv = ["failoverctl", "wait", "--json", "--timeout", str(timeout_s), *conditions]
     done = programs.run(argv + ["--routed"] * routed, timeout_s=float(timeout_s) + STATUS_S)
     if done.ok:
-        return json.loads(done.out)
+        status = json.loads(done.out)
+        return _brief(status) if brief else status
 
     problem = json.loads(done.out or "{}").get("value") or done.err.strip() or f"exit status {done.status}"
     hint = f"run `primacy status`, then `primacy explain --node {node}`. Then repeat the command."
     raise Failure("ClusterNotWhole", f"the cluster is not healthy, as seen from {node}: {problem}.", hint)
+
+
+def _brief(status: ClusterStatus) -> dict[str, Any]:
+    partner = status.get("partner")
+    return {
+        "holder": status["holder"],
+        "system_identifier": status["system_identifier"],
+        "members": [{"name": name} for name in sorted(member["name"] for member in status["members"])],
+        "partner": {"state": partner["state"]} if partner else None,
+    }
 
 
 def read_mode(is_standby: bool) -> str:

@@ -71,7 +71,7 @@ def test_playbooks_wait_on_a_node_of_an_earlier_release(tmp_path, monkeypatch, s
     (tmp_path / "failoverctl").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.defpath}")
 
-    assert healthy.wait_healthy(timeout_s=0) == {"status": seen, "problems": problems, "progress": {}}
+    assert healthy.wait_healthy(timeout_s=0) == {"problems": problems, "progress": {}}
 
 
 @pytest.mark.parametrize(

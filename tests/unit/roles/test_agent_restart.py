@@ -80,6 +80,18 @@ def test_the_wait_names_its_conditions(wait, arguments, options):
     assert wait(arguments, 'echo "\\"$*\\""').split() == ["wait", "--json", "--timeout", "15", *options]
 
 
+@pytest.mark.parametrize("partner", [None, {"state": "standby", "lag_bytes": 7}])
+def test_a_brief_status_has_nothing_that_varies(wait, partner):
+    members = [{"name": "db2", "lag_bytes": 3}, {"name": "db1", "lsn": "0/1"}]
+    stable = {"holder": "db1", "system_identifier": "7"}
+    status = json.dumps(stable | {"epoch": 4, "members": members, "partner": partner})
+
+    assert wait({"brief": True, "timeout_s": 0}, f"echo '{status}'") == stable | {
+        "members": [{"name": "db1"}, {"name": "db2"}],
+        "partner": partner and {"state": "standby"},
+    }
+
+
 @pytest.mark.parametrize(
     ("output", "problem"),
     [
