@@ -9,6 +9,7 @@
       network: "{{ ownership_network }}"
       iam: "{{ ownership_iam }}"
       services: "{{ ownership_services }}"
+      dry: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: ownership_found
   changed_when: ownership__step is defined and ownership_found.result.untagged | default([]) | length > 0

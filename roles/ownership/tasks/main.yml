@@ -3,7 +3,7 @@
 - name: Look up whose the resources are, and tag the cluster's own
   ansible.builtin.import_tasks: list.yml
   vars:
-    ownership__step: "{{ 'list' if ansible_check_mode else 'tag' }}"
+    ownership__step: tag
 
 - name: Refuse foreign resources that have one of the cluster's names
   ansible.builtin.assert:

@@ -13,5 +13,6 @@
       is_complete: >-
         {{ primacy__is_partial is not defined and ansible_limit | default('all', true) == 'all'
         and 'all' in ansible_run_tags and ansible_skip_tags | length == 0 }}
+      dry: "{{ ansible_check_mode }}"
   run_once: true
   when: not ansible_check_mode

@@ -39,18 +39,32 @@ def record(
     dynamodb: DynamoDBClient, table: str, cluster: str, sources: Sequence[str], *, is_complete: bool = True
 ) -> None:
     """Record a run, under the playbook lock. One that is not complete only supersedes other inventories."""
-    inventory = inventory_digest(sources)
-    earlier = [one for one in _inventories(_read(dynamodb, table, cluster)) if one != inventory]
-    attributes: dict[str, object] = {"inventories_json": [*earlier, inventory][-KEPT_INVENTORIES:]}
-    if is_complete:
-        attributes["digests_json"] = _digests(sources, COLLECTION)
-
+    attributes = _attributes(_read(dynamodb, table, cluster), sources, is_complete=is_complete)
     dynamodb.update_item(
         TableName=table,
         Key=_key(cluster),
         UpdateExpression="SET " + ", ".join(f"{name} = :{name}" for name in attributes),
         ExpressionAttributeValues={f":{name}": {"S": json.dumps(one)} for name, one in attributes.items()},
     )
+
+
+def is_recorded(
+    dynamodb: DynamoDBClient, table: str, cluster: str, sources: Sequence[str], *, is_complete: bool
+) -> bool:
+    """True if `record` would change nothing."""
+    recorded = _read(dynamodb, table, cluster)
+    return recorded | _attributes(recorded, sources, is_complete=is_complete) == recorded
+
+
+def _attributes(
+    recorded: Mapping[str, Any], sources: Sequence[str], *, is_complete: bool
+) -> dict[str, object]:
+    inventory = inventory_digest(sources)
+    earlier = [one for one in _inventories(recorded) if one != inventory]
+    attributes: dict[str, object] = {"inventories_json": [*earlier, inventory][-KEPT_INVENTORIES:]}
+    if is_complete:
+        attributes["digests_json"] = _digests(sources, COLLECTION)
+    return attributes
 
 
 def is_superseded(dynamodb: DynamoDBClient, table: str, cluster: str, sources: Sequence[str]) -> bool:
@@ -118,9 +132,23 @@ def _variables(sources: Sequence[str]) -> Iterator[str]:
 
 
 def main(
-    region: str, table: str, cluster: str, sources: Sequence[str], *, is_needed: bool, is_complete: bool
+    region: str,
+    table: str,
+    cluster: str,
+    sources: Sequence[str],
+    *,
+    is_needed: bool,
+    is_complete: bool,
+    dry: bool = False,
 ) -> dict[str, object]:
-    """A run that has made its changes succeeds, also if it cannot record them."""
+    """A run that has made its changes succeeds, also if it cannot record them.
+
+    The record is no change of the cluster. With `dry`, the answer has `is_due` if it is outdated.
+    """
+    if dry:
+        dynamodb = aws.client("dynamodb", region, aws.BRIEF)
+        is_due = not is_recorded(dynamodb, table, cluster, sources, is_complete=is_complete)
+        return {"changed": False, "is_due": True} if is_due else {"changed": False}
     try:
         record(aws.client("dynamodb", region, aws.BRIEF), table, cluster, sources, is_complete=is_complete)
     except aws.ERRORS as error:

@@ -33,8 +33,11 @@ SELECT EXISTS (SELECT FROM {}
 """
 
 
-def reset_once(socket: str, port: int, done: str = DONE) -> dict[str, object]:
-    """Without a running server, or a database that has the extension, a later call does it."""
+def reset_once(socket: str, port: int, done: str = DONE, dry: bool = False) -> dict[str, object]:
+    """Without a running server, or a database that has the extension, a later call does it.
+
+    With `dry`, the answer has `is_due` if a real call would reset them, or change the file `done`.
+    """
     import psycopg
 
     def connect(database: str) -> Any:
@@ -48,7 +51,9 @@ def reset_once(socket: str, port: int, done: str = DONE) -> dict[str, object]:
     with connection:
         tracks = connection.execute(TRACKS).fetchone()
         databases = [name for (name,) in connection.execute(database_names.CONNECTABLE)]
-    if tracks == (True,):
+    if tracks == (True,) and Path(done).exists():
+        if dry:
+            return {"changed": False, "is_due": True}
         Path(done).unlink(missing_ok=True)
     if tracks != (False,) or Path(done).exists():
         return {"changed": False}
@@ -57,6 +62,8 @@ def reset_once(socket: str, port: int, done: str = DONE) -> dict[str, object]:
         with contextlib.suppress(psycopg.OperationalError), connect(database) as connection:
             calls = [call for (call,) in connection.execute(CALLS)]
             if len(calls) == 2:
+                if dry:
+                    return {"changed": False, "is_due": True}
                 is_reset = _reset(connection, *calls)
                 write_durably(Path(done), "", mode=0o644)
                 return {"changed": is_reset}

@@ -212,6 +212,17 @@ def test_the_agents_polling_is_no_reason_to_reset_the_statistics(server: Server,
     assert (result, (tmp_path / "done").exists()) == ({"changed": False}, True)
 
 
+def test_a_dry_reset_writes_nothing_and_differs_until_the_real_one(server: Server, tmp_path: Path) -> None:
+    def reset(dry: bool) -> object:
+        return statement_statistics.reset_once(str(server.place), server.port, str(tmp_path / "done"), dry)
+
+    due = reset(dry=True)
+    assert not (tmp_path / "done").exists()
+
+    reset(dry=False)
+    assert reset(dry=True) == reset(dry=False) != due
+
+
 def test_our_own_sessions_show_no_verifier_whatever_the_server_tracks(server: Server) -> None:
     with server.connect() as session:
         session.execute("SET pg_stat_statements.track_utility = on")

@@ -1,6 +1,7 @@
 """List the resources that have a cluster's names or tags, and whose they are, for roles/ownership.
 
 The step `list` changes nothing. `tag` adds the missing tags to ours, unless a wanted name is foreign.
+With `dry`, it only names them.
 """
 
 from __future__ import annotations
@@ -35,12 +36,12 @@ def run(client: Client, owner: Owner, request: dict[str, Any], *, tags: bool) ->
     }
 
 
-def main(step: str, **request: Any) -> dict[str, Any]:
+def main(step: str, dry: bool = False, **request: Any) -> dict[str, Any]:
     owner = Owner.from_environment(request["cluster"], request["region"])
     action = f"cannot tell which resources belong to the cluster '{owner.cluster}'"
     hint = "check your credentials, and compare their permissions with `primacy iam-policy`."
     with aws.failing_as("OwnershipUnknown", hint, action):  # no answer must never count as "does not exist"
-        return run(aws.clients(aws.session(owner.region)), owner, request, tags=step == "tag")
+        return run(aws.clients(aws.session(owner.region)), owner, request, tags=step == "tag" and not dry)
 
 
 if __name__ == "__main__":
