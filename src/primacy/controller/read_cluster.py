@@ -59,7 +59,9 @@ def read(session: Session, cluster: str, secrets: Path) -> dict[str, Any]:
                 "az": one["AvailabilityZone"],
                 "cidr": one["CidrBlock"],
             }
-            for one in ec2.describe_subnets(Filters=tagged)["Subnets"]
+            for one in sorted(
+                ec2.describe_subnets(Filters=tagged)["Subnets"], key=lambda one: one["SubnetId"]
+            )
             for kind in ("private", "public")
             if (name := tag_of(one, "Name")) == f"{cluster}-{kind}-{one['AvailabilityZone']}"
         ],
@@ -100,7 +102,7 @@ def _volumes(ec2: EC2Client, launched: dict[str, InstanceTypeDef]) -> list[dict[
             "gib": volume["Size"],
             "key": volume.get("KmsKeyId", ""),
         }
-        for volume in aws.volumes(ec2, *filters)
+        for volume in sorted(aws.volumes(ec2, *filters), key=lambda one: one["VolumeId"])
         for attached in volume["Attachments"]
         if attached["InstanceId"] in launched
         and attached["Device"] in (launched[attached["InstanceId"]]["RootDeviceName"], DATA_DEVICE)

@@ -14,10 +14,11 @@ from ..common.psql import psql
 from .system import agent_status
 
 QUERY_TIMEOUT_S = 10
+# Without the columns that VACUUM advances, the answer stays the same while the databases do.
 QUERY = """
 select json_build_object(
-  'databases', (select json_object_agg(datname, to_jsonb(d) || jsonb_build_object('encoding',
-                pg_encoding_to_char(encoding))) from pg_database d),
+  'databases', (select json_object_agg(datname, to_jsonb(d) - 'datfrozenxid' - 'datminmxid'
+                || jsonb_build_object('encoding', pg_encoding_to_char(encoding))) from pg_database d),
   'encodings', (select coalesce(json_object_agg(e, pg_encoding_to_char(pg_char_to_encoding(e::name))), '{}')
                 from unnest(string_to_array(:'encodings', ',')) e))
 """
@@ -49,7 +50,7 @@ def read(root: Path | str, encodings: list[str]) -> dict[str, Any] | None:
         "mount": mount,
         "backup": {key: conf[key] for key in ("repo1-s3-bucket", "repo1-s3-kms-key-id") if key in conf},
         "authorities": _text(root / "etc/primacy/tls/ca.crt"),
-        "keys": [f"/{key.relative_to(root)}" for key in root.glob("etc/primacy/keys/*.key")],
+        "keys": sorted(f"/{key.relative_to(root)}" for key in root.glob("etc/primacy/keys/*.key")),
         **(_pair() if re.search(r"(?m)^partner:", agent) else {"pair_state": ""}),
         **_databases(data_dir, encodings),
     }

@@ -159,7 +159,7 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     )
 
     owned.sql(NO_AUDIT)
-    assert "shop" in found["primacy__node"]["result"]["databases"]
+    assert not {"datfrozenxid", "datminmxid"} & found["primacy__node"]["result"]["databases"]["shop"].keys()
     adopted = found["adopt__inspected"]["result"]["settings"]
     assert (adopted["search_path"], adopted["TimeZone"]) == ("sales, public", "Asia/Tokyo")
     assert [found[name]["stdout"] for name in ("postgresql__offers", "backup__due")] == ["t", "f"]
