@@ -242,7 +242,7 @@ def test_each_mistake_in_the_settings_is_refused_by_name(name: str, change: dict
 def test_timings_are_validated_as_the_agent_validates_them(
     overrides: dict[str, object], profile: str, named: str
 ) -> None:
-    complaints = timings.timings_complaints(overrides, profile)
+    complaints = timings.main(overrides, profile)
 
     assert bool(complaints) is bool(named)
     assert named in "".join(complaints)

@@ -9,7 +9,7 @@ from failover_agent.core.timings import PROFILES, complaints, with_overrides
 from primacy.controller import program
 
 
-def timings_complaints(overrides: Mapping[str, object], profile: str) -> list[str]:
+def main(overrides: Mapping[str, object], profile: str) -> list[str]:
     """Return the errors in a profile with its overrides, each with the sum that is violated."""
     plain = asdict(PROFILES[profile])
     if strange := sorted(set(overrides) - set(plain)):
@@ -22,4 +22,4 @@ def timings_complaints(overrides: Mapping[str, object], profile: str) -> list[st
 
 
 if __name__ == "__main__":
-    program.run(timings_complaints)
+    program.run(main)
