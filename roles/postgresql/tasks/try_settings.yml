@@ -7,6 +7,7 @@
       config_dir: "{{ postgresql__config_dir }}"
       files: "{{ postgresql__bind_files | combine(postgresql__rendered) }}"
       writable_paths: "{{ postgresql_writable_paths or [] }}"
+      dry: false # check mode tests the settings too; only the repetition of a recorded call does not
   register: postgresql__tried
   failed_when: false
   check_mode: false

@@ -2,31 +2,57 @@
 
 from __future__ import annotations
 
+import json
+import re
+from pathlib import Path
+
 from ..common import programs
 from . import system
 from .read_objects import ask
 
 TIMER = "failover-backup.timer"
+SETTINGS = Path("/etc/primacy/backup.json")
+READ_S = 120.0
 AS_POSTGRES = ("runuser", "-u", "postgres", "--", "failover-backup")
 ARCHIVER = """
 SELECT json_build_array(current_setting('archive_mode') = 'on',
-  last_archived_time IS NULL OR coalesce(last_failed_time > last_archived_time, false)) FROM pg_stat_archiver
+  last_archived_time IS NULL OR coalesce(last_failed_time > last_archived_time, false),
+  (SELECT system_identifier::text FROM pg_control_system())) FROM pg_stat_archiver
 """
 
 
 def prepare(port: int, dry: bool = False) -> dict[str, bool]:
     """Create the stanza, and verify that WAL reaches the bucket. Raises Failure.
 
-    That archives a segment, so with `dry` it is due only if the archiver's last attempt did not succeed.
+    That archives a segment, so with `dry` it is due only if the archiver's last attempt did not succeed,
+    or the repository does not show this system's stanza.
     """
-    archives, is_failing = ask(ARCHIVER, port)
+    archives, is_failing, identifier = ask(ARCHIVER, port)
     if dry or not archives:
-        return {"changed": archives and is_failing, "archives": archives}
+        return {"changed": archives and (is_failing or not has_stanza(identifier)), "archives": archives}
 
     done = programs.run((*AS_POSTGRES, "--prepare"), timeout_s=system.STALLED_S)
     hint = "check that this node can write to the backup bucket, then repeat the command."
     output = system.checked("HostProgramFailed", hint, "failover-backup --prepare", done)
     return {"changed": "stanza-made" in output, "archives": True}
+
+
+def has_stanza(system_identifier: str, settings_file: Path = SETTINGS) -> bool:
+    """True if the repository answers, and its backups and its archive are both bound to this system."""
+    if not settings_file.exists():  # check mode has not installed it
+        return False
+    settings = json.loads(settings_file.read_text())
+    config = settings.get("config", "/etc/pgbackrest.conf")
+
+    for kind in ("backup", "archive"):
+        argv = ("pgbackrest", f"--config={config}", "repo-get", f"{kind}/{settings['stanza']}/{kind}.info")
+        try:
+            info = programs.run(argv, user=settings.get("user", "postgres"), timeout_s=READ_S).out
+        except programs.TookTooLong:
+            return False
+        if re.findall(r"(?m)^db-system-id=(\d+)", info) != [system_identifier]:
+            return False
+    return True
 
 
 def retire(dry: bool = False) -> dict[str, object]:

@@ -83,7 +83,8 @@ def _growth(device: str, size_gib: int) -> dict[str, object]:
     old_bytes = filesystem_bytes(device)
     new_bytes = max(size_gib * GIB, device_bytes(device))
     if new_bytes - old_bytes < UNUSABLE_BYTES:
-        return {"changed": False}
+        # `grow` would withdraw the request for a full check at the next boot.
+        return {"changed": False, "is_due": True} if MARKER.exists() else {"changed": False}
     before, after = ({"size": f"{round(size / GIB)} GiB"} for size in (old_bytes, new_bytes))
     return {"changed": True, "diff": [{"after_header": "data file system", "before": before, "after": after}]}
 

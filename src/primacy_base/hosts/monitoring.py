@@ -14,7 +14,7 @@ from ..common.errors import Failure
 from ..common.programs import Finished
 from ..common.psql import psql
 from ..common.wait import wait_until
-from .system import checked, must, reported
+from .system import checked, must, reported, run
 
 SOCKETS = Path("/run/postgresql")
 LOCKED_OUT = SOCKETS / "primacy-locked-out"
@@ -59,9 +59,12 @@ def prepare_exporter(port: int, dry: bool) -> dict[str, Any]:
         return reported([])
 
     changes = _settle_role(port, "primacy_exporter", EXPORTER_IS_LIMITED, EXPORTER_LIMITS, dry=dry)
+    query = ("psql", "-XAtq", "-h", str(SOCKETS), "-p", str(port), "-d", "postgres", "-c", "SELECT 1")
+    login = ("runuser", "-u", "primacy_exporter", "--", *query)
     if not dry:
-        login = ("psql", "-XAtq", "-h", str(SOCKETS), "-p", str(port), "-d", "postgres", "-c", "SELECT 1")
-        must(*FAILED, "runuser", "-u", "primacy_exporter", "--", *login)
+        must(*FAILED, *login)
+    elif not changes and not run(*login).ok:  # check mode has installed neither the user nor its rule
+        return reported([]) | {"is_due": True}
     return reported(changes)
 
 

@@ -82,13 +82,15 @@ def apply(root: str = "/", run: Callable[..., Finished] = system.run) -> dict[st
 
 
 def preview(request: dict[str, Any], root: str = "/") -> dict[str, object]:
-    """Return as Ansible's diff what `apply` would write, if sizing.json held `request`."""
+    """Return as Ansible's diff what `apply` would write, if sizing.json held `request`.
+
+    The answer has `is_due` if `apply` would only have the server reload the file.
+    """
     before = _text(Path(root, CONF))
     after = _fitted(Path(root), request, before)
-    return {
-        "changed": after != before,
-        "diff": [{"after_header": f"/{CONF}", "before": before, "after": after}],
-    }
+    if after != before:
+        return {"changed": True, "diff": [{"after_header": f"/{CONF}", "before": before, "after": after}]}
+    return system.unchanged(is_due=after != _text(Path(root, LOADED)))
 
 
 def _fitted(base: Path, request: dict[str, Any], before: str) -> str:

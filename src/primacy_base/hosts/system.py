@@ -96,6 +96,11 @@ def reported(changes: Sequence[str]) -> dict[str, Any]:
     return {"changed": bool(changes), "msg": "\n".join(changes)}
 
 
+def unchanged(*, is_due: bool) -> dict[str, Any]:
+    """Return the answer of a dry call. `is_due` marks work or a refusal that no plan lists as a change."""
+    return {"changed": False, "is_due": True} if is_due else {"changed": False}
+
+
 def nft(commands: str, timeout_s: float = TIMEOUT_S) -> Finished:
     """Apply nftables commands atomically."""
     return programs.run(("/usr/sbin/nft", "-f", "-"), stdin=commands + "\n", timeout_s=timeout_s)

@@ -19,14 +19,21 @@ HARMLESS = re.compile(
 )
 
 
-def problems(bin_dir: str, config_dir: str, files: dict[str, str], writable_paths: list[str]) -> list[str]:
-    """Return what is wrong. Starts no server if `files` are unchanged or PostgreSQL is not installed yet."""
+def problems(
+    bin_dir: str, config_dir: str, files: dict[str, str], writable_paths: list[str], dry: bool = False
+) -> list[str]:
+    """Return what is wrong. Starts no server if `files` are unchanged or PostgreSQL is not installed yet.
+
+    With `dry` it starts none at all, and changed files count as a problem.
+    """
     found = [
         f"postgresql_writable_paths has {path}, which is not a directory"
         for path in writable_paths
         if not Path(path).is_dir()
     ]
     if differs(Path(config_dir), files) and Path(bin_dir, "initdb").exists():
+        if dry:
+            return [*found, "the new settings were not tested"]
         scratch = tempfile.mkdtemp(prefix="try-server-", dir="/var/tmp")  # not a tmpfs
         try:
             shutil.chown(scratch, "postgres", "postgres")

@@ -63,3 +63,15 @@ def test_a_mounted_file_system_is_resized_once_without_a_check_and_not_in_a_dry_
 
     assert [filesystem.grow("device", marker) for _ in range(2)] == [True, False]
     assert calls.read_text().splitlines() == ["resize2fs device []"]
+
+
+def test_a_dry_run_finds_a_needless_request_to_grow_at_boot(volume, monkeypatch):
+    marker, _ = volume()
+    monkeypatch.setattr(filesystem, "MARKER", marker)
+    filesystem.grow("device", marker)
+    assert filesystem.grow_to("device", 1, dry=True) == {"changed": False}
+
+    marker.touch()
+
+    assert filesystem.grow_to("device", 1, dry=True) == {"changed": False, "is_due": True}
+    assert marker.exists()

@@ -116,6 +116,16 @@ def test_a_preview_has_the_new_settings_and_writes_none(node: Node) -> None:
     assert "shared_buffers = '1024MB'" in smaller["diff"][0]["after"]
 
 
+def test_a_preview_answers_as_a_real_run_unless_a_reload_is_due(node: Node) -> None:
+    request = json.loads((node.root / sizing.REQUEST).read_text())
+    real = sizing.apply(str(node.root), node.systemctl)
+    assert sizing.preview(request, str(node.root)) == real
+
+    (node.root / sizing.LOADED).unlink()
+
+    assert sizing.preview(request, str(node.root)) == real | {"is_due": True}
+
+
 def test_a_resize_changes_only_the_sized_processes_of_pgbackrest(node: Node) -> None:
     text = "[global]\nprocess-max=2\n[global:backup]\nprocess-max={}\n[global:restore]\nprocess-max={}\n"
     (node.root / sizing.BACKUP).write_text(text.format(2, 8))
