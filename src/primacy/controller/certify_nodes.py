@@ -8,6 +8,8 @@ fewer than renew_days left, or its addresses, issuer or instance have changed.
 `host_keys` ({name: {kind: public key}}) has keys that hosts have made. Each gets a certificate, and its .key
 file holds only the path on the host. Such a rotation also reissues all other certificates, and deletes those
 of features that were turned off. Returns the files of the new certificates.
+
+With `dry`, nothing is written, and a missing record of a certificate's instance is returned too.
 """
 
 from __future__ import annotations
@@ -170,9 +172,12 @@ def main(**request: Any) -> list[str]:
                 if not is_dry:
                     wanted.path.parent.mkdir(mode=0o700, exist_ok=True)
                     issue(wanted, authority, request["days"], host_keys.get(name, {}).get(kind, ""))
+            elif is_dry and instance and not recorded:
+                issued.append(f"{kind}/{record.name}")
             if instance and instance != recorded and not is_dry:
                 write_durably(record, instance.encode())
-    for unused in {f"{kind}/{name}.crt" for name in host_keys for kind in host_keys[name]} - {*issued}:
+    certified = {f"{kind}/{name}.crt" for name in host_keys for kind in host_keys[name]}
+    for unused in () if is_dry else certified - {*issued}:
         for suffix in (".crt", ".key"):
             (folder / unused).with_suffix(suffix).unlink(missing_ok=True)
     return issued

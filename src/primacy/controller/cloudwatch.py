@@ -69,6 +69,7 @@ class CloudWatch:
         self._owner = Owner.from_environment(request.cluster, request.region)
         self.changed: list[str] = []
         self.notes: list[str] = []
+        self.lacks_data = False  # found by a dry run, where a real one would wait
 
     def resources(self) -> Iterator[Resource]:
         """Yield what has one of the cluster's names."""
@@ -109,6 +110,9 @@ class CloudWatch:
         tags = tag_list(self._owner.tags())
         if not request.dry:
             self._await_data()
+        elif found:
+            has_all = partial(all, (self._has_data(*one) for one in self._awaited()))
+            self.lacks_data = not unless(has_all, *aws.DENIED)
         if not request.topic:
             self.notes.append("Nobody is notified if all nodes are down. HINT: set primacy_sns_topic.")
         for alarm in alarms(request.cluster, request.topic):
@@ -213,9 +217,12 @@ class CloudWatch:
         self.changed.append(what)
         return not self._request.dry
 
-    def _await_data(self) -> None:
+    def _awaited(self) -> list[tuple[str, str]]:
         """A node sends LogDelay only after CloudWatch Logs has accepted both of its logs."""
-        missing = [("Serving", ""), *(("LogDelay", node) for node in self._request.running)]
+        return [("Serving", ""), *(("LogDelay", node) for node in self._request.running)]
+
+    def _await_data(self) -> None:
+        missing = self._awaited()
         for _ in poll(self._request.within_s, ASK_EVERY_S):
             if not (missing := [one for one in missing if not self._has_data(*one)]):
                 return
@@ -267,7 +274,7 @@ def main(step: str, **fields: Any) -> dict[str, object]:
     client = aws.clients(aws.session(request.region), aws.PATIENT if request.in_use else aws.BRIEF)
     setup = CloudWatch(request, client("cloudwatch"), client("logs"))
     {"prepare": setup.prepare, "watch": setup.watch, "remove": setup.remove}[step]()
-    return {"changed": setup.changed, "notes": setup.notes}
+    return {"changed": setup.changed, "notes": setup.notes} | ({"is_due": True} if setup.lacks_data else {})
 
 
 if __name__ == "__main__":

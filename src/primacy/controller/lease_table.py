@@ -151,7 +151,7 @@ def settle(client: Client, owner: Owner, name: str, template: str, *, dry: bool 
         if _update(stacks, wanted):
             _wait(stacks, "update", name)
             yield "stack"
-    if _record_user(find(client, name)[0], owner):
+    if complete_tags(_as_user(find(client, name)[0], owner), owner):
         yield "tags"
 
 
@@ -163,6 +163,9 @@ def _preview(owner: Owner, name: str, table: Resource | None, stack: Resource | 
     elif stack and (missing := {k: v for k, v in owner.custom_tags.items() if k not in stack.tags}):
         diff.change(f"CloudFormation stack {stack.name}", "tags", {}, missing)
         yield "stack"
+    elif (as_user := _as_user(table, owner)) and (missing := as_user.missing_tags(owner)):
+        diff.change(f"DynamoDB table {name}", "tags", dict.fromkeys(missing), missing)
+        yield "tags"
 
 
 def _update(stacks: CloudFormationClient, wanted: UpdateStackInputTypeDef) -> bool:
@@ -175,11 +178,11 @@ def _update(stacks: CloudFormationClient, wanted: UpdateStackInputTypeDef) -> bo
     return True
 
 
-def _record_user(table: Resource | None, owner: Owner) -> bool:
+def _as_user(table: Resource | None, owner: Owner) -> Resource | None:
     """On a table that has no room for more tags, the cluster's items alone record it."""
     if table is None or len({*table.tags, *owner.shared_tags()}) > TAGS_MAX:
-        return False
-    return complete_tags(replace(table, implied_tags=owner.user_tag()), owner)
+        return None
+    return replace(table, implied_tags=owner.user_tag())
 
 
 def delete_stack(stacks: CloudFormationClient, table: str) -> None:

@@ -159,6 +159,7 @@ class Balancer:
         self._record = secrets_dir / f"{side}-balancer"
         self._label = f"load balancer {self._name}"
         self.changed: list[str] = []
+        self.is_due = False  # a dry run has found that a real one would wait, fail or delete the record
 
     def create(self, vpc_id: str, port: str, check_port: str, *subnets: str) -> None:
         """Start to create the balancer, without targets. AWS takes a few minutes to activate it."""
@@ -231,6 +232,7 @@ class Balancer:
         """Make these instances the targets. A stopped one stays registered, but AWS cannot add it."""
         group = self._group()
         if group is None and self._only_checks:
+            self.is_due = True
             return  # `create` has reported it
         if group is None:
             raise Failure(
@@ -276,6 +278,7 @@ class Balancer:
             if self._only_checks:
                 self.changed.append("delete_load_balancer")
         if self._only_checks:
+            self.is_due = self._record.exists()
             return
 
         self._record.with_suffix(".verified").unlink(missing_ok=True)  # playbooks/internal/balancer.yml
@@ -340,6 +343,7 @@ class Balancer:
 
     def _wait(self, awaited: Callable[[], str], remedy: str) -> None:
         if self._only_checks:
+            self.is_due = bool(awaited())
             return
         for _ in poll(PATIENCE_S, STEP_S):
             if not (why := awaited()):
@@ -371,7 +375,7 @@ def main(
     ec2 = aws.client("ec2", region)
     balancer = Balancer(elb, ec2, cluster, Path(secrets_dir), side, dry=dry)
     getattr(balancer, step)(*args)
-    return {"changed": balancer.changed}
+    return {"changed": balancer.changed, **({"is_due": True} if balancer.is_due else {})}
 
 
 if __name__ == "__main__":

@@ -61,6 +61,10 @@ def has_keys(root: Path, comment: str) -> bool:
         return False
 
 
+def _recorded(root: Path) -> str | None:
+    return (root / RECORD).read_text().strip() if (root / RECORD).is_file() else None
+
+
 def _files(root: Path, record: Mapping[str, str], *, is_stored: bool, dry: bool) -> Iterator[str]:
     ignore, recorded = root / ".gitignore", root / RECORD
     if not ignore.is_file():
@@ -69,7 +73,7 @@ def _files(root: Path, record: Mapping[str, str], *, is_stored: bool, dry: bool)
             write_durably(ignore, b"*\n")
         yield str(ignore)
 
-    old, new = recorded.read_text().strip() if recorded.is_file() else None, json.dumps(record)
+    old, new = _recorded(root), json.dumps(record)
     if record and old != new:
         if not dry:
             write_durably(recorded, new.encode())
@@ -88,11 +92,13 @@ def main(
         is_planned = dry and bool(changed)  # so nothing in it can be looked at or tried
         if not is_planned:
             changed += _files(root, record, is_stored=is_stored, dry=dry)
+        is_due = dry and not changed and record and _recorded(root) != json.dumps(record)
     except OSError as error:
         hint = "check primacy_secrets_dir, and that you own the directory."
         raise Failure("SecretsUnavailable", f"cannot set up {root}: {error}.", hint) from error
     has_its_keys = has_keys(root, str(record.get("cluster")))
-    return {"changed": changed, "is_planned": is_planned, "has_keys": has_its_keys}
+    result: dict[str, object] = {"changed": changed, "is_planned": is_planned, "has_keys": has_its_keys}
+    return result | {"is_due": True} if is_due else result
 
 
 if __name__ == "__main__":

@@ -306,3 +306,25 @@ def test_an_issuers_zone_lasts_as_long_as_its_endpoint(lab: Lab, ec2: Any) -> No
 
     crm.tear_down()
     assert route53.list_hosted_zones()["HostedZones"] == []
+
+
+def test_a_dry_run_finds_an_issuers_record_that_points_elsewhere(lab: Lab, ec2: Any) -> None:
+    def changed(dry: bool) -> list[str]:
+        wanted = {"services": ["sts-oidc"], "issuers": ["https://a.tokens.sts.global.api.aws"], "dry": dry}
+        return list(
+            shop.step("interface-endpoints", subnets=[shop.private], group=shop.groups["api"], **wanted)[
+                "zones"
+            ]
+        )
+
+    shop = Cluster(lab, ec2, "shop", "endpoints", **their_vpc(ec2)).build()
+    (name,) = changed(dry=False)
+    assert changed(dry=True) == []
+
+    route53 = lab.client("route53")
+    zone = route53.list_hosted_zones()["HostedZones"][0]["Id"]
+    alias = {"DNSName": "former.example.", "HostedZoneId": "Z1", "EvaluateTargetHealth": False}
+    change = {"Action": "UPSERT", "ResourceRecordSet": {"Name": name, "Type": "A", "AliasTarget": alias}}
+    route53.change_resource_record_sets(HostedZoneId=zone, ChangeBatch={"Changes": [change]})
+
+    assert [changed(dry) for dry in (True, False, True)] == [[name], [name], []]

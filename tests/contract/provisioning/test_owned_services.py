@@ -250,8 +250,9 @@ def test_the_table_is_kept_for_a_cluster_without_a_lease_and_deleted_with_the_la
     if is_released:
         make_stack(shop, primacy="store")
     owners = (shop.owner, Owner("crm", HERE, {"team": "sales"}))
-    changes = [bool(list(lease_table.settle(shop, one, shop.name, TEMPLATE))) for one in owners * 2]
-    assert changes == [True, True, False, False]
+    runs = [(one, dry) for one in owners * 2 for dry in (True, False)]
+    changes = [bool(list(lease_table.settle(shop, one, shop.name, TEMPLATE, dry=dry))) for one, dry in runs]
+    assert changes == [True] * 4 + [False] * 4
     assert shop.found(table=shop.name)[0].tags["team"] == "payments"
 
     assert [forget(shop, shop.name, one)["table"] for one in owners] == ["kept", "gone"]

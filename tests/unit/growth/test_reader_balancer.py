@@ -308,3 +308,20 @@ def test_check_mode_names_each_change_and_makes_none(account: Account) -> None:
         assert step()
         account.only_checks = True
         assert step() == []
+
+
+def test_a_dry_run_finds_that_a_real_one_would_wait_or_fail(account: Account) -> None:
+    def is_due() -> bool:
+        balancer = Balancer(account.elb, account.ec2, "shop", account.secrets, dry=True)
+        balancer.register(node)
+        return balancer.is_due
+
+    node = account.node()
+    assert is_due()
+
+    account.create()
+    account.run("register", node)
+    assert not is_due()
+
+    account.lab.wires.states[node] = "unhealthy"
+    assert is_due()

@@ -132,6 +132,19 @@ def test_each_step_changes_what_check_mode_announced_and_nothing_the_second_time
         assert step(lab, name, settings, **changes) == []
 
 
+def test_a_dry_run_finds_a_node_without_data(lab, settings):
+    def lacks_data(*running):
+        request = replace(settings, dry=True, running=running)
+        there = CloudWatch(request, lab.client("cloudwatch"), lab.client("logs"))
+        there.watch()
+        return there.lacks_data
+
+    report(lab, settings, Serving=1, LogDelay=0)
+    step(lab, "watch", settings)
+
+    assert (lacks_data("db1"), lacks_data("db1", "db2")) == (False, True)
+
+
 def test_only_those_who_use_cloudwatch_need_permissions_for_it(lab, settings):
     client = lab.client("cloudwatch")
     refuse(client, "AccessDenied")

@@ -44,6 +44,20 @@ def test_a_second_run_changes_nothing(folder: Path) -> None:
     assert len(before) == len(ALL)
 
 
+def test_a_dry_run_finds_a_missing_record_of_the_instance(folder: Path) -> None:
+    (folder / "nodes/db1.instance").unlink()
+
+    assert [issued(folder, dry=dry) for dry in (True, True, False, True)] == [["nodes/db1.instance"]] * 2 + [
+        []
+    ] * 2
+
+
+def test_a_dry_run_deletes_no_unused_certificate(folder: Path) -> None:
+    issued(folder, dry=True, poolers={}, host_keys={"db1": {"poolers": "key"}})
+
+    assert (folder / "poolers/db1.crt").exists()
+
+
 @pytest.mark.parametrize("change", [{"renew_days": 826}, {"instances": {"db1": "i-2"}}])
 def test_a_renewal_or_a_replaced_instance_gets_new_keys(folder: Path, change: dict[str, object]) -> None:
     before = keys(folder)

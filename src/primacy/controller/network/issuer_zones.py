@@ -48,9 +48,7 @@ def apply(route53: Route53Client, vpc: Vpc, owner: Owner, issuers: Sequence[str]
         if name in zones and not zone:
             continue
         if dry:
-            if not zone or not _record(route53, zone):
-                diff.creation(f"alias record {name}")
-                changed.append(name)
+            changed += [name] if _is_outdated(route53, vpc, owner, name, zone) else []
             continue
         alias = _alias(vpc)  # first, because a zone without the record would hide the public name
         zone = (
@@ -73,6 +71,23 @@ def apply(route53: Route53Client, vpc: Vpc, owner: Owner, issuers: Sequence[str]
             _change(route53, zone, "UPSERT", {"Name": name, "Type": "A", "AliasTarget": alias})
         changed += [name] if _tag(route53, owner, zone) or not is_current else []
     return changed
+
+
+def _is_outdated(
+    route53: Route53Client, vpc: Vpc, owner: Owner, name: str, zone: HostedZoneTypeDef | None
+) -> bool:
+    """Report what `apply` would change for one name."""
+    if not zone or not (record := _record(route53, zone)):
+        diff.creation(f"alias record {name}")
+        return True
+
+    target = record["AliasTarget"]["DNSName"] if "AliasTarget" in record else None
+    wanted = _alias(vpc)["DNSName"] if _dns_entries(vpc) else "the new endpoint"
+    if target != wanted:
+        diff.change(f"alias record {name}", "target", target, wanted)
+    if lacks_tags := _tag(route53, owner, zone, dry=True):
+        diff.change(f"hosted zone {name}", "tags", "outdated", owner.tags())
+    return target != wanted or lacks_tags
 
 
 def remove(route53: Route53Client, vpc: Vpc) -> Iterator[tuple[str, bool]]:
@@ -109,14 +124,14 @@ def _reference_to(vpc: Vpc) -> VPCTypeDef:
     return aws.zone_vpc(vpc.ec2.meta.region_name, vpc.id)
 
 
+def _dns_entries(vpc: Vpc) -> list[DnsEntryTypeDef]:
+    found = usable(Vpc(vpc.ec2, vpc.id), "Interface", SERVICE)
+    return [entry for one in found for entry in one.fields.get("DnsEntries", ())]
+
+
 def _alias(vpc: Vpc) -> AliasTargetTypeDef:
     """Return the endpoint's regional name, which EC2 lists first. A new endpoint may not have it yet."""
-
-    def dns_entries() -> list[DnsEntryTypeDef]:
-        found = usable(Vpc(vpc.ec2, vpc.id), "Interface", SERVICE)
-        return [entry for one in found for entry in one.fields.get("DnsEntries", ())]
-
-    if not (entries := wait_until(dns_entries, aws.VISIBLE_WITHIN_S, aws.STEP_S)):
+    if not (entries := wait_until(lambda: _dns_entries(vpc), aws.VISIBLE_WITHIN_S, aws.STEP_S)):
         message = f"the interface endpoint for {SERVICE} in {vpc.id} has no DNS name yet."
         raise Failure("EndpointNotReady", message, "repeat the command.")
     name = entries[0]["DnsName"].lower().rstrip(".") + "."
@@ -138,7 +153,7 @@ def _change(
     route53.change_resource_record_sets(HostedZoneId=zone["Id"], ChangeBatch=batch)
 
 
-def _tag(route53: Route53Client, owner: Owner, zone: HostedZoneTypeDef) -> bool:
+def _tag(route53: Route53Client, owner: Owner, zone: HostedZoneTypeDef, *, dry: bool = False) -> bool:
     """Give a zone that is ours, or that an interrupted run left without tags, the missing ones."""
     named: ListTagsForResourceRequestTypeDef = {
         "ResourceType": "hostedzone",
@@ -150,6 +165,6 @@ def _tag(route53: Route53Client, owner: Owner, zone: HostedZoneTypeDef) -> bool:
     missing = tag_list(
         {key: value for key, value in reversed(owner.tags().items()) if tags.get(key) != value}
     )
-    for start in range(0, len(missing), 10):  # the most that one call takes
+    for start in () if dry else range(0, len(missing), 10):  # the most that one call takes
         route53.change_tags_for_resource(**named, AddTags=missing[start : start + 10])
     return bool(missing)

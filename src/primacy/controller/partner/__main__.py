@@ -25,14 +25,17 @@ if TYPE_CHECKING:
 Step = Callable[[Request, Path], dict[str, Any]]
 
 
-def record(request: Request, root: Path, *, writes: bool) -> dict[str, Any]:
+def record(request: Request, root: Path, *, writes: bool, dry: bool = False) -> dict[str, Any]:
+    """With `dry`, the answer has `is_due` if files would be written."""
     ours = shared_secrets.of_directory(root)
     partner = pairing.read_partner(request)
     plan = pairing.plan(pairing.describe(request, ours), request, ours, partner)
     _check_surroundings(request, shared_secrets.record(ours), shared_secrets.record(partner.files))
-    changed = writes and shared_secrets.write(root, plan.files)
+    changed = writes and not dry and shared_secrets.write(root, plan.files)
     found = {"changed": changed, "silence": partner.silence, "is_behind": plan.is_behind}
     found["is_unknown"] = plan.is_unknown
+    if writes and dry and shared_secrets.differing(root, plan.files):
+        found["is_due"] = True
     return found | {"volume_gib": plan.volume_gib, "small_volumes": plan.small_volumes}
 
 
@@ -187,7 +190,7 @@ def _preview(step: str, request: Request, root: Path) -> dict[str, Any]:
 def run(step: str, request: Request) -> dict[str, Any]:
     root = Path(request["directory"])
     if step in ("check", "record"):
-        return record(request, root, writes=step == "record" and not request["dry"])
+        return record(request, root, writes=step == "record", dry=request.get("dry", False))
     if step == "check-vpcs":
         return check_vpcs(request, root)
     if request["dry"]:

@@ -99,11 +99,15 @@ def _digest(password: bytes) -> str:
     return hashlib.sha256(password.rstrip()).hexdigest()[:16]
 
 
+def differing(root: Path, files: Files) -> Files:
+    return {n: c for n, c in files.items() if not (root / n).is_file() or (root / n).read_bytes() != c}
+
+
 def write(root: Path, files: Files) -> bool:
     """Write the files that differ, in their order. True if there were any."""
-    differing = {n: c for n, c in files.items() if not (root / n).is_file() or (root / n).read_bytes() != c}
-    for name, content in differing.items():
+    due = differing(root, files)
+    for name, content in due.items():
         directory.create(root)
         (root / name).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_durably(root / name, content)
-    return bool(differing)
+    return bool(due)
