@@ -33,7 +33,7 @@ EXCEPTIONS = {
     "src/primacy/node/migrate/schema.py": "uses Server.conninfo",
     "src/primacy/node/backup/restore/read_back.py": "uses PrivateServer.conninfo",
     "src/primacy/node/backup/restore/staging/script.py": "uses PrivateServer.conninfo",
-    "src/primacy_base/hosts/clients.py": "runs --version, and connects to a service that does not exist",
+    "src/primacy_base/hosts/clients.py": "runs --version, and logs in as the application",
     "src/primacy_base/hosts/monitoring.py": "logs in as the exporter; the superuser's sessions use `psql()`",
     "src/primacy_base/hosts/pool_watch/login.py": "an ordinary role",
     "src/primacy_base/hosts/pool_watch/pooler.py": "PgBouncer's console",
