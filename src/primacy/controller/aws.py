@@ -10,9 +10,12 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, cast
 
 import boto3
+import botocore.session
 from botocore import exceptions
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
+from botocore.handlers import BUILTIN_HANDLERS
+from botocore.loaders import Loader, create_loader
 
 from primacy.controller import mfa
 from primacy_base.common.aws_clients import ClientFactory, by_service
@@ -71,15 +74,28 @@ BRIEF = profile(5, 8, attempts=2)  # for a region or service that may be down, a
 
 
 def session(region: str | None) -> Session:
+    """Sessions share the services' models, which take longer to load than most programs take to run."""
     mfa.refuse_prompt()
-    return boto3.session.Session(region_name=region)
+    core = botocore.session.get_session()
+    with _BUILDING:
+        core.register_component("data_loader", _loader(core.get_config_variable("data_path")))
+        return boto3.session.Session(region_name=region, botocore_session=core)
+
+
+@functools.cache
+def _loader(search_path: str | None) -> Loader:
+    return create_loader(search_path)
+
+
+def before_each_call(handler: Callable[..., None]) -> None:
+    """Have the sessions that are made from now on call `handler` with each call's `model` and `params`."""
+    BUILTIN_HANDLERS.append(("before-parameter-build", handler))
 
 
 def default_session() -> Session:
     """Return the session from which `client` builds its clients."""
     if boto3.DEFAULT_SESSION is None:
-        boto3.setup_default_session()
-    assert boto3.DEFAULT_SESSION is not None, "set up above"
+        boto3.DEFAULT_SESSION = session(None)
     return boto3.DEFAULT_SESSION
 
 
@@ -87,7 +103,7 @@ def default_session() -> Session:
 def client(service: str, region: str, config: Config = PATIENT) -> object:
     mfa.refuse_prompt()
     with _BUILDING:
-        return boto3.client(service, region_name=region, config=config)  # type: ignore[call-overload]
+        return default_session().client(service, region_name=region, config=config)  # type: ignore[call-overload]
 
 
 def clients(source: Session, config: Config = PATIENT) -> Client:

@@ -65,7 +65,7 @@ def take() -> Records:
     return records
 
 
-class _WouldChange(BaseException):
+class WouldChange(BaseException):
     """No handler of AWS's errors may catch it."""
 
 
@@ -80,14 +80,14 @@ def until_first_change(name: str, *hooks: BaseEventHooks) -> Iterator[list[str]]
     def refuse(model: OperationModel, **_: object) -> None:
         gets_credentials = model.service_model.service_name in OF_CREDENTIALS
         if not (model.name.startswith(READING) or gets_credentials):
-            raise _WouldChange(model.name)
+            raise WouldChange(model.name)
 
     for events in hooks:
         events.register("before-call", refuse)
     changed: list[str] = []
     try:
         yield changed
-    except _WouldChange as refused:
+    except WouldChange as refused:
         change(name, "state", "outdated", f"updated, beginning with {refused}")
         changed.append(name)
     finally:
