@@ -97,9 +97,13 @@ postgresql__declared: >-
   | map('replace', 'postgresql_', '') | list }}
 postgresql__is_sized: "{{ primacy_is_sized | default(false) }}"
 # The dedicated variables that sizing.conf replaces, unless the inventory sets them. hostvars has no defaults of roles.
-postgresql__own_sizes: >-
-  {{ ['shared_buffers', 'effective_cache_size', 'max_wal_size', 'min_wal_size', 'max_slot_wal_keep_size']
-  | map('regex_replace', '^', 'postgresql_') | select('in', hostvars[inventory_hostname]) | list }}
+postgresql__sizes:
+  postgresql_shared_buffers: "{{ postgresql_shared_buffers }}"
+  postgresql_effective_cache_size: "{{ postgresql_effective_cache_size }}"
+  postgresql_max_wal_size: "{{ postgresql_max_wal_size }}"
+  postgresql_min_wal_size: "{{ postgresql_min_wal_size }}"
+  postgresql_max_slot_wal_keep_size: "{{ postgresql_max_slot_wal_keep_size }}"
+postgresql__own_sizes: "{{ postgresql__sizes | select('in', hostvars[inventory_hostname]) | list }}"
 postgresql__sizing:
   mount: "{{ postgresql_data_mount }}"
   volume_gib: "{{ primacy_data_volume_gib | int }}"

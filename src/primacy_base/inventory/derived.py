@@ -12,10 +12,10 @@ Item = dict[str, Any]
 Read = Callable[..., Any]  # Ansible's file lookup
 
 
-def generation(nodes: list[str], hostvars: Item, building: Any, secrets_dir: str, *, read: Read) -> int:
-    """Return the generation of the nodes; without nodes, the one being built or the recorded cluster's."""
-    if nodes:
-        return generation_of(hostvars[nodes[0]])
+def generation(tags: list[Item], building: Any, secrets_dir: str, *, read: Read) -> int:
+    """Return the generation in the nodes' tags; without nodes, the one being built or the recorded one."""
+    if tags:
+        return generation_of({"ec2_tags": tags[0]})
     if building is not None:
         return int(building)
     current = f"{secrets_dir}/generations/current"

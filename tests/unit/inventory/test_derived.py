@@ -41,7 +41,8 @@ def test_the_generation_is_that_of_the_nodes_then_the_one_being_built_then_the_r
     (tmp_path / "generations/current").write_text("2")
 
     def generation(nodes, building=None):
-        return derived.generation(nodes, hostvars, building, str(tmp_path), read=read)
+        tags = [hostvars[node].get("ec2_tags", {}) for node in nodes]
+        return derived.generation(tags, building, str(tmp_path), read=read)
 
     assert generation([]) == 1, "no cluster is recorded"
     (tmp_path / "system-identifier").touch()

@@ -32,8 +32,8 @@ primacy_node_hosts: "{{ groups['db'] | default([]) | difference(primacy_replica_
 # (plugins/inventory/generation.py).
 primacy_generations_dir: "{{ primacy_secrets_dir }}/generations"
 primacy_generation: >-
-  {{ primacy_node_hosts
-  | primacy.primacy.generation(hostvars, generation_number if primacy_builds_next_generation else none, primacy_secrets_dir) }}
+  {{ primacy_node_hosts[:1] | map('extract', hostvars) | map(attribute='ec2_tags', default={}) | list
+  | primacy.primacy.generation(generation_number if primacy_builds_next_generation else none, primacy_secrets_dir) }}
 primacy_builds_next_generation: "{{ 'db_previous' in groups }}"
 # Without its read replicas, which take no part in a switch.
 primacy_other_hosts: "{{ (groups['db_next'] | default([]) + groups['db_previous'] | default([])) | reject('match', 'read[0-9]+$') | sort }}"
