@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Any
 from primacy.controller import aws, program
 from primacy_base.common.errors import Failure
 from primacy_base.inventory import definitions
+from primacy_base.receipts import inputs
 
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient
     from mypy_boto3_dynamodb.type_defs import AttributeValueTypeDef
 
 COLLECTION = Path(__file__).resolve().parents[3]  # a playbook runs the collection's copy of this module
-CODE = ("playbooks", "plugins", "roles", "src/failover_agent", "src/primacy", "src/primacy_base")
 KEPT_INVENTORIES = 500
 # The starts of the names that say when and where to replace a host, and how to reach one.
 IGNORED = (
@@ -103,8 +103,7 @@ def _key(cluster: str) -> dict[str, AttributeValueTypeDef]:
 
 def _digests(sources: Sequence[str], collection: Path) -> dict[str, str]:
     """Return digests that are the same on every controller."""
-    release = _digest(file.read_bytes() for file in _code(collection))
-    return {"inventory": inventory_digest(sources), "release": release}
+    return {"inventory": inventory_digest(sources), "release": inputs.release(collection)}
 
 
 def inventory_digest(sources: Sequence[str]) -> str:
@@ -113,12 +112,6 @@ def inventory_digest(sources: Sequence[str]) -> str:
 
 def _digest(parts: Iterable[bytes]) -> str:
     return hashlib.sha256(b"\0".join(parts)).hexdigest()
-
-
-def _code(collection: Path) -> list[Path]:
-    """Return the files that site.yml runs or installs, without what Python and editors leave beside them."""
-    found = (file for directory in CODE for file in (collection / directory).rglob("[!.]*"))
-    return sorted(file for file in found if file.is_file() and file.parent.name != "__pycache__")
 
 
 def _variables(sources: Sequence[str]) -> Iterator[str]:

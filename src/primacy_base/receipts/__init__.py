@@ -1,0 +1,1 @@
+"""Proves that a part of site.yml would change nothing (docs/development/receipts.md)."""
