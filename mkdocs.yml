@@ -94,5 +94,6 @@ nav:
       - development/testing.md
       - development/new-major-version.md
       - development/fault-tests.md
+      - development/receipts.md
       - development/simulation.md
       - development/safety-rules.md

@@ -1,15 +1,27 @@
 ---
 # Installs and configures PostgreSQL, the agents, the poolers and the other software on provisioned instances. It is the second
 # part of site.yml. Its first plays validate all variables, so the roles that it includes need not do that again.
+- name: Begin the part discovery
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: discovery}
+
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
+
+- name: Begin the part certificates
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: certificates}
 
 - name: Issue the node certificates
   ansible.builtin.import_playbook: internal/certificates.yml
 
+- name: Begin the part os
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: os}
+
 # First, because the other hosts reach the package mirrors through them.
 - name: Set up the NAT instances
-  hosts: "{{ 'nat:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'nat:&up' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -53,7 +65,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Configure the operating system on all other hosts
-  hosts: ~^(db|pool|app|quorum)$:&up # a regular expression avoids the warning about a missing group
+  hosts: "{{ '~^(db|pool|app|quorum)$:&up' | primacy.primacy.if_due }}" # a regular expression avoids the warning about a missing group
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -71,7 +83,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Start installing clients on the application hosts, in parallel with the nodes
-  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -84,9 +96,13 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
+- name: Begin the part postgresql
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: postgresql}
+
 # This runs before the role postgresql, while the old server still has its own systemd units.
 - name: Adopt the named data directory, and refuse any other
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -101,7 +117,7 @@
         - restore_cluster | default('') == '' or inventory_hostname != postgresql_adopt_host # restored below
 
 - name: Set up PostgreSQL on the database nodes
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -113,9 +129,28 @@
         tasks_from: "{{ hosts__step }}"
       loop: [build, place]
       loop_control: {loop_var: hosts__step}
-      when: not ansible_check_mode and '/etc/systemd/system/failover-storage.service' in primacy__found_paths
+      when:
+        - not ansible_check_mode and '/etc/systemd/system/failover-storage.service' in primacy__found_paths
+        - "'/opt/failover-agent/current/venv/bin/primacy-node' not in primacy__found_paths"
   roles:
     - role: postgresql
+
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
+- name: Begin the part data
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: data}
+
+- name: Set up the data volume's growth and the backups, and put existing data into place
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  pre_tasks:
+    - name: Load the variables of the role postgresql
+      ansible.builtin.import_role: {name: postgresql, tasks_from: variables}
+  roles:
     - role: storage
   post_tasks:
     # Before PostgreSQL starts, so that archiving covers the first WAL segment.
@@ -155,11 +190,19 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
+- name: Begin the part agents
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: agents}
+
 - name: Set up the agents
   ansible.builtin.import_playbook: internal/agents.yml
 
+- name: Begin the part pacemaker
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: pacemaker}
+
 - name: Set up the quorum device of a two-node Pacemaker cluster
-  hosts: "{{ 'quorum:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'quorum:&up' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -174,7 +217,10 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Set up Pacemaker, if primacy_ha_stack asks for it
-  hosts: "db:&up{{ ':!read*' if groups['db'] | default([]) | select('match', 'read[0-9]') | list else '' }}" # without replicas
+  # without replicas
+  hosts: >-
+    {{ ('db:&up' ~ (':!read*' if groups['db'] | default([]) | select('match', 'read[0-9]') | list else ''))
+    | primacy.primacy.if_due }}
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -193,8 +239,12 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
+- name: Begin the part servers
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: servers}
+
 - name: Complete the settings that need running servers
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -220,13 +270,17 @@
     - name: Reset pg_stat_statements once, if it has kept statements with their passwords
       primacy.primacy.host_program:
         name: reset_statements
-        arguments: {socket: /run/postgresql, port: "{{ postgresql_port | int }}"}
+        arguments: {socket: /run/postgresql, port: "{{ postgresql_port | int }}", dry: "{{ ansible_check_mode }}"}
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
+- name: Begin the part poolers
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: poolers}
+
 - name: Set up the poolers
-  hosts: ~^(db|pool)$:&up
+  hosts: "{{ '~^(db|pool)$:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -256,8 +310,12 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
+- name: Begin the part clients
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: clients}
+
 - name: Set up the application hosts
-  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -11,7 +11,7 @@
   ansible.builtin.import_playbook: internal/partner_status.yml
 
 - name: Update the passwords in the poolers
-  hosts: ~^(db|pool)$:&up
+  hosts: "{{ '~^(db|pool)$:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

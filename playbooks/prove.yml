@@ -9,7 +9,7 @@
   ansible.builtin.import_playbook: internal/partner_status.yml
 
 - name: Wait for the cluster to form
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -32,7 +32,7 @@
         name: failover_agent
         tasks_from: wait_healthy
       vars:
-        failover_agent__wait: {timeout_s: 45, nodes: "{{ ansible_play_hosts_all }}", routed: true}
+        failover_agent__wait: {timeout_s: 45, nodes: "{{ ansible_play_hosts_all }}", routed: true, brief: true}
       run_once: true
       when: not hostvars['localhost'].partner_is_cut_off | default(false) # then there is no WAL to stream
 
@@ -78,9 +78,13 @@
             prove_migration: {rowcount: "{{ prove_replayed.rowcount }}"}
           changed_when: false
 
+- name: Begin the part objects
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: objects}
+
 # The timer would rotate the original login away as soon as it is published. The role rotation starts it again for other roles.
 - name: Stop a rotation that the inventory has ended
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -102,7 +106,7 @@
   vars: {playbook_is_imported: true}
 
 - name: Set up or stop password rotation
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -126,8 +130,12 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
+- name: Begin the part proofs
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: proofs}
+
 - name: Apply the replication mode
-  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -138,7 +146,7 @@
         tasks_from: mode
 
 - name: Verify WAL archiving
-  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -155,7 +163,8 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Verify that a client can write through the virtual IP
-  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) if 'prove_primary' in groups else '!all' }}" # --limit may exclude all nodes
+  # --limit may exclude all nodes
+  hosts: "{{ ('app:&up' | primacy.primacy.existing(groups) if 'prove_primary' in groups else '!all') | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -169,53 +178,54 @@
     - role: primacy # for its settings
   tasks:
     - name: Check that the writer endpoint reaches a primary, or that a standby cluster serves reads
-      ansible.builtin.command:
-        argv: [psql, "{{ prove_reader if primacy_is_standby else 'service=writer' }}", -XAtc, select pg_is_in_recovery()]
+      primacy.primacy.host_program:
+        name: log_in
+        arguments:
+          connection: "{{ prove_reader if primacy_is_standby else 'service=writer' }}"
+          in_recovery: ["{{ primacy_is_standby | ternary('t', 'f') }}"]
+          timeout_s: 20
       vars:
         prove_reader: >-
           {{ 'service=reader' if primacy_endpoints | selectattr('name', 'equalto', 'reader') | list
           else 'service=writer target_session_attrs=any host=' ~ hostvars[groups['prove_primary'][0]].primacy_private_ip }}
       register: prove_writer
-      changed_when: false
-      check_mode: false
-      until: prove_writer.rc == 0
-      retries: 10
-      delay: 1
-      failed_when: prove_writer.stdout != primacy_is_standby | ternary('t', 'f')
       # Check mode creates no roles, so a client could not log in to a new cluster.
       when: &app_can_log_in
         - not ansible_check_mode
         - hostvars[groups['prove_primary'][0]].prove_migration.rowcount == 0
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
 
+    - name: Report an endpoint that clients cannot use
+      ansible.builtin.fail:
+        msg: >-
+          EndpointUnreachable: {{ inventory_hostname }} cannot use the cluster's endpoint: {{ prove_writer.result.problem }}. HINT: run
+          `primacy doctor`.
+      when: prove_writer.result.problem | default('') != ''
+
     - name: Check that the writer's DNS name resolves, and reaches the primary
       when: prove_writer_name != ''
       block:
         - name: Connect through the writer's DNS name
-          ansible.builtin.command:
-            argv: [psql, "service=writer host={{ primacy_writer_name }}", -XAtc, select 1]
+          primacy.primacy.host_program:
+            name: log_in
+            arguments: {connection: "service=writer host={{ primacy_writer_name }}", timeout_s: 150}
           register: prove_name
-          changed_when: false
-          failed_when: false
-          until: prove_name.rc == 0 or prove_name.attempts >= 60
-          retries: 60
-          delay: 2
           when: *app_can_log_in
 
         - name: Report a name that clients cannot use
           ansible.builtin.fail:
             msg: >-
-              WriterDnsUnusable: {{ inventory_hostname }} cannot connect to {{ primacy_writer_name }}: {{ prove_name.stderr }} HINT: the
-              VPC needs enableDnsHostnames and enableDnsSupport, and your own DNS servers must forward the name to Amazon's. A resolver
-              may remember a missing record for 15 minutes.
-          when: prove_name.rc | default(0) != 0
+              WriterDnsUnusable: {{ inventory_hostname }} cannot connect to {{ primacy_writer_name }}: {{ prove_name.result.problem }}.
+              HINT: the VPC needs enableDnsHostnames and enableDnsSupport, and your own DNS servers must forward the name to Amazon's. A
+              resolver may remember a missing record for 15 minutes.
+          when: prove_name.result.problem | default('') != ''
 
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 # A standby if there is one, because the primary reaches its own virtual IP without a route.
 - name: Verify from a node that a client can write, in a cluster without an application host
-  hosts: "{{ (groups['prove_standby'] | default(groups['prove_primary'] | default(['!all'])) | sort)[0] }}"
+  hosts: "{{ (groups['prove_standby'] | default(groups['prove_primary'] | default(['!all'])) | sort)[0] | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -248,8 +258,12 @@
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
+- name: Begin the part alarms
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: alarms}
+
 - name: Record the cluster on the controller
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:
@@ -259,7 +273,12 @@
         content: "{{ hostvars[groups['prove_primary'][0]].prove_cluster.system_identifier }}\n"
         dest: "{{ primacy_identifier_file }}"
         mode: "0600"
-      when: "'prove_primary' in groups" # --limit may exclude all nodes
+      when:
+        - "'prove_primary' in groups" # --limit may exclude all nodes
+        - >-
+          primacy_identifier_file is not file
+          or lookup('ansible.builtin.file', primacy_identifier_file)
+          != hostvars[groups['prove_primary'][0]].prove_cluster.system_identifier | string
 
     # The instances' tags say the same, for as long as there is an instance.
     - name: Record the generation
@@ -284,7 +303,7 @@
       when: primacy_surplus | difference(groups['shrink_leaves'] | default([])) | length > 0 # in a dry run of shrink.yml
 
 - name: Verify the data volumes
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -303,7 +322,7 @@
   ansible.builtin.import_playbook: internal/stop_if_lost.yml
 
 - name: Set up CloudWatch's alarms and dashboard
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   roles:

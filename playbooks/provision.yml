@@ -4,17 +4,38 @@
   ansible.builtin.import_playbook: internal/check_inventory.yml
   vars: {check_takes_lock: true}
 
-- name: Create the network, the instances and the lease table
-  hosts: localhost
+- name: Begin the part preflight
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: preflight}
+
+- name: Run the preflight checks
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Load the variables of the role provision
+      ansible.builtin.import_role: {name: provision, tasks_from: variables}
+
+    - name: Check the inventory as a whole
+      ansible.builtin.import_role: {name: preflight, tasks_from: inventory}
+
+- name: Begin the part account
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: account}
+
+- name: Check the account, and who owns the resources
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   module_defaults:
     group/aws:
       region: "{{ primacy_region }}"
-  pre_tasks:
-    - name: Run the preflight checks
-      ansible.builtin.import_role:
-        name: preflight
+  tasks:
+    - name: Load the variables of the role provision
+      ansible.builtin.import_role: {name: provision, tasks_from: variables}
+
+    - name: Check the account
+      ansible.builtin.import_role: {name: preflight, tasks_from: aws}
 
     - name: Refuse foreign resources of the cluster's names, and tag its own
       ansible.builtin.import_role:
@@ -39,8 +60,33 @@
         name: partner
         tasks_from: record
       when: primacy_is_paired
+
+- name: Begin the part secrets
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: secrets}
+
+- name: Generate the secrets
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
+  any_errors_fatal: true
+  gather_facts: false
   roles:
     - role: cluster_secrets
+
+- name: Begin the part aws
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: aws}
+
+- name: Create the network, the instances and the lease table
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
+  any_errors_fatal: true
+  gather_facts: false
+  module_defaults:
+    group/aws:
+      region: "{{ primacy_region }}"
+  pre_tasks:
+    - name: Load the variables of the role ownership
+      ansible.builtin.import_role: {name: ownership, tasks_from: variables}
+  roles:
     - role: provision
   post_tasks:
     - name: Refresh the inventory

@@ -3,11 +3,15 @@
 # run it again at any time.
 - name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
-  vars: {playbook_is_imported: true}
+  vars: {playbook_is_imported: true, site__has_parts: true}
+
+- name: Begin the part record
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: record}
 
 # Otherwise, after a run that fails halfway, `primacy maintain` would take an older inventory for the current one.
 - name: Record that the inventory supersedes earlier ones
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:
@@ -17,6 +21,10 @@
 
 - name: Configure and verify the cluster
   ansible.builtin.import_playbook: internal/configure.yml
+
+- name: End the last part
+  ansible.builtin.import_playbook: internal/part.yml
+  vars: {site__part: end}
 
 - name: Say how to connect, and what is unprotected
   hosts: localhost

@@ -2,7 +2,7 @@
 # Installs the agent's release and settings on all nodes in parallel, then restarts the agents that need it one at a time: the standbys
 # first, the lease holder last. Stops at the first failure. The importing playbook has validated the roles' variables.
 - name: Install and configure the agents
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -30,9 +30,13 @@
     rolling_tasks: restart
     rolling_stops_postgresql: false
 
+- name: Begin the part monitors
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: monitors}
+
 # For the playbooks that do not provision: the next play stops the metrics, which would set off an alarm.
 - name: Remove the alarms if CloudWatch is switched off
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   roles:
@@ -47,7 +51,7 @@
       when: not primacy_has_cloudwatch and monitor__cloudwatch is not defined
 
 - name: Verify that every node runs the installed release, and set up the monitors
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -1,7 +1,7 @@
 ---
 # Registers the nodes with each load balancer and verifies a connection through it, or deletes it. provision.yml creates them.
 - name: Register the nodes with the load balancers, or delete them
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:
@@ -25,7 +25,7 @@
       when: primacy_has_secrets_manager and provision__balanced is defined
 
 - name: Verify that a client can connect through the load balancers
-  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'app:&up' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -34,34 +34,39 @@
   tasks:
     # A new balancer's name can take minutes to resolve.
     - name: Read through the load balancer
-      ansible.builtin.command: psql service=balancer -XAtc "select 1"
+      primacy.primacy.host_program:
+        name: log_in
+        arguments: {connection: service=balancer, timeout_s: 300}
       register: balancer_read
-      changed_when: false
-      until: balancer_read.rc == 0
-      retries: 60
-      delay: 5
       when:
         - primacy_has_reader_balancer and not ansible_check_mode
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
 
     # The service accepts only a primary.
     - name: Reach the primary through the writer's load balancer
-      ansible.builtin.command: psql service=writer-balancer -XAtc "select 1"
+      primacy.primacy.host_program:
+        name: log_in
+        arguments: {connection: service=writer-balancer, timeout_s: 300}
       register: balancer_write
-      changed_when: false
-      until: balancer_write.rc == 0
-      retries: 60
-      delay: 5
       when: &writer_can_log_in
         - primacy_has_writer_balancer and not ansible_check_mode and not primacy_is_standby
         - hostvars[groups['prove_primary'][0]].prove_migration.rowcount | default(0) == 0 if 'prove_primary' in groups else true
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
 
+    - name: Report a load balancer that clients cannot use
+      ansible.builtin.fail:
+        msg: >-
+          EndpointUnreachable: {{ inventory_hostname }} cannot connect through the load balancer: {{ balancer_problems | join('; ') }}.
+          HINT: run `primacy doctor`.
+      when: balancer_problems | length > 0
+      vars:
+        balancer_problems: "{{ [balancer_read, balancer_write] | map(attribute='result.problem', default='') | select | list }}"
+
 - name: Stop if a host was lost
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Verify that from a node, in a cluster without an application host
-  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -86,7 +91,7 @@
 
 # A target cannot reach itself through the load balancer.
 - name: Verify the writer's load balancer from a standby, in a cluster without an application host
-  hosts: "{{ (groups['prove_standby'] | default(['!all']) | sort)[0] }}"
+  hosts: "{{ (groups['prove_standby'] | default(['!all']) | sort)[0] | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -110,7 +115,7 @@
 
 # Not earlier: running applications would read the name of a load balancer that does not serve yet.
 - name: Put the writer's load balancer into the applications' secrets
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

@@ -1,6 +1,6 @@
 ---
 - name: Issue the node certificates
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]

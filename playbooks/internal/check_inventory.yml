@@ -5,7 +5,7 @@
 # Our ansible.cfg excludes an inventory's `secrets` directory, but an installed collection may run without that file. New inventories use
 # `.secrets`, which Ansible never reads.
 - name: Validate the inventory
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]
@@ -24,8 +24,12 @@
 - name: Check the values
   ansible.builtin.import_playbook: check_values.yml
 
+- name: Begin the part checks
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: checks}
+
 - name: Compare the inventory with the cluster's AWS resources
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]
@@ -96,7 +100,8 @@
 
 # An unreachable node is passed over, because provisioning may be what repairs it. hosts.yml compares it before configuring it.
 - name: Compare the inventory with the database nodes and poolers
-  hosts: "{{ '~^(db|pool)$:&up' if 'db' in groups and 'up' in groups else '!all' }}" # no warning about a new cluster's missing groups
+  # no warning about a new cluster's missing groups
+  hosts: "{{ ('~^(db|pool)$:&up' if 'db' in groups and 'up' in groups else '!all') | primacy.primacy.if_due }}"
   become: true
   gather_facts: false
   ignore_unreachable: true
@@ -130,7 +135,7 @@
       when: check__ssh.answers | default(false)
 
 - name: Compare the cluster with its partner
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]

@@ -4,7 +4,7 @@
 # validate. It sets check_takes_lock if it changes the cluster, and check_is_destructive if it must not continue without that lock.
 # One that deletes, interrupts or chooses data sets check__prefix, with which its arguments begin: a mistyped one is then refused.
 - name: Validate the variables
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]
@@ -52,7 +52,7 @@
 - name: >-
     {{ 'Lock the cluster' | primacy.primacy.guarded(hostvars | default({}), check_lock_options if check_locks else {},
     check_may_be_skipped | default(false) | bool) }}
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]
@@ -73,7 +73,7 @@
 
 # The importing playbook names itself in check_operation (src/primacy_base/inventory/cells.py). The secrets record a partner and the stack.
 - name: Check the operation
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]

@@ -4,6 +4,10 @@
   ansible.builtin.import_playbook: ../hosts.yml
   vars: {playbook_is_imported: true}
 
+- name: Begin the part health
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: health}
+
 - name: Find out whether a new standby cluster waits for its partner
   ansible.builtin.import_playbook: partner_status.yml
 
@@ -12,17 +16,33 @@
   vars: {playbook_is_imported: true}
   when: &has_data not hostvars['localhost'].partner_is_awaited | default(false)
 
+- name: Begin the part balancers
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: balancers}
+
 - name: Register the nodes with the load balancers, or delete them
   ansible.builtin.import_playbook: balancer.yml
   when: *has_data
+
+- name: Begin the part prometheus
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: prometheus}
 
 - name: Set up or stop Prometheus
   ansible.builtin.import_playbook: prometheus.yml
   when: *has_data
 
+- name: Begin the part directory
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: directory}
+
 - name: Verify that roles follow the LDAP groups
   ansible.builtin.import_playbook: ldap_sync.yml
   when: *has_data
+
+- name: Begin the part handover
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: handover}
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: release_replicas.yml

@@ -11,7 +11,7 @@
   ansible.builtin.import_playbook: start_replicas.yml
 
 - name: Discover the cluster
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]
@@ -98,7 +98,7 @@
 
 # A zone may be avoided while its nodes work. The primary must not miss a change, such as a new member.
 - name: Check that the primary is in a usable zone
-  hosts: "{{ 'db:&up' if groups['avoided'] | default([]) | intersect(groups['db'] | default([])) else '!all' }}"
+  hosts: "{{ ('db:&up' if groups['avoided'] | default([]) | intersect(groups['db'] | default([])) else '!all') | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

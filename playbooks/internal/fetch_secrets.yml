@@ -1,7 +1,7 @@
 ---
 # Runs before anything reads the secrets directory, or connects to a host with the SSH key in it.
 - name: Fetch the secrets
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]

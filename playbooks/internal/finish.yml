@@ -1,7 +1,7 @@
 ---
 # The last play of every playbook. A playbook that imports another one and then continues passes playbook_is_imported.
 - name: Finish the run
-  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) }}"
+  hosts: "{{ groups | primacy.primacy.controller_host(check_may_be_skipped | default(false) | bool) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   vars_files: [vars/controller.yml]

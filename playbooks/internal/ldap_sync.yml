@@ -1,7 +1,7 @@
 ---
 # The last step of site.yml, so that an unavailable directory holds up nothing else. On a standby, the service does nothing.
 - name: Verify that roles follow the LDAP groups
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

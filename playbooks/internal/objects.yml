@@ -1,7 +1,7 @@
 ---
 # Runs on the group prove_primary.
 - name: Create the declared roles, databases and extensions on the primary
-  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

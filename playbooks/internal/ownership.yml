@@ -1,7 +1,7 @@
 ---
 # For the playbooks that create AWS resources without provision.yml, or that change something before they import it.
 - name: Check who owns the resources of the cluster's names
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

@@ -1,6 +1,6 @@
 ---
 - name: Attach the partner
-  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'prove_primary' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -15,7 +15,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Say what to run next
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

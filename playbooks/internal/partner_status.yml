@@ -1,6 +1,6 @@
 ---
 - name: Find out which cluster of the pair this is
-  hosts: db:&up
+  hosts: "{{ 'db:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

@@ -5,7 +5,11 @@
 
 - name: Compare the AWS resources with the inventory
   ansible.builtin.import_playbook: ../provision.yml
-  vars: {playbook_is_imported: true}
+  vars: {playbook_is_imported: true, site__has_parts: true}
+
+- name: Begin the part description
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: description}
 
 - name: Describe the cluster
   hosts: localhost
@@ -30,6 +34,10 @@
 - name: Compare the hosts and the database with the inventory
   ansible.builtin.import_playbook: configure.yml
   when: hostvars['localhost'].plan_cluster.is_built | default(true) # --limit may exclude localhost
+
+- name: End the last part
+  ansible.builtin.import_playbook: part.yml
+  vars: {site__part: end}
 
 - name: Complete the plan
   ansible.builtin.import_playbook: plan_end.yml

@@ -2,7 +2,7 @@
 # Sets up or stops the exporters, Prometheus and Alertmanager. Playbooks import it last, and pass over a mon1 that is stopped or does
 # not answer, so that monitoring never delays work on the database.
 - name: Write the files for a Prometheus of your own
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:
@@ -19,7 +19,7 @@
       when: primacy_has_secrets_manager
 
 - name: Tell the monitors not to expect Prometheus, before it stops
-  hosts: "{{ 'db:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'db:&up' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -35,7 +35,7 @@
 
 # Prometheus stops before the exporters do, or it would report them.
 - name: Prepare the Prometheus host, or stop Prometheus
-  hosts: "{{ 'mon:&up' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'mon:&up' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -78,7 +78,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Set up or stop the exporters
-  hosts: ~^(db|pool|app|quorum|nat|prometheus_answers)$:&up
+  hosts: "{{ '~^(db|pool|app|quorum|nat|prometheus_answers)$:&up' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -93,7 +93,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Set up Prometheus and Alertmanager
-  hosts: "{{ 'prometheus_answers' | primacy.primacy.existing(groups) }}"
+  hosts: "{{ 'prometheus_answers' | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -108,7 +108,7 @@
 
 # Only now, so that no alert is raised while it is being installed. It does not scrape the nodes of another generation.
 - name: Tell the monitors to expect Prometheus
-  hosts: "{{ '~^db(_next|_previous)?$:&up' if 'prometheus_answers' in groups else '!all' }}"
+  hosts: "{{ ('~^db(_next|_previous)?$:&up' if 'prometheus_answers' in groups else '!all') | primacy.primacy.if_due }}"
   become: true
   gather_facts: false
   ignore_unreachable: true
@@ -124,7 +124,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Report what is left of Prometheus
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   gather_facts: false
   tasks:
     - name: Report an instance that is no longer needed

@@ -1,6 +1,6 @@
 ---
 - name: Hand the read replicas back to the autoscaler
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

@@ -1,7 +1,7 @@
 ---
 # Runs a step on the group rolling_hosts, one node at a time, and stops at the first failure. See roles/rolling for the variables.
 - name: Run the step on the standbys, one at a time
-  hosts: "{{ rolling_hosts | default('rolling') | primacy.primacy.existing(groups) }}"
+  hosts: "{{ rolling_hosts | default('rolling') | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -19,7 +19,7 @@
   ansible.builtin.import_playbook: stop_if_lost.yml
 
 - name: Run the step on the primary
-  hosts: "{{ (rolling_hosts | default('rolling') ~ '_last') | primacy.primacy.existing(groups) }}"
+  hosts: "{{ (rolling_hosts | default('rolling') ~ '_last') | primacy.primacy.existing(groups) | primacy.primacy.if_due }}"
   any_errors_fatal: true
   become: true
   gather_facts: false

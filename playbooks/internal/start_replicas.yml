@@ -2,7 +2,7 @@
 # Starts the read replicas, so that the playbook configures them like any other node. The autoscaler stops none until
 # release_replicas.yml has run. Starting and stopping them does not count as a change.
 - name: Start the read replicas
-  hosts: localhost
+  hosts: "{{ 'localhost' | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   roles:
@@ -15,7 +15,7 @@
       when: primacy_replica_hosts | length > 0 and not ansible_check_mode
 
 - name: Wait for the read replicas
-  hosts: "{{ 'read*:&db:&up' if groups['up'] | default([]) | select('match', 'read[0-9]') | list else '!all' }}"
+  hosts: "{{ ('read*:&db:&up' if groups['up'] | default([]) | select('match', 'read[0-9]') | list else '!all') | primacy.primacy.if_due }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

@@ -17,6 +17,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -24,7 +25,9 @@ from typing import Any
 from ansible.module_utils.common.json import get_encoder
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.primacy.primacy.plugins.plugin_utils import parts
 from ansible_collections.primacy.primacy.src.primacy_base.common.progress import Watch
+from ansible_collections.primacy.primacy.src.primacy_base.receipts.calls import CONTROLLER
 
 SOURCE = Path(__file__).resolve().parents[2] / "src"
 TIMEOUT_S = 7200
@@ -47,21 +50,30 @@ class ActionModule(ActionBase):
         request = {**args["request"], **({"step": args["step"]} if "step" in args else {})}
         environment: dict[str, object] = {}
         self._compute_environment_string(environment)
-        env = os.environ | {name: str(value) for name, value in environment.items()}
-        stdin = json.dumps(request, cls=get_encoder("tagless"))  # as the filter to_json
-        process = _run(program, stdin, env, timeout_s)
-        if process is None:
-            return _failed(program, f"it made no progress for {timeout_s:g} s")
-        error = _without_warnings(process.stderr)
-        if process.returncode == 0:
-            result = json.loads(process.stdout)
-            fields = result if isinstance(result, dict) else {}
-            return {"changed": bool(fields.get("changed")), "result": result, "diff": fields.get("diff", [])}
-        if process.returncode == 1 and error and "Traceback (most recent call last)" not in error:
-            return {"failed": True, "msg": error}
-        reason = error.rpartition("\n")[2] or f"exit status {process.returncode}"
-        is_from_aws = reason.startswith("botocore.")  # its traceback would add nothing
-        return _failed(program, reason) | ({} if is_from_aws else {"stderr": error})
+        result = run_program(program, request, environment, timeout_s)
+        parts.record(self._task, CONTROLLER, environment, result)
+        return result
+
+
+def run_program(
+    program: str, request: Mapping[str, object], environment: Mapping[str, object], timeout_s: float
+) -> dict[str, Any]:
+    """Return the task's result."""
+    env = os.environ | {name: str(value) for name, value in environment.items()}
+    stdin = json.dumps(request, cls=get_encoder("tagless"))  # as the filter to_json
+    process = _run(program, stdin, env, timeout_s)
+    if process is None:
+        return _failed(program, f"it made no progress for {timeout_s:g} s")
+    error = _without_warnings(process.stderr)
+    if process.returncode == 0:
+        result = json.loads(process.stdout)
+        fields = result if isinstance(result, dict) else {}
+        return {"changed": bool(fields.get("changed")), "result": result, "diff": fields.get("diff", [])}
+    if process.returncode == 1 and error and "Traceback (most recent call last)" not in error:
+        return {"failed": True, "msg": error}
+    reason = error.rpartition("\n")[2] or f"exit status {process.returncode}"
+    is_from_aws = reason.startswith("botocore.")  # its traceback would add nothing
+    return _failed(program, reason) | ({} if is_from_aws else {"stderr": error})
 
 
 def _run(

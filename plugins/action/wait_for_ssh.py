@@ -77,8 +77,12 @@ class ActionModule(ActionBase):
                 return FIRST_ATTEMPT_S + 2 * PAUSE_S + timeout_s
         return PATIENCE_S
 
+    def problem_of_ssh(self) -> str:
+        """Return why the host ran no command in two attempts, or ""."""
+        return self._attempt(FIRST_ATTEMPT_S) and self._attempt(self._patience_s() - FIRST_ATTEMPT_S)
+
     def _probe(self, host: str, *, is_new: bool) -> dict[str, Any]:
-        problem = self._attempt(FIRST_ATTEMPT_S) and self._attempt(self._patience_s() - FIRST_ATTEMPT_S)
+        problem = self.problem_of_ssh()
         if not problem:
             return {"changed": False, "answers": True, "is_booting": False}
 

@@ -3,37 +3,8 @@
 - name: Check the variables
   ansible.builtin.import_tasks: ../../primacy/tasks/check_variables.yml
 
-- name: Check the settings
-  ansible.builtin.import_tasks: settings.yml
+- name: Check the inventory as a whole
+  ansible.builtin.import_tasks: inventory.yml
 
-- name: Check the timings
-  ansible.builtin.import_tasks: timings.yml
-
-- name: Check the delayed standbys
-  ansible.builtin.import_tasks: late_replay.yml
-
-- name: Compare the instance types with the inventory
-  ansible.builtin.import_tasks: instance_types.yml
-
-- name: Check the size of the nodes' IAM policies
-  ansible.builtin.include_role:
-    name: provision
-    tasks_from: policy_size
-  when: preflight__machines | length > 0
-
-- name: Check the AWS account
-  ansible.builtin.include_tasks: account.yml
-  when: preflight_asks_the_account | bool
-
-- name: Check that the accounts of IAM logins issue tokens
-  ansible.builtin.include_role:
-    name: iam_login
-    tasks_from: issuers
-  when: preflight_asks_the_account | bool and postgresql_iam_logins | default([], true) | length > 0
-
-- name: Check that the writer's DNS name would resolve in the other VPCs
-  ansible.builtin.include_role: {name: partner, tasks_from: step}
-  when: preflight_asks_the_account | bool and primacy_writer_vpc_ids | length > 0
-  vars:
-    partner__step: check-vpcs
-    partner__more: {name: "{{ primacy_writer_name }}", vpc_ids: "{{ primacy_writer_vpc_ids }}"}
+- name: Check what AWS would refuse
+  ansible.builtin.import_tasks: aws.yml

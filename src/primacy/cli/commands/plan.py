@@ -25,6 +25,7 @@ def plan(
     as_json: bool,
     exit_code: bool,
     only: str | None,
+    whole: bool,
     extra: Sequence[str],
     verbose: int,
     **passed_on: str | None,
@@ -36,7 +37,7 @@ def plan(
     """
     from primacy.cli.plan import report  # imports boto3
 
-    options = ansible_options(extra, verbose, passed_on)
+    options = ansible_options(extra, verbose, passed_on, whole=whole)
     made = show_plan(cluster, only, options, is_verbose=verbose > 0, as_json=as_json)
     if exit_code and made["has_changes"]:
         raise SystemExit(ENDS_SESSIONS if report.ends_sessions(made) else HAS_CHANGES)

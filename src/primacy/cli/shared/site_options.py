@@ -16,6 +16,7 @@ OPTIONS = (
         type=click.Choice(PARTS),
         help="Only PostgreSQL's settings and pg_hba.conf, or only the roles, databases and extensions.",
     ),
+    click.option("--whole", is_flag=True, help="Also run the parts that their receipts prove current."),
     pair.extra_vars_option,
     click.option("-l", "--limit", metavar="HOSTS", help="Configure only these hosts, such as db2."),
     click.option("--skip-tags", metavar="TAGS", help="As for ansible-playbook."),
@@ -34,6 +35,8 @@ def apply_options(command: Command) -> Command:
     return command
 
 
-def ansible_options(extra: Sequence[str], verbose: int, passed_on: Mapping[str, str | None]) -> list[str]:
+def ansible_options(
+    extra: Sequence[str], verbose: int, passed_on: Mapping[str, str | None], *, whole: bool
+) -> list[str]:
     named = [f"--{name.replace('_', '-')}={value}" for name, value in passed_on.items() if value is not None]
-    return [*extra, *named, *["--verbose"] * (verbose - 1)]
+    return [*extra, *named, *["--extra-vars=site_whole=true"] * whole, *["--verbose"] * (verbose - 1)]

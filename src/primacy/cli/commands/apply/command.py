@@ -33,6 +33,7 @@ def apply(
     *,
     dry_run: bool,
     only: str | None,
+    whole: bool,
     partner: Sequence[str],
     extra: Sequence[str],
     verbose: int,
@@ -52,7 +53,7 @@ def apply(
     if partner and is_partial:
         raise click.UsageError("--partner applies only to a whole run. Run this for each cluster instead.")
     both = None if is_partial else apply_pair.find(cluster, partner, extra)
-    options = ansible_options(extra, verbose, passed_on)
+    options = ansible_options(extra, verbose, passed_on, whole=whole)
     if dry_run:
         for one in [side.cluster for side in both] if both else [cluster]:
             show_plan(one, only, options, is_verbose=verbose > 0)

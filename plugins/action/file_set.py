@@ -1,0 +1,7 @@
+"""Runs the module file_set, and records its call for a receipt."""
+
+from ansible_collections.primacy.primacy.plugins.plugin_utils.recorded import RecordedModule
+
+
+class ActionModule(RecordedModule):
+    """Ansible's entry point for this plugin."""

@@ -1,0 +1,2 @@
+---
+# For a play that needs only the variables of this role.
