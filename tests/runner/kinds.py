@@ -15,7 +15,7 @@ from tests.lab.clusters import KINDS
 from .features import ROOT
 
 SHARED = frozenset({"SHARED"})
-COPIES = re.compile(r"(?<!def )\b(?:copy_of|built)\(")
+COPIES = re.compile(r"(?<!def )\b(?:copy_of|built)\(|\.conftest import shop\b")
 BUILDS_ITSELF = re.compile(r"\b(?:fresh_lab|from_nothing|removed_afterwards)\(")
 NAMES = re.compile(r"\bclusters(?:\.| import )(\w+(?:, (?!clusters\.)\w+)*)")
 
