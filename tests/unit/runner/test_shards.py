@@ -33,6 +33,8 @@ MEASURED = {file: Duration(10.0 * len(file)) for file in ON_HOSTS} | {
         ("lab/migrate/test_failovers.py", {"WITHOUT_BACKUPS"}),  # named by a helper
         ("lab/update/test_update_stacks.py", {"ONE_NODE", "TWO_NODES", "PACEMAKER"}),
         ("lab/replace/test_replace.py", {"INIT_PRODUCTION"}),
+        ("lab/provisioning/test_parts_left_out.py", {"INIT_PRODUCTION"}),
+        ("long/equivalence/test_equivalence.py", {"INIT_PRODUCTION"}),
         ("lab/replace/test_single_node.py", {"INIT_DEVELOPMENT"}),
         ("lab/region/test_takeover.py", {"OF_A_PAIR"}),
         ("lab/upgrade/test_newest_version.py", set()),
@@ -85,8 +87,8 @@ def test_shards_are_equal_in_time_and_not_in_number():
 def test_without_durations_molecule_takes_the_place_of_tests_on_hosts():
     shards = divide(FILES, 8, {})
 
-    counts = {"molecule/postgresql" in shard: len({*shard} & {*ON_HOSTS}) for shard in shards}
-    assert counts[True] <= counts[False] - 3
+    (with_molecule,) = (shard for shard in shards if "molecule/postgresql" in shard)
+    assert len({*with_molecule} & {*ON_HOSTS}) <= len(ON_HOSTS) / len(shards) - 3
 
 
 def test_without_durations_every_shard_has_contract_tests():
