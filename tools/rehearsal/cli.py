@@ -386,7 +386,7 @@ def measure(
         from rehearsal.benchmarks import apply
 
         _require_idle(lab, allow_busy)
-        apply.report(lab)
+        apply.report(lab, _delays(aws_delays, slow_api, late_routes))
         return
     if peer:
         sys.exit(0 if _compare(runs, lab, json_file, page, short, allow_busy) else 1)
