@@ -96,7 +96,7 @@
     - name: Record that the inventory was checked
       ansible.builtin.set_fact:
         check_is_repeated: "{{ check_validated is defined }}"
-        check_validated: "{{ groups['all'] | union(['localhost']) }}"
+        check_validated: "{{ groups['all'] | union(['localhost']) | sort }}"
 
 # An unreachable node is passed over, because provisioning may be what repairs it. hosts.yml compares it before configuring it.
 - name: Compare the inventory with the database nodes and poolers

@@ -19,6 +19,7 @@ import sys
 import tempfile
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -50,9 +51,8 @@ class ActionModule(ActionBase):
         request = {**args["request"], **({"step": args["step"]} if "step" in args else {})}
         environment: dict[str, object] = {}
         self._compute_environment_string(environment)
-        result = run_program(program, request, environment, timeout_s)
-        parts.record(self._task, CONTROLLER, environment, result)
-        return result
+        make = partial(run_program, program, request, environment, timeout_s)
+        return parts.recorded(self._task, CONTROLLER, environment, make)
 
 
 def run_program(

@@ -33,19 +33,13 @@ class ActionModule(wait_for_ssh.ActionModule):
             host, lambda name: read_variables.digest_of(name, known, self._templar)
         )
 
-        by_part = run.to_repeat(host, variables)
-        calls = [call for of_part in by_part.values() for call in of_part]
+        calls = run.to_repeat(host, variables)
+        differences = {}
         try:
-            answers = iter(self._repeat(host, calls, known) if calls else ())
+            if calls:
+                differences = dict(zip(calls, self._repeat(host, list(calls.values()), known), strict=True))
         except (Unanswered, AnsibleError) as error:
             STATE.write(silent=f"{host} did not answer the probe: {error}")
-            STATE.write(host=host, variables=variables, differences={})
-            return {"changed": False}
-
-        differences = {}
-        for part, of_part in by_part.items():
-            found = [f"{call['task']}: {text}" for call in of_part if (text := next(answers))]
-            differences[part] = "; ".join(found)
         STATE.write(host=host, variables=variables, differences=differences)
         return {"changed": False}
 

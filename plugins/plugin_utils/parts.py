@@ -6,11 +6,12 @@ began, and answers through the journal.
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import json
 import os
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any
@@ -19,6 +20,7 @@ from ansible_collections.primacy.primacy.src.primacy_base.receipts import calls
 from ansible_collections.primacy.primacy.src.primacy_base.receipts.run import Run
 
 COLLECTION = Path(__file__).resolve().parents[2]
+Result = dict[str, Any]
 
 
 @dataclass(slots=True)
@@ -51,7 +53,7 @@ class State:
             if "call" in entry:
                 self.run.part.work.add(entry["host"], entry["call"])
             elif "flaw" in entry:
-                self.run.spoil(entry["flaw"], may_have_changed=entry["may_have_changed"])
+                self.run.spoil(entry["flaw"])
             elif "written" in entry:
                 self.run.take_written(entry["host"], entry["written"])
             elif "silent" in entry:
@@ -63,16 +65,25 @@ class State:
 STATE = State()
 
 
-def record(task: Any, host: str, environment: Mapping[str, object], result: Mapping[str, Any]) -> None:
-    """Add a call to the running part. `host` is empty if the probe cannot make the call as the task did."""
-    action = task.action.rpartition(".")[2]
-    if STATE.run is None or not STATE.run.is_real or calls.is_covered(action, task.args):
-        return
+def recorded(task: Any, host: str, environment: Mapping[str, object], make: Callable[[], Result]) -> Result:
+    """Make a task's call, unless the probe has just done that, and add it to the running part.
 
-    name = task.get_name().rpartition(" : ")[2]
+    `host` is empty if the probe cannot make the call as the task does.
+    """
+    run, action, name = STATE.run, task.action.rpartition(".")[2], task.get_name().rpartition(" : ")[2]
+    if run is None or calls.is_covered(action, task.args):
+        return make()
+
+    args, known = dict(task.args), None  # Ansible adds its own to those of a module
+    with contextlib.suppress(calls.NotRepeatable):
+        known = run.known_answer(host, calls.repeatable(name, action, args, environment, {}))
+    is_skipped = task.check_mode and action == "host_program"
+    result = make() if known is None or is_skipped else {"changed": False, **calls.UNCHANGED[action], **known}
+
     try:
         if not host:
             raise calls.NotRepeatable("it does not run as root on a host")
-        STATE.write(host=host, call=calls.repeatable(name, action, task.args, environment, result))
+        STATE.write(host=host, call=calls.repeatable(name, action, args, environment, result))
     except calls.NotRepeatable as why:
-        STATE.write(flaw=f"{name}: {why}", may_have_changed=True)
+        STATE.write(flaw=f"{name}: {why}")
+    return result

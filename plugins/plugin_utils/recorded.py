@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from ansible.plugins.action import normal
@@ -13,11 +14,10 @@ class RecordedModule(normal.ActionModule):
     """Runs the module, and records its call."""
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
-        result: dict[str, Any] = super().run(tmp, task_vars)
-        if parts.STATE.run:
-            environment: dict[str, object] = {}
-            self._compute_environment_string(environment)
-            host = self._task.delegate_to or (task_vars or {})["inventory_hostname"]
-            is_root = self._task.become and self._task.become_user in (None, "root")
-            parts.record(self._task, host if is_root and host != CONTROLLER else "", environment, result)
-        return result
+        environment: dict[str, object] = {}
+        self._compute_environment_string(environment)
+        host = self._task.delegate_to or (task_vars or {})["inventory_hostname"]
+        is_repeatable = host != CONTROLLER and self._task.become and self._task.become_user in (None, "root")
+
+        make = partial(super().run, tmp, task_vars)
+        return parts.recorded(self._task, host if is_repeatable else "", environment, make)

@@ -61,7 +61,7 @@ class Watcher(CallbackBase):
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:  # noqa: ARG002
         self._task = task
-        if _action(task) == "probe":
+        if STATE.run:
             STATE.read_journal()
         if not self._is_gate:
             STATE.fact_names.update(_fact_names(task))

@@ -10,3 +10,7 @@
 
 - name: Compare the instance types with the inventory
   ansible.builtin.import_tasks: instance_types.yml
+
+- name: Check shared_buffers
+  ansible.builtin.import_tasks: buffers.yml
+  when: preflight_asks_the_account | bool

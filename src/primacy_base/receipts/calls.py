@@ -25,6 +25,13 @@ READERS = {
 WAITS = frozenset(("log_in", "require_healthy", "wait_healthy"))  # a repeat makes one attempt
 # What later tasks read of a result. A file_set that changes nothing has nothing to tell.
 ANSWERS = {"controller": "result", "host_program": "result", "declared_objects": "waiting"}
+# The rest of a result that tells of no change.
+UNCHANGED: dict[str, dict[str, Any]] = {
+    "controller": {"diff": []},
+    "declared_objects": {"made": [], "diff": [], "drift": []},
+    "file_set": {"changed_paths": [], "started": [], "diff": []},
+    "host_program": {},
+}
 
 
 class Call(TypedDict):

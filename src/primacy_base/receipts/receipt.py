@@ -51,8 +51,7 @@ class Work:
             self.definitions.setdefault(name, set()).update(reads.words_in(value))
 
     def add(self, host: str, call: Call) -> None:
-        if call not in self.calls.setdefault(host, []):
-            self.calls[host].append(call)
+        self.calls.setdefault(host, []).append(call)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,11 +61,13 @@ class Receipt:
     names: list[str]  # of all that it may read
     hosts: dict[str, dict[str, Any]]  # see `_of_host`
 
-    def calls(self, host: str) -> list[Call]:
-        return list(self.hosts.get(host, {}).get("calls", ()))
+    def calls(self, host: str) -> Mapping[str, Call]:
+        """Return the host's calls by their digests, in their order."""
+        found: Mapping[str, Call] = self.hosts.get(host, {}).get("calls", {})
+        return found
 
     def writes_files(self) -> bool:
-        actions = {call["action"] for host in self.hosts for call in self.calls(host)}
+        actions = {call["action"] for host in self.hosts for call in self.calls(host).values()}
         return not actions.isdisjoint(("file_set", "declared_objects"))
 
     def changed_variables(self, host: str, variables: Mapping[str, inputs.Variable]) -> Iterator[str]:
@@ -75,8 +76,8 @@ class Receipt:
             if name not in variables or variables[name][kind] != digest:  # type: ignore[literal-required]
                 yield name
 
-        new = variables.keys() - own["known"]
-        yield from sorted(new if own["reads_all"] else new & set(self.names))
+        new, read = variables.keys() - own["known"], set(own["reads"])
+        yield from sorted(new if reads.EVERYTHING in read else new & read)
 
     def changes(self, start: Start) -> Iterator[str]:
         """Yield each input that differs."""
@@ -120,8 +121,8 @@ def issue(position: int, start: Start, work: Work, end: Mapping[str, Host], role
         hosts[name] = _of_host(start.hosts[name], end[name], names) | {
             "variables": compared,
             "known": sorted(variables),
-            "reads_all": reads.EVERYTHING in read,
-            "calls": work.calls.get(name, []),
+            "reads": sorted(read),
+            "calls": {inputs.digest(call): call for call in work.calls.get(name, ())},
             "messages": work.messages.get(name, []),
         }
     return Receipt(position, start.secrets, sorted(names), hosts)

@@ -51,7 +51,7 @@ class Run:
         self.hosts: dict[str, Host] = {}
         self.left: dict[str, Left] = {}  # by host, until it is restored
         self._secrets: dict[str, str] = {}
-        # What the probe has found, by host. `_differences` has a text for each part whose calls it repeated.
+        # What the probe has found, by host. `_differences` has a text for the key of each repeated call.
         self.variables: dict[str, dict[str, inputs.Variable]] = {}
         self._written: dict[str, dict[str, inputs.Variable]] = {}  # without the derived ones' values
         self._differences: dict[str, dict[str, str]] = {}
@@ -98,26 +98,34 @@ class Run:
             return list(self.hosts)
 
         own = self._receipts.get(self.part.name)
-        if own is None or any(own.changes(self._start())):
+        if not own or not any(self._unrepeated(host, own) for host in self.hosts):
             return []
-        return [host for host in self.hosts if own.calls(host) and not self._was_repeated(host)]
+        return [host for host in self.hosts if self.to_repeat(host, self.variables[host])]
 
-    def to_repeat(self, host: str, variables: Mapping[str, inputs.Variable]) -> dict[str, list[Call]]:
-        """Return the calls of this part and the next ones, up to a part that will write to the hosts."""
+    def to_repeat(self, host: str, variables: Mapping[str, inputs.Variable]) -> dict[str, Call]:
+        """Return by key the calls of this part and the next ones, up to one that may write to the hosts."""
         own = self._receipts.get(self.part.name)
-        found: dict[str, list[Call]] = {}
-        if host != CONTROLLER and "up" not in self.hosts[host].groups:
-            return found
-        for name, one in sorted(self._receipts.items(), key=lambda item: item[1].position):
-            if own is None or one.position < own.position or host not in one.hosts:
-                continue
-            if inputs.changed_secrets(one.secrets, self._secrets):
-                continue
-            if not any(one.changed_variables(host, variables)):
-                found[name] = one.calls(host)
-            elif one.writes_files():
-                break
+        found: dict[str, Call] = {}
+        for one in sorted(self._receipts.values(), key=lambda one: one.position):
+            if own and one.position >= own.position and host in one.hosts:
+                found |= self._unrepeated(host, one)
+                has_new_secrets = inputs.changed_secrets(one.secrets, self._secrets)
+                if one.writes_files() and (has_new_secrets or any(one.changed_variables(host, variables))):
+                    break
         return found
+
+    def _unrepeated(self, host: str, one: Receipt) -> dict[str, Call]:
+        if host != CONTROLLER and "up" not in self.hosts[host].groups:
+            return {}
+        known = self._differences.get(host, {})
+        return {key: call for key, call in one.calls(host).items() if key not in known}
+
+    def known_answer(self, host: str, call: Call) -> dict[str, Any] | None:
+        """Return what the probe has just found this call to answer, so that a due part need not make it."""
+        own = self._receipts.get(self.part.name)
+        recorded = own.calls(host).items() if own else ()
+        same = (one for key, one in recorded if self._differences.get(host, {}).get(key) == "")
+        return next((one["answer"] for one in same if one | {"answer": call["answer"]} == call), None)
 
     def take_written(self, host: str, variables: dict[str, inputs.Variable]) -> None:
         self._written[host] = variables
@@ -134,7 +142,7 @@ class Run:
     ) -> None:
         was_known = host in self.variables
         self.variables[host] = variables
-        self._differences[host] = differences
+        self._differences.setdefault(host, {}).update(differences)
         if not was_known and self.hosts.keys() <= self.variables.keys():
             self._evaluated = self._evaluation(self.variables)
             self._store.save(EVALUATION, self._evaluated)
@@ -163,9 +171,10 @@ class Run:
             return
 
         yield from (f"{one} has changed" for one in own.changes(self.part.start))
-        for host in filter(own.calls, self.hosts):
-            if difference := self._differences.get(host, {}).get(self.part.name, "it was not probed"):
-                yield f"on {host}, {difference}"
+        for host in self.hosts:
+            for key, call in own.calls(host).items():
+                if difference := self._differences.get(host, {}).get(key, "it was not repeated"):
+                    yield f"on {host}, {call['task']}: {difference}"
 
     def _leave_out(self, own: Receipt) -> None:
         for name, of_host in own.hosts.items():
@@ -176,9 +185,6 @@ class Run:
                 left.facts |= of_host["sets"]
                 left.groups += of_host["joins"]
                 left.messages += of_host["messages"]
-
-    def _was_repeated(self, host: str) -> bool:
-        return self.part.name in self._differences.get(host, {})
 
     def _start(self) -> Start:
         return Start(self._secrets, dict(self.hosts), {host: self.variables[host] for host in self.hosts})
