@@ -28,6 +28,8 @@ PARTIAL = ("subset", "skip_tags", "start_at_task", "step")
 # They differ from run to run, or in check mode. Parts ask only whether a new cluster has its lock yet, and
 # what the step that they have just taken answered.
 UNSTEADY_FACTS = frozenset(("cluster_secrets__done", "preflight_asked_at_s", "primacy__lock"))
+# Of a registered result. Only a module's has the first two, and Ansible warns if the third is read.
+IDLE_FIELDS = ("ansible_parsed", "invocation", "skipped_reason")
 GENERATED = ("passwords/[!.]*", "bootstrap-token", "corosync-key")
 
 
@@ -126,9 +128,8 @@ def _hosts(hostvars: Mapping[str, Any]) -> dict[str, Host]:
 
 
 def _fact(value: object) -> Any:
-    """Ansible warns if the deprecated field of a skipped task's result is read."""
     if isinstance(value, Mapping):
-        return plain({key: value[key] for key in value if key != "skipped_reason"})
+        return plain({key: value[key] for key in value if key not in IDLE_FIELDS})
     return plain(value)
 
 

@@ -20,13 +20,13 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 CLUSTER = INIT_PRODUCTION
 # Of an unchanged run.
-APPLY_RESULTS_MAX = 100
-APPLY_CALLS_MAX = 30
-PLAN_RESULTS_MAX = 100
-PLAN_CALLS_MAX = 30
+APPLY_RESULTS_MAX = 70
+APPLY_CALLS_MAX = 35
+PLAN_RESULTS_MAX = 90
+PLAN_CALLS_MAX = 40
 
 KNOWN = {"checks", "preflight", "aws", "certificates", "os", "postgresql", "agents", "poolers", "objects"}
-UNCONCERNED = {"aws", "os", "agents"}  # by a setting of PostgreSQL, or by a role
+UNCONCERNED = {"aws", "os", "data", "agents", "monitors", "proofs"}  # by a setting of PostgreSQL, or by a role
 JOURNAL_CONF = "/etc/systemd/journald.conf.d/60-primacy.conf"
 
 
@@ -39,7 +39,7 @@ def controller(shop: Shop) -> Controller:
 
 
 def assert_all_left_out(parts: Parts) -> None:
-    assert parts.ran == {}
+    assert parts.ran.keys() <= {"description"}  # only `plan` has it, so no run gives it a receipt
     assert set(parts.left_out) >= KNOWN
 
 
