@@ -27,6 +27,7 @@ ANSIBLE_LINT = (
 LINT_SCENARIOS = "lint/molecule"  # runs with the scenarios, because it starts Ansible for each of their files
 ON_THE_NODES = (
     "src/failover_agent src/primacy_base/common src/primacy_base/hosts src/primacy/node plugins/modules"
+    " plugins/module_utils"
 )
 LINTERS = {
     "lint/ruff": "ruff check .",

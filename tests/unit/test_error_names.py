@@ -28,7 +28,7 @@ NOT_ERRORS = {"get", "pop", "setdefault", "Statement", "_allow", "_allow_key", "
 def files(*suffixes: str) -> list[Path]:
     tops = ("src/primacy", "src/primacy_base", "plugins", "roles", "playbooks")
     found = (path for top in tops for path in (ROOT / top).rglob("*") if path.suffix in suffixes)
-    return sorted(path for path in found if not {"collections", "module_utils"} & set(path.parts))
+    return sorted(path for path in found if "collections" not in path.parts)
 
 
 @cache

@@ -28,7 +28,7 @@ def sources() -> dict[str, str]:
     return {
         str(path.relative_to(ROOT)): " ".join(re.sub(r'"\n\s*f?"', "", path.read_text()).split())
         for path in paths
-        if path.suffix in (".py", ".yml", ".toml") and not {"collections", "module_utils"} & set(path.parts)
+        if path.suffix in (".py", ".yml", ".toml") and "collections" not in path.parts
     }
 
 

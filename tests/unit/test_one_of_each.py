@@ -22,7 +22,7 @@ ALLOWED: dict[str, dict[str, str]] = {
         f"{BASE}/common/files.py": "implements it",
         f"{BASE}/hosts/authorized_keys.py": STAND_ALONE,
         f"{BASE}/hosts/filesystem.py": STAND_ALONE,
-        "plugins/modules/file_set.py": "stages and validates a whole set before it replaces any file",
+        "plugins/module_utils/file_set.py": "stages and validates a whole set before it replaces any file",
     },
     "aws_client": {
         f"{PRIMACY}/controller/aws.py": "implements it",
@@ -54,15 +54,17 @@ THIRD_PARTY: dict[str, set[str]] = {
 @cache
 def modules() -> dict[str, list[ast.AST]]:
     paths = (path for top in (AGENT, PRIMACY, BASE, "plugins") for path in sorted((ROOT / top).rglob("*.py")))
-    ours = (path for path in paths if "module_utils" not in path.parts)  # a link to src/primacy_base
-    return {str(path.relative_to(ROOT)): nodes_of(path) for path in ours}
+    return {str(path.relative_to(ROOT)): nodes_of(path) for path in paths}
 
 
 def calls(pattern: str) -> Callable[[ast.AST], bool]:
     def matches(node: ast.AST) -> bool:
         if not isinstance(node, ast.Call):
             return False
-        owner = getattr(getattr(node.func, "value", None), "id", "")
+        value = getattr(node.func, "value", None)
+        owner = getattr(
+            getattr(value, "func", value), "id", ""
+        )  # a variable, or the function that returns it
         return bool(
             re.fullmatch(pattern, f"{owner}.{getattr(node.func, 'attr', getattr(node.func, 'id', ''))}")
         )
@@ -115,6 +117,7 @@ def test_only_one_module_and_its_listed_exceptions_implement(mechanism: str) -> 
     [
         ("fsync", "os.fsync(fd)"),
         ("aws_client", "session.client('ec2')"),
+        ("aws_client", "default_session().client('ec2')"),
         ("session_options", "options = f'-c role=none {more}'"),
         ("isolation", "own = {'listen_addresses': '', 'port': 1}"),
         ("quote_doubling", """text.replace("'", "''")"""),

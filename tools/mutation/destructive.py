@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-SOURCES = ("src/primacy*/**/*.py", "plugins/modules/*.py", "roles/*/tasks/**/*.yml", "playbooks/**/*.yml")
+SOURCES = ("src/primacy*/**/*.py", "plugins/module*/*.py", "roles/*/tasks/**/*.yml", "playbooks/**/*.yml")
 STEPS = re.compile(
     r"""
       \.(terminate_instances|stop_instances|detach_volume|schedule_key_deletion|delete(_\w+)?)\b  # AWS
@@ -22,8 +22,8 @@ DECIDING = (
     "playbooks/remove.yml",
     "playbooks/shrink.yml",
     "playbooks/teardown.yml",
-    "plugins/modules/declared_objects.py",
-    "plugins/modules/file_set.py",
+    "plugins/module_utils/declared_objects.py",
+    "plugins/module_utils/file_set.py",
     "roles/*/tasks/refuse*.yml",
     "roles/adopt/tasks/*.yml",
     "roles/partner/tasks/require_detached.yml",

@@ -96,7 +96,6 @@ class Owned:
         env = {
             "PATH": f"{self.place}/bin:{os.environ['PATH']}",
             "ANSIBLE_COLLECTIONS_PATH": str(ROLES.parent / "playbooks/collections"),
-            "ANSIBLE_LIBRARY": str(ROLES.parent / "plugins/modules"),
             "ANSIBLE_PIPELINING": "true",
             "ANSIBLE_ROLES_PATH": str(ROLES),
         }

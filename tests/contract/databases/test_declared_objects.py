@@ -18,7 +18,7 @@ from tests.support.postgres_versions import major_version
 
 pytestmark = pytest.mark.needs("root")
 
-MODULE = Path(__file__).parents[3] / "plugins/modules/declared_objects.py"
+MODULE = Path(__file__).parents[3] / "plugins/module_utils/declared_objects.py"
 VERSION = major_version(newest_bin_dir())
 NAMES = ("100%", "50% off", "o'brien", 'the "best"', r"back\slash", "%s", "Grüße", "Upper", "a-b.c")
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-MODULE = Path(__file__).parents[3] / "plugins/modules/file_set.py"
+MODULE = Path(__file__).parents[3] / "plugins/module_utils/file_set.py"
 
 
 @pytest.fixture(scope="module")

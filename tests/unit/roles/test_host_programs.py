@@ -20,7 +20,7 @@ from primacy_base.common.errors import Failure
 from primacy_base.hosts import healthy, system
 
 ROOT = ROLES.parent
-MODULE = ROOT / "plugins/modules/host_program.py"
+MODULE = ROOT / "plugins/module_utils/host_program.py"
 PROGRAMS = runpy.run_path(str(MODULE))["PROGRAMS"]
 
 
@@ -48,7 +48,7 @@ def test_every_program_exists_and_is_sent_with_the_module() -> None:
     sent = {f"{node.module}.{alias.name}" for node in imports for alias in node.names}
 
     for module, function in PROGRAMS.values():
-        assert f"module_utils.primacy_base.hosts.{module}" in sent
+        assert f"primacy_base.hosts.{module}" in sent
         assert callable(getattr(importlib.import_module(f"primacy_base.hosts.{module}"), function))
 
 
