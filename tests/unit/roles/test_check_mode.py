@@ -18,8 +18,9 @@ from tests.unit.roles.test_every_playbook import DIRECTORY, plays, read
 ROLES = DIRECTORY.parent / "roles"
 READING = re.compile(
     r"assert|debug|report|fail|meta|set_fact|setup|slurp|stat|uri|group_by|add_host|async_status"
-    r"|wait_for_\w+|\w+_info"
+    r"|wait_for_\w+|\w+_info|probe|read_variables|restore_parts"
 )
+FILE_SET = "primacy.primacy.file_set"
 WITHOUT_CHECK_MODE = {"command", "shell", "script", "controller", "host_program", "fetch"}
 KEYWORDS = re.compile(r"name|when|vars|register|loop\w*|\w+_when|until|delegate_to|become|no_log|notify")
 OF_OTHER_PLAYBOOKS = ("prove_backup", "remove", "restore", "upgrade")
@@ -95,6 +96,8 @@ REASONS = {
         "playbooks: Restore the data of another cluster",
     ],
     "it leaves nothing behind": [
+        "playbooks: Check that the writer endpoint reaches a primary, or that a standby cluster serves reads",
+        "playbooks: Connect through the writer's DNS name",
         "playbooks: Connect to each of them",
         "playbooks: Let the autoscaler stop the replicas that the load does not need",
         "playbooks: Reach the primary through the writer's load balancer",
@@ -160,14 +163,14 @@ def lacks_check_mode(task: Task) -> bool:
 
 
 def drops_its_units(task: Task) -> bool:
-    return "ansible_check_mode" in str(task.get("file_set", {}).get("units"))
+    return "ansible_check_mode" in str(task.get(FILE_SET, {}).get("units"))
 
 
 def skipped_in_role(role: str, file: str, outer: Place) -> Iterator[str]:
     place = replace(outer, role=role, directory=ROLES / role / "tasks")
     for path in (place.directory / f"{file}.yml", ROLES / role / "handlers/main.yml"):
         if path.exists():
-            yield from skipped(read(path), place)
+            yield from skipped(read(path) or [], place)
 
 
 def skipped(tasks: list[Task], outer: Place) -> Iterator[str]:
@@ -226,12 +229,12 @@ def test_a_task_that_hides_its_files_registers_them_for_the_plan() -> None:
     def unregistered(tasks: list[Task]) -> Iterator[str]:
         for task in tasks:
             yield from unregistered(task.get("block", []))
-            if "file_set" in task and task.get("no_log") and "register" not in task:
+            if FILE_SET in task and task.get("no_log") and "register" not in task:
                 yield task["name"]
 
     files = [file for file in ROLES.glob("*/tasks/*.yml") if file.parts[-3] not in OF_OTHER_PLAYBOOKS]
 
-    assert [name for file in files for name in unregistered(read(file))] == []
+    assert [name for file in files for name in unregistered(read(file) or [])] == []
 
 
 @pytest.mark.parametrize(
@@ -244,7 +247,7 @@ def test_a_task_that_hides_its_files_registers_them_for_the_plan() -> None:
         ({"ansible.builtin.apt": {"name": "x"}, "when": ["x", "not ansible_check_mode"]}, True),
         ({"block": [{"name": "Inner", "ansible.builtin.apt": {}}], "when": "not ansible_check_mode"}, True),
         ({"ansible.builtin.apt": {"name": "x"}, "when": "not (ansible_check_mode and is_new)"}, True),
-        ({"file_set": {"units": "{{ [] if ansible_check_mode else units }}"}}, True),
+        ({FILE_SET: {"units": "{{ [] if ansible_check_mode else units }}"}}, True),
     ],
 )
 def test_each_way_to_skip_a_change_is_found(task: Task, is_found: bool) -> None:

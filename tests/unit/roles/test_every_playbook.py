@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
@@ -11,6 +12,7 @@ from typing import Any
 
 import pytest
 import yaml
+from jinja2 import Environment
 
 DIRECTORY = Path(__file__).parents[3] / "playbooks"
 PUBLIC = sorted(DIRECTORY.glob("*.yml"))
@@ -25,6 +27,8 @@ WITHOUT_LOCK = {
 }
 HARMLESS = {"ansible.builtin.assert", "ansible.builtin.set_fact"}
 GUARD = "stop_if_lost.yml"
+PART = "part.yml"
+IF_DUE = " | primacy.primacy.if_due }}"
 
 every = pytest.mark.parametrize("playbook", PUBLIC + OF_MIGRATE, ids=lambda path: path.name)
 
@@ -41,13 +45,20 @@ class Play:
         listed = [*self.body.get("pre_tasks", ()), *roles, *self.body.get("tasks", ())]
         return [task for task in listed if task.get("when") is not False]
 
+    def hosts(self) -> str:
+        """The pattern, or the template that gives it, while the play's part is due."""
+        written = self.body["hosts"].replace(IF_DUE, " }}")
+        return re.sub(r"^{{ '([^']*)' }}$", r"\1", written)
+
     def borrows_a_host(self) -> bool:
         return "controller_host" in self.body["hosts"]
 
     def is_on_the_controller(self) -> bool:
-        return self.body["hosts"] == "localhost" or self.borrows_a_host()
+        return self.hosts() == "localhost" or self.borrows_a_host()
 
     def is_harmless(self) -> bool:
+        if self.file == PART:
+            return not self.given.get("site__has_parts")  # or it has no hosts
         return self.is_on_the_controller() and all(HARMLESS & set(task) for task in self.tasks())
 
 
@@ -110,6 +121,18 @@ def test_every_exemption_from_the_lock_names_an_existing_playbook() -> None:
     assert set(WITHOUT_LOCK) <= {path.name for path in PUBLIC + OF_MIGRATE}
 
 
+def role_of(task: dict[str, Any]) -> dict[str, Any]:
+    return task.get("ansible.builtin.import_role") or task.get("ansible.builtin.include_role") or {}
+
+
+def only_prepares(task: dict[str, Any]) -> bool:
+    """Whether the task is a check, or loads a role's variables through a file without tasks."""
+    role = role_of(task)
+    if role.get("tasks_from") == "variables":
+        return not read(DIRECTORY.parent / "roles" / role["name"] / "tasks/variables.yml")
+    return role.get("name") == "preflight" or bool(HARMLESS & set(task))
+
+
 @pytest.mark.parametrize(
     "playbook",
     [
@@ -120,17 +143,16 @@ def test_every_exemption_from_the_lock_names_an_existing_playbook() -> None:
     ids=lambda path: path.name,
 )
 def test_a_provisioning_playbook_checks_ownership_before_it_changes_anything(playbook: Path) -> None:
-    reading = ("check_values.yml", "check_inventory.yml", "fetch_secrets.yml")
-    first = next(
-        play
+    reading = ("check_values.yml", "check_inventory.yml", "fetch_secrets.yml", PART)
+    first, task = next(
+        (play, task)
         for play in plays(playbook, {})
         if not (play.is_harmless() or play.file in reading or play.body.get("tags") == "plan")
-    )
-    included = (
-        task.get(f"ansible.builtin.{how}_role") for task in first.tasks() for how in ("import", "include")
+        for task in play.tasks()
+        if not only_prepares(task)
     )
 
-    assert next(role["name"] for role in included if role and role["name"] != "preflight") == "ownership"
+    assert role_of(task).get("name") == "ownership"
     assert all(first.given.get(condition.split()[0]) for condition in first.conditions)
 
 
@@ -143,19 +165,52 @@ def is_guarded(play: Play, following: Play | None) -> bool:
     if following.file == GUARD:
         return True
     all_have_failed = play.body.get("any_errors_fatal") and "serial" not in play.body
-    return following.body["hosts"] == play.body["hosts"] and (all_have_failed or "serial" in following.body)
+    return following.hosts() == play.hosts() and (all_have_failed or "serial" in following.body)
 
 
 @every
 def test_no_play_follows_the_loss_of_a_host(playbook: Path) -> None:
+    """The probe loses no host. A part ends with the guard, because the next one may be left out."""
     unguarded = [
         f"{play.file}: {play.body['name']}"
         for play, following in pairwise([*plays(playbook, {}), None])
-        if play and play.file != GUARD and not play.is_on_the_controller()
+        if play and play.file not in (GUARD, PART) and not play.is_on_the_controller()
         if not play.body.get("ignore_unreachable") and not is_guarded(play, following)
     ]
 
     assert unguarded == [], f"import internal/{GUARD} after these plays"
+
+
+@pytest.mark.parametrize(
+    ("playbook", "exempt"), [("site.yml", []), ("internal/plan.yml", ["Describe the cluster"])]
+)
+def test_every_play_of_a_part_is_left_out_with_it(playbook: str, exempt: list[str]) -> None:
+    """Otherwise it would run without the facts and groups of the plays before it."""
+    found = list(plays(DIRECTORY / playbook, {}))
+    parts = [play.given.get("site__part") for play in found]
+    first = next(index for index, part in enumerate(parts) if part)
+    inside = [play for play in found[first : parts.index("end")] if play.file != PART]
+
+    assert len(inside) > len(exempt)
+    assert [play.body["name"] for play in inside if not is_piped_through_if_due(play.body["hosts"])] == exempt
+
+
+def is_piped_through_if_due(hosts: str) -> bool:
+    """A filter binds tighter than `if` and `~`, so the text's end does not tell."""
+    (output,) = Environment(autoescape=True).parse(hosts).body
+    return [getattr(node, "name", "") for node in output.iter_child_nodes()] == ["primacy.primacy.if_due"]
+
+
+@pytest.mark.parametrize(
+    ("hosts", "is_piped"),
+    [
+        ("db", False),
+        ("{{ 'db' if wanted else '!all' | primacy.primacy.if_due }}", False),
+        ("{{ ('db' if wanted else '!all') | primacy.primacy.if_due }}", True),
+    ],
+)
+def test_only_a_filter_on_the_whole_pattern_counts(hosts: str, is_piped: bool) -> None:
+    assert is_piped_through_if_due(hosts) == is_piped
 
 
 def test_the_test_instance_is_terminated_whatever_became_of_it() -> None:
