@@ -34,7 +34,7 @@ def refused(cluster: Cluster, playbook: str, log: Path, changed: dict[str, objec
     """The settings that the playbook names. It must stop before it provisions or configures."""
 
     def on_task(name: str) -> None:
-        assert not name.startswith(("Create the network", "Issue the node certificates")), "not refused"
+        assert not name.startswith(("Run the preflight checks", "Issue the node certificates")), "not refused"
 
     with pytest.raises(BuildFailed):
         cluster.play(playbook, SPEC, on_task, log, "-e", json.dumps(changed))

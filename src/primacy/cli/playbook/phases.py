@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+_IN_AWS = "Set up the network and the instances"
 # By the play that begins it. A phase lasts until the next one, and is left out if that play does nothing.
 _PROVISION = {
     "Validate the inventory": "Check the inventory",
-    "Create the network, the instances and the lease table": "Set up the network and the instances",
+    "Run the preflight checks": _IN_AWS,
+    "Check the account, and who owns the resources": _IN_AWS,
+    "Generate the secrets": _IN_AWS,
+    "Create the network, the instances and the lease table": _IN_AWS,
 }
 _BUILD = {
     **_PROVISION,
