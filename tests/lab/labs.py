@@ -30,6 +30,8 @@ LAB = f"{LAB_PREFIX}-{os.environ.get('PYTEST_XDIST_WORKER', 'main')}"
 WRITE_EVERY_S = 0.03
 # On a busy machine no login fits into a measurement's half second, and the attempts keep it busy.
 CONNECT_S = 3.0
+# For a site.yml that must change nothing: a part that is left out proves no idempotence.
+WHOLE = ("-e", "site_whole=true")
 
 Build = Callable[[ClusterSpec, str], AbstractContextManager[Cluster]]
 

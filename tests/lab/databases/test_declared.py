@@ -12,6 +12,7 @@ from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SETTINGS, SPEC
 from tests.lab.judgement import answers
+from tests.lab.labs import WHOLE
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
@@ -52,5 +53,5 @@ def test_declared_objects_are_created_and_a_check_finds_nothing_to_change(
         wait_for(f"what is declared on {node}", made, STATES_S)
         made = partial(answers, cluster, node, EXTENSIONS, "1", "billing")
         wait_for(f"the extension on {node}", made, STATES_S)
-    checked = cluster.play("site.yml", SPEC, print, tmp_path / "check.log", *words, "--check")
+    checked = cluster.play("site.yml", SPEC, print, tmp_path / "check.log", *words, *WHOLE, "--check")
     assert checked["changed"] == checked["failed"] == 0, (tmp_path / "check.log").read_text()[-4000:]

@@ -19,7 +19,7 @@ from rehearsal.waiting import wait_for
 from tests.lab import clusters
 from tests.lab.clusters import WRITER_NAME
 from tests.lab.conftest import SPEC
-from tests.lab.labs import CONNECT_S, LAB, WRITE_EVERY_S, copy_of
+from tests.lab.labs import CONNECT_S, LAB, WHOLE, WRITE_EVERY_S, copy_of
 from tests.lab.sessions import busy_session, restart_agent, slow_start
 from tests.runner.features import LOGS
 
@@ -143,7 +143,7 @@ def test_a_slow_restart_of_the_primarys_agent_ends_no_session(peered: Peered) ->
 def test_a_second_run_changes_nothing(peered: Peered, tmp_path: Path) -> None:
     peered.cluster.wait_until_healthy(NODES)
 
-    assert peered.cluster.play("site.yml", peered.spec, print, tmp_path / "log")["changed"] == 0
+    assert peered.cluster.play("site.yml", peered.spec, print, tmp_path / "log", *WHOLE)["changed"] == 0
 
 
 def test_turning_both_off_leaves_the_readers_balancer_and_the_clusters_own_name(

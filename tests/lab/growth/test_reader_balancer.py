@@ -15,7 +15,7 @@ from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab import clusters
 from tests.lab.growth.settings import setting
-from tests.lab.labs import LAB, copy_of
+from tests.lab.labs import LAB, WHOLE, copy_of
 from tests.lab.reads import BALANCER, read, reading, wait_until_read_by, why_not
 from tests.lab.sessions import busy_session, restart_agent
 
@@ -152,7 +152,7 @@ def test_after_a_failover_the_remaining_standby_takes_the_readers(balanced: Clus
 def test_a_second_run_changes_nothing(balanced: Cluster, tmp_path: Path) -> None:
     roles(balanced)
 
-    assert balanced.play("site.yml", SPEC, print, tmp_path / "log")["changed"] == 0
+    assert balanced.play("site.yml", SPEC, print, tmp_path / "log", *WHOLE)["changed"] == 0
 
 
 def test_shrinking_deregisters_and_teardown_leaves_nothing(balanced: Cluster, tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ from rehearsal.scenarios.steps import power_loss
 from rehearsal.waiting import wait_for
 from tests.lab import clusters
 from tests.lab.growth.settings import setting
-from tests.lab.labs import LAB, copy_of, written_to
+from tests.lab.labs import LAB, WHOLE, copy_of, written_to
 from tests.lab.reads import read, reading, wait_until_read_by
 
 pytestmark = pytest.mark.lab
@@ -148,7 +148,7 @@ def test_site_configures_stopped_replicas_and_shrink_removes_one(cluster, tmp_pa
 
     cluster.play("shrink.yml", one, print, tmp_path / "shrink", "-e", "shrink_confirm=read2")
     replicas.wait_until_running(cluster, 0)
-    assert cluster.play("site.yml", one, print, tmp_path / "site")["changed"] == 0
+    assert cluster.play("site.yml", one, print, tmp_path / "site", *WHOLE)["changed"] == 0
 
     assert replicas.set_count(cluster, 1) == {"read1"}
     assert cluster.query("read1", "show work_mem") == "5MB"

@@ -176,7 +176,7 @@ def test_a_new_node_gets_the_grown_size_and_a_second_run_changes_nothing(
 
     new = volumes(cluster)["db3"]
     assert (new["Size"], new["Iops"], new["Throughput"]) == (size_gib, 3500, 200)
-    assert site(cluster, tmp_path, nodes=3, **RAISED)["changed"] == 0
+    assert site(cluster, tmp_path, nodes=3, site_whole=True, **RAISED)["changed"] == 0
     assert sizes_gib(cluster) == {size_gib}
 
 

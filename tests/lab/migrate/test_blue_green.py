@@ -23,7 +23,7 @@ from rehearsal.errors import BuildFailed
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
 from tests.lab import clusters
-from tests.lab.labs import CONNECT_S, WRITE_EVERY_S, copy_of
+from tests.lab.labs import CONNECT_S, WHOLE, WRITE_EVERY_S, copy_of
 from tests.lab.operator.command import primacy
 from tests.lab.pooling import patient_clients
 from tests.lab.secrets.test_password_rotation import secret
@@ -308,7 +308,7 @@ def test_finish_leaves_an_ordinary_cluster(both: BlueGreen, tmp_path: Path) -> N
     assert_served_by(green, NEW)
     assert "ChangeRefused: " in refusal(both, "site.yml", log)
     (Path(green.inventory) / "group_vars/all/version.yml").write_text(f"postgresql_version: {NEW}\n")
-    assert green.play("site.yml", SPEC, str, log)["changed"] == 0
+    assert green.play("site.yml", SPEC, str, log, *WHOLE)["changed"] == 0
     green.query(green.primary(), "truncate scratch", "app")  # or the switchover would need consent
     green.switch_over(green.successor())
     green.wait_until_healthy(SPEC.nodes)
@@ -339,7 +339,7 @@ def test_a_third_generation_can_be_built_and_given_up(both: BlueGreen, tmp_path:
     assert (states(both, "read")["read301"], registered(both)) == ("off", {"db201", "db202", "read201"})
     assert_served_by(green, NEW)
     assert green.query(green.primary(), "select to_regrole('primacy_migration') is null") == "t"
-    assert green.play("site.yml", SPEC, str, tmp_path / "log")["changed"] == 0
+    assert green.play("site.yml", SPEC, str, tmp_path / "log", *WHOLE)["changed"] == 0
 
 
 def test_teardown_removes_every_generation(both: BlueGreen, tmp_path: Path) -> None:

@@ -236,7 +236,7 @@ def test_the_command_tunnels_to_prometheus(watched: Watched) -> None:
 
 
 def test_a_second_run_changes_nothing(watched: Watched) -> None:
-    assert watched.play("site.yml")["changed"] == 0
+    assert watched.play("site.yml", site_whole=True)["changed"] == 0
 
 
 def test_a_switchover_raises_no_alert(watched: Watched) -> None:

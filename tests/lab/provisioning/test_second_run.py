@@ -10,7 +10,7 @@ from rehearsal.cluster import Cluster
 from rehearsal.scenarios.steps import power_loss
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_safe
-from tests.lab.labs import written_to
+from tests.lab.labs import WHOLE, written_to
 
 pytestmark = pytest.mark.lab
 
@@ -26,7 +26,7 @@ def test_a_second_run_of_the_playbooks_changes_nothing(
     cluster.wait_until_healthy(SPEC.nodes)
     before = cluster.primary()
 
-    totals = cluster.play("site.yml", SPEC, print, log)
+    totals = cluster.play("site.yml", SPEC, print, log, *WHOLE)
 
     assert totals["changed"] == 0, changes(log)
     assert totals["failed"] == totals["unreachable"] == 0

@@ -9,6 +9,7 @@ from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.pair import SETTLE_S, WITNESS_REGION, partner, region
 from rehearsal.waiting import wait_for
+from tests.lab.labs import WHOLE
 from tests.support.releases import CHANGED_VERSION, another_release
 
 from .promises import NODES, SPEC, assert_replicates
@@ -32,7 +33,7 @@ def test_site_changes_nothing_after_a_switchover(pair, play):
     pair.wait_until_healthy(NODES, standby)
     play(standby, "site.yml")  # may create the stanza
 
-    assert [play(cluster, "site.yml")["changed"] for cluster in pair.both] == [0, 0]
+    assert [play(cluster, "site.yml", *WHOLE)["changed"] for cluster in pair.both] == [0, 0]
 
 
 def test_operations_that_an_attached_pair_does_not_support_are_refused(pair, play):

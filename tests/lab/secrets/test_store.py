@@ -23,6 +23,7 @@ from rehearsal.scenarios.steps import TestRun, power_loss
 from rehearsal.settings_file import write_settings
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_safe
+from tests.lab.labs import WHOLE
 from tests.lab.operator.command import PRIMACY, environment
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
@@ -48,9 +49,9 @@ class Controller:
         settings["primacy_secrets_dir"] = str(self.secrets)
         write_settings(self.place / "inventory/group_vars/all/own.yml", settings)
 
-    def play(self, playbook: str) -> dict[str, int]:
+    def play(self, playbook: str, *words: str) -> dict[str, int]:
         log = self.place / f"{playbook}.log"
-        recap = self.cluster.play(playbook, SPEC, print, log, "-v")
+        recap = self.cluster.play(playbook, SPEC, print, log, "-v", *words)
         passwords = [file.read_text().strip() for file in self.secrets.glob("passwords/*")]
         assert not any(password in log.read_text() for password in passwords)
         self.played.add(playbook)
@@ -151,7 +152,7 @@ def test_applications_get_their_logins_without_a_failover(cluster: Cluster, firs
 def test_a_second_controller_with_an_empty_home_changes_nothing(second: Controller) -> None:
     shutil.rmtree(second.secrets)
 
-    assert second.play("site.yml")["changed"] == 0
+    assert second.play("site.yml", *WHOLE)["changed"] == 0
 
 
 @pytest.mark.usefixtures("applied")

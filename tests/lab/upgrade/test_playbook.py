@@ -72,7 +72,7 @@ def test_clients_lose_nothing_and_those_of_pgbouncer_see_no_error(controller: Co
 
 
 def test_site_yml_then_changes_nothing_and_the_old_version_is_refused(controller: Controller) -> None:
-    assert controller.play("site.yml", NEW)["changed"] == 0
+    assert controller.play("site.yml", NEW, site_whole=True)["changed"] == 0
     assert controller.refusals("site.yml", OLD) == {"ChangeRefused"}
     assert controller.refusals(UPGRADE, OLD) == {"DowngradeRefused"}
 

@@ -74,7 +74,7 @@ def test_the_nodes_start_with_the_settings_of_a_smaller_type(controller: Control
     controller.play("change_instance_type.yml", OLD)
 
     assert buffers(controller.cluster) == {"512MB"}
-    assert controller.play("site.yml", OLD)["changed"] == 0
+    assert controller.play("site.yml", OLD, site_whole=True)["changed"] == 0
 
 
 def test_a_major_upgrade_brings_the_new_versions_packages(controller: Controller) -> None:

@@ -23,7 +23,7 @@ from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.fences import instance
 from tests.lab.judgement import assert_kept
-from tests.lab.labs import LAB, fresh_lab
+from tests.lab.labs import LAB, WHOLE, fresh_lab
 
 pytestmark = pytest.mark.long
 
@@ -127,7 +127,7 @@ def test_a_lower_number_by_itself_ends_no_node_and_a_second_run_changes_nothing(
     grown.cluster.switch_over("db4")
     before = grown.cluster.wait_until_healthy(4)
 
-    totals = grown.play("site.yml", 3, 3)
+    totals = grown.play("site.yml", 3, 3, *WHOLE)
 
     assert totals["changed"] == 0, what_changed(grown.log)
     assert "primacy shrink" in grown.log
@@ -166,7 +166,7 @@ def test_six_nodes_are_a_cluster_that_a_second_run_leaves_alone(grown: Grown) ->
 
 def assert_settled(grown: Grown, nodes: int, zones: int) -> None:
     """A second run changes nothing."""
-    totals = grown.play("site.yml", nodes, zones)
+    totals = grown.play("site.yml", nodes, zones, *WHOLE)
     assert totals["changed"] == 0, what_changed(grown.log)
 
 
