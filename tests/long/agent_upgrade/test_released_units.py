@@ -134,5 +134,5 @@ def test_an_upgraded_cluster_takes_a_run_that_is_limited_or_starts_late(tmp_path
 
         cluster.play("site.yml", SPEC, print, log, "--start-at-task", LATE_TASK)
         assert "TASK [Wait for SSH]" not in log.read_text()
-        assert "TASK [Record the system identifier]" in log.read_text()
+        assert "TASK [Record the cluster's status]" in log.read_text()
         cluster.wait_until_healthy(SPEC.nodes)
