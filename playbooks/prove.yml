@@ -78,6 +78,9 @@
             prove_migration: {rowcount: "{{ prove_replayed.rowcount }}"}
           changed_when: false
 
+- name: Stop if a host was lost
+  ansible.builtin.import_playbook: internal/stop_if_lost.yml
+
 - name: Begin the part objects
   ansible.builtin.import_playbook: internal/part.yml
   vars: {site__part: objects}

@@ -2,7 +2,7 @@
 # Begins the part site__part, which lasts until the next one. If its receipt proves that it would change nothing, the filter if_due
 # gives its plays no hosts. Only under site__has_parts, and never in a first build (docs/development/receipts.md).
 - name: Compare the cluster with its receipts
-  hosts: "{{ site__part | primacy.primacy.begin_part }}"
+  hosts: "{{ site__part | default('end') | primacy.primacy.begin_part }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -19,7 +19,7 @@
       no_log: true
 
 - name: Stand in for the parts that were left out
-  hosts: "{{ site__part | primacy.primacy.hosts_to_restore }}"
+  hosts: "{{ site__part | default('end') | primacy.primacy.hosts_to_restore }}"
   any_errors_fatal: true
   gather_facts: false
   tasks:

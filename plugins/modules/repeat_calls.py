@@ -67,7 +67,8 @@ def differences(calls: list[Call]) -> list[str]:
 def main() -> None:
     arguments = {"calls": {"type": "str", "required": True}}
     module = AnsibleModule(arguments, supports_check_mode=True, no_log=True)
-    watchdog.give_up_after(TIMEOUT_S, lambda: module.fail_json(msg=f"no answer within {TIMEOUT_S:g} s"))
+    late = host_program.failure_of(f"the calls took longer than {TIMEOUT_S:g} s.")
+    watchdog.give_up_after(TIMEOUT_S, lambda: module.fail_json(**late))
 
     found = differences(json.loads(module.params["calls"]))
     module.exit_json(changed=False, differences=found, time_s=time.time())

@@ -1,4 +1,4 @@
-"""What the plugins that leave out parts of site.yml share (docs/development/receipts.md).
+"""The shared state of the plugins that leave out parts of site.yml (docs/development/receipts.md).
 
 It lives in Ansible's main process. A worker is a fork of that, so it sees the state as it was when its task
 began, and answers through the journal.

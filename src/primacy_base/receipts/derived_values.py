@@ -54,8 +54,8 @@ def completed(
         if not read.isdisjoint(facts):
             return None
         if earlier and changed and read.isdisjoint({*changed, reads.EVERYTHING}):
-            known = earlier.variables[host][name]["value"]
-            return evaluate(name) if known is None else known
+            reused = earlier.variables[host][name]["value"]
+            return evaluate(name) if reused is None else reused
         return evaluate(name)
 
     own = now.variables[host]

@@ -22,7 +22,7 @@ AS_WRITTEN, AS_VALUE = "written", "value"
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """What a run knows of a host between two parts."""
+    """A host between two parts."""
 
     groups: list[str]
     facts: dict[str, Any]  # what tasks have registered or set
@@ -39,7 +39,7 @@ class Start:
 
 @dataclass(slots=True)
 class Work:
-    """What the tasks of a part have done."""
+    """The names, calls and messages of a part's tasks."""
 
     words: set[str] = field(default_factory=set)
     definitions: dict[str, set[str]] = field(default_factory=dict)  # of the tasks' and plays' own variables

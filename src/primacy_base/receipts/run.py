@@ -17,7 +17,7 @@ from .store import EVALUATION, Store
 
 @dataclass(slots=True)
 class Left:
-    """What the parts that were left out would have left on a host."""
+    """A host's facts, groups and messages from the parts that were left out."""
 
     facts: dict[str, Any] = field(default_factory=dict)
     groups: list[str] = field(default_factory=list)
@@ -117,8 +117,8 @@ class Run:
     def _unrepeated(self, host: str, one: Receipt) -> dict[str, Call]:
         if host != CONTROLLER and "up" not in self.hosts[host].groups:
             return {}
-        known = self._differences.get(host, {})
-        return {key: call for key, call in one.calls(host).items() if key not in known}
+        repeated = self._differences.get(host, {})
+        return {key: call for key, call in one.calls(host).items() if key not in repeated}
 
     def known_answer(self, host: str, call: Call) -> dict[str, Any] | None:
         """Return what the probe has just found this call to answer, so that a due part need not make it."""
