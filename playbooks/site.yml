@@ -3,7 +3,7 @@
 # run it again at any time.
 - name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
-  vars: {playbook_is_imported: true, site__has_parts: true}
+  vars: {playbook_is_imported: true, site__is_whole: "{{ site_whole | default(false) }}"}
 
 - name: Begin the part record
   ansible.builtin.import_playbook: internal/part.yml

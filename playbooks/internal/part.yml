@@ -1,6 +1,7 @@
 ---
 # Begins the part site__part, which lasts until the next one. If its receipt proves that it would change nothing, the filter if_due
-# gives its plays no hosts. Only under site__has_parts, and never in a first build (docs/development/receipts.md).
+# gives its plays no hosts. That takes a playbook which defines site__is_whole, and a cluster that has been built
+# (docs/development/receipts.md).
 - name: Compare the cluster with its receipts
   hosts: "{{ site__part | default('end') | primacy.primacy.begin_part }}"
   any_errors_fatal: true

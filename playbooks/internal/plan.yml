@@ -5,7 +5,7 @@
 
 - name: Compare the AWS resources with the inventory
   ansible.builtin.import_playbook: ../provision.yml
-  vars: {playbook_is_imported: true, site__has_parts: true}
+  vars: {playbook_is_imported: true, site__is_whole: "{{ site_whole | default(false) }}"}
 
 - name: Begin the part description
   ansible.builtin.import_playbook: part.yml

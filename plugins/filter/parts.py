@@ -67,7 +67,7 @@ def hosts_to_restore(name: str) -> str:
 
 
 def _open(variables: Any) -> Run | None:
-    if not variables.get("site__has_parts") or STATE.journal is None or not _runs_every_task_in_step():
+    if "site__is_whole" not in variables or STATE.journal is None or not _runs_every_task_in_step():
         return None
 
     def read(file: Path) -> str:
@@ -87,7 +87,7 @@ def _open(variables: Any) -> Run | None:
         generated = [read(file) for name in GENERATED for file in secrets_dir.glob(name) if file.is_file()]
         register_secrets(generated)
 
-    is_whole = boolean(controller.get("site_whole", False))
+    is_whole = boolean(variables["site__is_whole"])
     run = Run(COLLECTION, secrets_dir, ca_key, is_whole=is_whole, is_real=is_real)
     run.hosts = _hosts(variables["hostvars"])
     STATE.own_templates = _own_templates()
@@ -122,7 +122,6 @@ def _hosts(hostvars: Mapping[str, Any]) -> dict[str, Host]:
     for name in sorted({CONTROLLER, *hostvars}):
         variables = hostvars[name]
         facts = {one: _fact(variables[one]) for one in STATE.fact_names - UNSTEADY_FACTS if one in variables}
-        facts.get("ansible_facts", {}).pop("date_time", None)
         found[name] = Host(sorted(variables["group_names"]), facts)
     return found
 

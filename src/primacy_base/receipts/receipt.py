@@ -17,6 +17,7 @@ from .calls import Call, NotRepeatable
 UNNAMED_INPUTS = frozenset(
     ("lookup", "query", "q", "now", "random", "shuffle", "ansible_facts", "ansible_local")
 )
+OF_A_SESSION = ("date_time", "env")  # the gathered facts that differ in every run
 AS_WRITTEN, AS_VALUE = "written", "value"
 
 
@@ -162,4 +163,6 @@ def _of_host(before: Host, after: Host, names: Set[str]) -> dict[str, Any]:
 
 
 def _digests(facts: Mapping[str, Any], names: Set[str]) -> dict[str, str]:
-    return {name: inputs.digest(value) for name, value in facts.items() if name in names}
+    gathered = {name: one for name, one in facts.get("ansible_facts", {}).items() if name not in OF_A_SESSION}
+    steady = {**facts, "ansible_facts": gathered}
+    return {name: inputs.digest(value) for name, value in steady.items() if name in names}

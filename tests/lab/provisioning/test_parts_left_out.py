@@ -26,7 +26,14 @@ PLAN_RESULTS_MAX = 90
 PLAN_CALLS_MAX = 40
 
 KNOWN = {"checks", "preflight", "aws", "certificates", "os", "postgresql", "agents", "poolers", "objects"}
-UNCONCERNED = {"aws", "os", "data", "agents", "monitors", "proofs"}  # by a setting of PostgreSQL, or by a role
+UNCONCERNED = {
+    "aws",
+    "os",
+    "data",
+    "agents",
+    "monitors",
+    "proofs",
+}  # by a setting of PostgreSQL, or by a role
 JOURNAL_CONF = "/etc/systemd/journald.conf.d/60-primacy.conf"
 
 

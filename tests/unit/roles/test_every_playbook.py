@@ -58,7 +58,7 @@ class Play:
 
     def is_harmless(self) -> bool:
         if self.file == PART:
-            return not self.given.get("site__has_parts")  # or it has no hosts
+            return "site__is_whole" not in self.given  # or it has no hosts
         return self.is_on_the_controller() and all(HARMLESS & set(task) for task in self.tasks())
 
 

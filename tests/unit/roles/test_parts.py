@@ -76,7 +76,7 @@ class Site:
 
     def _plays(self) -> list[dict[str, Any]]:
         def begin(name: str) -> dict[str, Any]:
-            given = {"site__part": name, "site__has_parts": True}
+            given = {"site__part": name, "site__is_whole": False}
             return {"import_playbook": str(ROOT / "playbooks/internal/part.yml"), "vars": given}
 
         def play(hosts: str, tasks: list[dict[str, Any]]) -> dict[str, Any]:

@@ -235,3 +235,12 @@ def test_a_stored_receipt_opens_only_with_the_same_key_and_release(tmp_path, mon
     assert b"hunter2" not in file.read_bytes()
     file.write_bytes(file.read_bytes()[:-9])
     assert Store(tmp_path, "key", "release").receipts() == {}
+
+
+@pytest.mark.parametrize(
+    ("name", "found"), [("date_time", []), ("env", []), ("kernel", ["ansible_facts of db1"])]
+)
+def test_the_gathered_facts_count_without_those_of_a_session(roles, name, found):
+    then, now = start({"ansible_facts": {name: 1}}), start({"ansible_facts": {name: 2}})
+
+    assert changes(roles, "ansible_facts.kernel", then, now) == found
