@@ -4,6 +4,8 @@
   amazon.aws.ec2_vpc_net:
     name: "{{ primacy_cluster }}"
     cidr_block: "{{ primacy_vpc_cidr }}"
+    dns_support: true # the module turns both on only in a new VPC
+    dns_hostnames: true
     tags: "{{ provision_tags }}"
     purge_tags: false
   register: provision_vpc
