@@ -28,6 +28,7 @@ PARTIAL = ("subset", "skip_tags", "start_at_task", "step")
 # They differ from run to run, or in check mode. Parts ask only whether a new cluster has its lock yet, and
 # what the step that they have just taken answered.
 UNSTEADY_FACTS = frozenset(("cluster_secrets__done", "preflight_asked_at_s", "primacy__lock"))
+OF_AGENT_RESTARTS = "agents_"  # only the part that makes these groups reads them
 # Of a registered result. Only a module's has the first two, and Ansible warns if the third is read.
 IDLE_FIELDS = ("ansible_parsed", "invocation", "skipped_reason")
 GENERATED = ("passwords/[!.]*", "bootstrap-token", "corosync-key")
@@ -122,7 +123,8 @@ def _hosts(hostvars: Mapping[str, Any]) -> dict[str, Host]:
     for name in sorted({CONTROLLER, *hostvars}):
         variables = hostvars[name]
         facts = {one: _fact(variables[one]) for one in STATE.fact_names - UNSTEADY_FACTS if one in variables}
-        found[name] = Host(sorted(variables["group_names"]), facts)
+        groups = sorted(one for one in variables["group_names"] if not one.startswith(OF_AGENT_RESTARTS))
+        found[name] = Host(groups, facts)
     return found
 
 
