@@ -33,6 +33,7 @@ ARGUMENTS = {
         "The nodes that `shrink.yml` removes, as confirmation. Without it the playbook prompts."
         " `primacy shrink` sets it."
     ),
+    "site_whole": "With true, site.yml also runs the parts that their receipts prove current.",
     "verify_account_confirm": (
         "`yes` lets `verify_account.yml` create its test resources without a prompt."
         " `primacy verify-account` sets it."
