@@ -35,10 +35,11 @@ def run(place, play, task, *options):
     ]
     for name, text in {"play.yml": yaml.safe_dump(playbook), "hosts": HOSTS, "log": ""}.items():
         (place / name).write_text(text)
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
     done = subprocess.run(
         (sys.executable, "-m", "ansible.cli.playbook", "-i", "hosts", *options, "play.yml"),
         cwd=place,
-        env={name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")},
+        env=environment | {"ANSIBLE_COLLECTIONS_PATH": str(INTERNAL.parent / "collections")},
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,

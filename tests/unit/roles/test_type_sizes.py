@@ -28,7 +28,7 @@ def lookup() -> dict[str, Any]:
 def test_pgbackrest_follows_the_nodes_type_and_own_buffers_must_fit_the_inventorys(tmp_path: Path) -> None:
     role, written = ROOT / "roles/backup", tmp_path / "pgbackrest.conf"
     render = {"src": f"{role}/templates/pgbackrest.conf.j2", "dest": str(written)}
-    preflight = {"name": "preflight", "tasks_from": "account"}
+    preflight = {"name": "preflight", "tasks_from": "buffers"}
     plays = [
         {"hosts": "localhost", "tasks": [{"add_host": {"name": "db1", "groups": "db", **NODE}}, lookup()]},
         {"hosts": "db", "vars_files": [f"{role}/defaults/main.yml", f"{role}/vars/main.yml"]},
