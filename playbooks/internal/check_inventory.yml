@@ -81,7 +81,9 @@
           Nothing was changed.
       when: check_resources is not skipped
       vars:
-        check_problems: "{{ hostvars | primacy.primacy.aws_changes(check_resources.result, check_may_differ | default([])) }}"
+        check_problems: >-
+          {{ primacy__fixed_in_aws
+          | primacy.primacy.aws_changes(primacy__placements, check_resources.result, check_may_differ | default([])) }}
 
     - name: Look up the memory and vCPUs of the nodes' instance types
       primacy.primacy.controller:

@@ -59,6 +59,7 @@ class FilterModule:
             "databases_locales": refusing(databases.locales),
             "roles_declared": refusing(roles.declared),
             "roles_rotated": refusing(rotation.rotated),
+            "hba_roles": hba.concerned_roles,
             "hba_with_logins": refusing(hba.with_logins),
             "roles_with_ending_rotation": rotation.with_ending,
             "roles_published": secret_store.published,

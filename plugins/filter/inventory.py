@@ -147,17 +147,43 @@ def _defined_part(container: Any, key: object) -> Any:
         return indirect.UNDEFINED
 
 
-def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[str]) -> list[str]:
+def fixed_settings(variables: Variables) -> dict[str, Any]:
+    """Return all that `aws_changes` and `node_changes` read of a host's variables.
+
+    `values` has the settings with their defaults, and `unknown` those that cannot be evaluated here.
+    """
+    fixed = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
+    names = [*fixed, "primacy_backup", "primacy_endpoints", *differences.ADDRESSES]
+    literals = {name: value for name, value in defaults.literals().items() if name in names}
+    values = _values(variables, names)
+    return {
+        "values": literals | values,
+        "unknown": sorted(set(names) & set(variables) - values.keys()),
+        "pair": _values(variables, ("primacy_pair", "primacy_witness_region")),
+    }
+
+
+def placements(hostvars: Variables) -> list[dict[str, Any]]:
+    """Return the name, tags and zone of each of the cluster's instances."""
+    hosts = [_values(hostvars[host], ("inventory_hostname", "ec2_tags", "primacy_az")) for host in hostvars]
+    return [host for host in hosts if "primacy:cluster" in host.get("ec2_tags", {})]
+
+
+def aws_changes(
+    fixed: Variables, hosts: list[Variables], found: Variables, may_differ: str | list[str]
+) -> list[str]:
     """Return one message per setting that differs from the AWS resources in `found`."""
-    names = ("inventory_hostname", "ec2_tags", "primacy_az")
-    hosts = [_values(hostvars[host], names) for host in hostvars]
-    hosts = [host for host in hosts if "primacy:cluster" in host.get("ec2_tags", {})]
-    wanted, unknown = _wanted(hostvars["localhost"])
-    return _refusals(differences.in_aws(wanted, found, hosts), listed_names(may_differ), unknown)
+    different = differences.in_aws(_evaluated(fixed["values"]), found, _evaluated(hosts))
+    return _refusals(different, listed_names(may_differ), set(fixed["unknown"]))
 
 
 def node_changes(
-    hostvars: Variables, node: str, found: Variables | None, may_differ: str | list[str], secrets_dir: str
+    fixed: Variables,
+    node: str,
+    found: Variables | None,
+    may_differ: str | list[str],
+    secrets_dir: str,
+    version_may_differ: bool = False,
 ) -> list[str]:
     """Return one message per setting that differs from the node's files in `found`."""
     if not found:
@@ -165,7 +191,7 @@ def node_changes(
     if too_old := releases.node_refusal(node, found["release"]):
         return [str(too_old)]
 
-    wanted, unknown = _wanted(hostvars[node])
+    wanted, unknown = _evaluated(fixed["values"]), set(fixed["unknown"])
     agent = yaml.safe_load(found["agent"])
     knows_addresses = unknown.isdisjoint(("primacy_endpoints", *differences.ADDRESSES))
     for address in differences.abandoned_addresses(wanted, agent) if knows_addresses else ():
@@ -175,14 +201,14 @@ def node_changes(
             f" {address}/32 --route-table-id ID` for {', '.join(agent['ec2']['route_table_ids'])}."
         )
     different = differences.on_node(wanted, {**found, "agent": agent}, node)
-    if hostvars["localhost"].get("check_version_may_differ"):  # `upgrade_plan` compares these
+    if version_may_differ:  # `upgrade_plan` compares these
         different = (one for one in different if one.setting not in upgrade.SETTINGS)
     may_differ = listed_names(may_differ)
     refusals = _refusals(different, may_differ, unknown)
     if "primacy_secrets_dir" not in may_differ:
         refusals += map(str, outdated_secrets.problems(Path(secrets_dir).expanduser(), node, found))
     if agent.get("partner") and "primacy_partner" not in may_differ:
-        pair = _values(hostvars[node], ("primacy_pair", "primacy_witness_region"))
+        pair = _evaluated(fixed["pair"])
         refusals += map(str, partner.node_problems(pair, node, agent["partner"], found["pair_state"]))
     return refusals
 
@@ -275,15 +301,6 @@ def _refusals(found: Iterable[Any], may_differ: list[str], unknown: set[str]) ->
             " HINT: write its value in the inventory, so that a change is refused."
         )
     return list(changes.refusals(found, {*may_differ, *unknown}))
-
-
-def _wanted(variables: Variables) -> tuple[dict[str, Any], set[str]]:
-    """Return the settings with their defaults, and the names of those that cannot be evaluated here."""
-    fixed = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
-    names = [*fixed, "primacy_backup", "primacy_endpoints", *differences.ADDRESSES]
-    literals = {name: value for name, value in defaults.literals().items() if name in names}
-    values = _values(variables, names)
-    return literals | values, set(names) & set(variables) - values.keys()
 
 
 def _scopes(by_host: Mapping[str, Variables], hostvars: Variables) -> Iterator[Variables]:
@@ -397,6 +414,8 @@ class FilterModule:
             "unknown_settings": unknown_settings,
             "defined_parts": defined_parts,
             "indirect_values": indirect_values,
+            "fixed_settings": fixed_settings,
+            "placements": placements,
             "aws_changes": aws_changes,
             "node_changes": node_changes,
             "upgrade_plan": upgrade_plan,

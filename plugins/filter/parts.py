@@ -89,8 +89,8 @@ def _open(variables: Any) -> Run | None:
         register_secrets(generated)
 
     is_whole = boolean(variables["site__is_whole"])
-    run = Run(COLLECTION, secrets_dir, ca_key, is_whole=is_whole, is_real=is_real)
-    run.hosts = _hosts(variables["hostvars"])
+    hosts = _hosts(variables["hostvars"])
+    run = Run(COLLECTION, secrets_dir, ca_key, hosts, is_whole=is_whole, is_real=is_real)
     STATE.own_templates = _own_templates()
     STATE.run = STATE.last_run = run
     return run

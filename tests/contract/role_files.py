@@ -38,7 +38,7 @@ GIVEN = {
     "primacy_pooler": "pgpool",
     "primacy_pooler_addresses": ["10.9.0.3"],
     "primacy_pool_watch_roles": [],
-    "primacy_declared_roles": "{{ postgresql_roles }}",
+    "primacy_roles_in_rules": "{{ postgresql_roles }}",
     "primacy_audit": False,
     "primacy_replication_auth": "password",
     "postgresql_archive_command": "test ! -f '/archive/%f' && cp %p /archive/%f",

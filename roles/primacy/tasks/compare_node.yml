@@ -26,8 +26,9 @@
   when: primacy__node.result is defined
   vars:
     primacy__problems: >-
-      {{ hostvars | primacy.primacy.node_changes(inventory_hostname, primacy__node.result,
-      hostvars['localhost'].check_may_differ | default([]), primacy_secrets_dir) }}
+      {{ primacy__fixed_here | primacy.primacy.node_changes(inventory_hostname, primacy__node.result,
+      hostvars['localhost'].check_may_differ | default([]), primacy_secrets_dir,
+      hostvars['localhost'].check_version_may_differ | default(false)) }}
 
 # Earlier releases had no backups by default, and turning them on restarts PostgreSQL.
 - name: Check that the default does not turn a running cluster's backups on

@@ -17,3 +17,8 @@ primacy__found_paths: "{{ primacy__found.paths | default([]) }}"
 # apt's cache_valid_time; 0 leaves its lists alone. Our playbooks without host_base, such as the rotation of certificates, work on hosts
 # that have their packages, and must not need a mirror.
 primacy__apt_lists_s: "{{ 0 if hostvars[primacy_controller].check_unknown_settings is defined and not primacy__found else 3600 }}"
+
+# What the checks compare with a node and with AWS. As long as these values stay, another changed setting leaves the checks' part current.
+primacy__fixed_here: "{{ hostvars[inventory_hostname] | primacy.primacy.fixed_settings }}"
+primacy__fixed_in_aws: "{{ hostvars['localhost'] | primacy.primacy.fixed_settings if inventory_hostname == primacy_controller else {} }}"
+primacy__placements: "{{ hostvars | primacy.primacy.placements if inventory_hostname == primacy_controller else [] }}"

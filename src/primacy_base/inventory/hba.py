@@ -74,6 +74,12 @@ def check_version(entries: Sequence[Entry] | None, version: int) -> None:
             raise _refused(entry, "has the method radius, which PostgreSQL 19 has removed", hint)
 
 
+def concerned_roles(declared: Sequence[Entry] | None, entries: Sequence[Entry] | None) -> list[Entry]:
+    """Return the roles that `lines` and `with_logins` look at: those that rotate, or that an entry names."""
+    named = {user.strip('"') for entry in entries or () for user in names(entry.get("user", ""))}
+    return [role for role in declared or () if "rotate_days" in role or str(role["name"]) in named]
+
+
 def with_logins(entries: Sequence[Entry] | None, declared: Sequence[Entry] | None) -> list[Entry]:
     """Extend the entries that match a role with `rotate_days` to its two login roles. Raises Refused."""
     found = list(entries or ())

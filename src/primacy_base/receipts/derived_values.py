@@ -16,6 +16,7 @@ class Evaluation:
 
     secrets: dict[str, str]
     groups: dict[str, list[str]]  # by host
+    facts: dict[str, dict[str, str]]  # by host, the digests of those that were set before the first part
     variables: dict[str, dict[str, inputs.Variable]]
 
     def changes_since(self, earlier: Evaluation) -> set[str] | None:
@@ -25,14 +26,15 @@ class Evaluation:
         ):
             return None
 
-        changed = {"now"}
+        changed: set[str] = set()
         for host, variables in self.variables.items():
             changed |= set(self.groups[host]) ^ set(earlier.groups[host])
+            changed.update(inputs.differing(earlier.facts.get(host, {}), self.facts.get(host, {})))
             changed.update(inputs.differing(_given(earlier.variables[host]), _given(variables)))
             changed.update(
-                name for name, one in variables.items() if not one["is_derived"] and not one["value"]
+                name for name, one in variables.items() if not one["is_derived"] and one["value"] is None
             )
-        return changed
+        return {"now", *changed, reads.EVERYTHING} if changed else {"now"}
 
 
 def _given(variables: Variables) -> dict[str, object]:
@@ -53,7 +55,7 @@ def completed(
         read = reads.closure([name], [mentions])
         if not read.isdisjoint(facts):
             return None
-        if earlier and changed and read.isdisjoint({*changed, reads.EVERYTHING}):
+        if earlier and changed and read.isdisjoint(changed):
             reused = earlier.variables[host][name]["value"]
             return evaluate(name) if reused is None else reused
         return evaluate(name)

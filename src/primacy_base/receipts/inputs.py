@@ -35,6 +35,10 @@ def digest(value: object) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:24]
 
 
+def digests(values: Mapping[str, object]) -> dict[str, str]:
+    return {name: digest(value) for name, value in values.items()}
+
+
 def with_files(value: object, secrets_dir: Path) -> str:
     """Return a digest that covers the files which the value's strings name."""
     paths = (text for text in reads.strings(value) if len(text) < LONGEST_PATH and "\n" not in text)

@@ -16,7 +16,7 @@ COMMENT = re.compile(r"(?m)^\s*#[^{\n]*$")
 TOP_LEVEL = re.compile(r"(?m)^(\w+):(.*(?:\n[ \t#].*|\n$)*)")
 # Text that hands all of a host's variables to Python, or looks one up by a name that it computes.
 READS_ALL = re.compile(
-    r"hostvars(\[\w+\]|\))?\s*\|\s*primacy\.|primacy\.primacy\.\w+\([^()]*\bhostvars\s*[,)]|builtin\.var"
+    r"hostvars(\[[\w\']+\]|\))?\s*\|\s*primacy\.|primacy\.primacy\.\w+\([^()]*\bhostvars\s*[,)]|builtin\.var"
 )
 Definitions = Mapping[str, Set[str]]
 

@@ -46,6 +46,7 @@ class Work:
     definitions: dict[str, set[str]] = field(default_factory=dict)  # of the tasks' and plays' own variables
     calls: dict[str, list[Call]] = field(default_factory=dict)  # by host
     messages: dict[str, list[Any]] = field(default_factory=dict)
+    facts: set[str] = field(default_factory=set)  # that this part or an earlier one has set
 
     def define(self, variables: Mapping[str, object]) -> None:
         for name, value in variables.items():
@@ -106,9 +107,8 @@ def issue(position: int, start: Start, work: Work, end: Mapping[str, Host], role
             written.setdefault(name, set()).update(variable["mentions"])
     layers = [roles.definitions, work.definitions, written]
     names = reads.closure(work.words, layers)
-    facts = {name for host in end.values() for name in host.facts}
     # Outside the part, a template that mentions one of these may yield something else than within it.
-    local = facts | work.definitions.keys() | (roles.computed - written.keys())
+    local = work.facts | work.definitions.keys() | (roles.computed - written.keys())
 
     @cache
     def is_global(name: str) -> bool:
@@ -165,4 +165,4 @@ def _of_host(before: Host, after: Host, names: Set[str]) -> dict[str, Any]:
 def _digests(facts: Mapping[str, Any], names: Set[str]) -> dict[str, str]:
     gathered = {name: one for name, one in facts.get("ansible_facts", {}).items() if name not in OF_A_SESSION}
     steady = {**facts, "ansible_facts": gathered}
-    return {name: inputs.digest(value) for name, value in steady.items() if name in names}
+    return inputs.digests({name: value for name, value in steady.items() if name in names})

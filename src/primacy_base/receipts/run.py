@@ -37,7 +37,14 @@ class Run:
     """`is_whole`: every part runs. `is_real`: not in check mode, in which no part gets a receipt."""
 
     def __init__(
-        self, collection: Path, secrets_dir: Path, ca_key: str, *, is_whole: bool, is_real: bool
+        self,
+        collection: Path,
+        secrets_dir: Path,
+        ca_key: str,
+        hosts: Mapping[str, Host],
+        *,
+        is_whole: bool,
+        is_real: bool,
     ) -> None:
         self.secrets_dir = secrets_dir
         self.is_real = is_real
@@ -48,7 +55,8 @@ class Run:
         self._no_receipt = "the run is a whole one" if is_whole else "it has no receipt"
 
         self.parts: list[Part] = []
-        self.hosts: dict[str, Host] = {}
+        self.hosts = dict(hosts)
+        self._at_first = dict(hosts)
         self.left: dict[str, Left] = {}  # by host, until it is restored
         self._secrets: dict[str, str] = {}
         # What the probe has found, by host. `_differences` has a text for the key of each repeated call.
@@ -76,10 +84,10 @@ class Run:
         if part.start and part.start.secrets != inputs.secrets(self.secrets_dir):  # as a lookup may do
             self.spoil("it has written a secret", may_have_changed=False)
         if part.start and self.is_real and not part.flaw:
+            part.work.facts = self._new_facts()
             try:
-                self._store.save(
-                    part.name, receipt.issue(len(self.parts), part.start, part.work, hosts, self._roles)
-                )
+                issued = receipt.issue(len(self.parts), part.start, part.work, hosts, self._roles)
+                self._store.save(part.name, issued)
             except NotRepeatable as why:
                 part.flaw = str(why)
 
@@ -132,10 +140,17 @@ class Run:
 
     def completed(self, host: str, evaluate: Callable[[str], str]) -> dict[str, inputs.Variable]:
         """Return the host's variables, once `take_written` has those of all hosts."""
-        facts = {name for one in self.hosts.values() for name in one.facts}
-        return derived_values.completed(
-            host, self._evaluation(self._written), self._evaluated, facts, evaluate
-        )
+        now = self._evaluation(self._written)
+        return derived_values.completed(host, now, self._evaluated, self._new_facts(), evaluate)
+
+    def _new_facts(self) -> set[str]:
+        """Return the names of the facts that the parts have set, which the first probe has not seen."""
+        before = {name: host.facts for name, host in self._at_first.items()}
+        return {
+            fact
+            for name, host in self.hosts.items()
+            for fact in inputs.differing(before.get(name, {}), host.facts)
+        }
 
     def take_probe(
         self, host: str, variables: dict[str, inputs.Variable], differences: dict[str, str]
@@ -149,7 +164,8 @@ class Run:
 
     def _evaluation(self, variables: Mapping[str, dict[str, inputs.Variable]]) -> Evaluation:
         groups = {name: host.groups for name, host in self.hosts.items()}
-        return Evaluation(self._secrets, groups, {name: variables[name] for name in self.hosts})
+        facts = {name: inputs.digests(host.facts) for name, host in self._at_first.items()}
+        return Evaluation(self._secrets, groups, facts, {name: variables[name] for name in self.hosts})
 
     def give_up(self, reason: str) -> None:
         """Run all remaining parts, so that none waits again for a host that does not answer."""

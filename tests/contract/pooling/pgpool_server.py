@@ -47,7 +47,7 @@ def configuration(release: str = "", **variables: object) -> str:
     if not AnsibleCollectionConfig.collection_finder:
         init_plugin_loader([str(ROOT / "playbooks/collections")])
     known: dict[str, Any] = {"ansible_managed": "", "primacy_audit": False, "pgpool_poolers": 1}
-    known["primacy_declared_roles"] = trust_as_template("{{ postgresql_roles }}")
+    known["primacy_roles_in_rules"] = trust_as_template("{{ postgresql_roles }}")
     for text in (read("defaults/main.yml"), read("vars/main.yml"), SHARED_DEFAULTS.read_text()):
         values = yaml.safe_load(text)
         known = {k: trust_as_template(v) if isinstance(v, str) else v for k, v in values.items()} | known

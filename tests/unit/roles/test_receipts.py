@@ -66,6 +66,7 @@ def test_only_the_variables_that_a_part_reads_count(roles, task, now, found):
     [
         "hostvars | primacy.primacy.problems",
         "hostvars[name] | primacy.primacy.problems",
+        "hostvars['db1'] | primacy.primacy.problems",
         "nodes | map('extract', hostvars) | primacy.primacy.problems",
         "nodes | primacy.primacy.problems(hostvars, 1)",
         "lookup('ansible.builtin.vars', name)",
@@ -90,7 +91,7 @@ def test_a_derived_variable_counts_by_its_value(roles, value, found):
     ("text", "facts", "work"),
     [
         ("{{ settings ~ url | default('') }}", {}, {}),
-        ("{{ settings ~ found | default('') }}", {"found": 1}, {}),
+        ("{{ settings ~ found | default('') }}", {"found": 1}, {"facts": {"found"}}),
         ("{{ settings ~ own | default('') }}", {}, {"definitions": {"own": set()}}),
     ],
     ids=["a role's variable", "a fact", "a task's variable"],
@@ -148,7 +149,7 @@ def test_a_value_includes_the_file_that_it_names(tmp_path, is_relative):
     assert digest("a", "one") == digest("b", "one") != digest("c", "two")
 
 
-def evaluation(other_host, groups=()):
+def evaluation(other_host, groups=(), **facts):
     derived = {
         "members": template("{{ hostvars[node].address }}", None),
         "count": template("{{ members | length }}", None),
@@ -156,7 +157,7 @@ def evaluation(other_host, groups=()):
         "standby": template("{{ found }}", None),
     }
     variables = {"db1": derived, "db2": {name: literal(value) for name, value in other_host.items()}}
-    return Evaluation({}, {"db1": [], "db2": list(groups)}, variables)
+    return Evaluation({}, {"db1": [], "db2": list(groups)}, {"db2": facts}, variables)
 
 
 @pytest.mark.parametrize(
@@ -165,6 +166,7 @@ def evaluation(other_host, groups=()):
         (evaluation({"address": 1}), set()),
         (evaluation({"address": 1, "other": 1}), set()),
         (evaluation({"address": 2}), {"members", "count"}),
+        (evaluation({"address": 1}, node="db2"), {"members", "count"}),
         (evaluation({"address": 1}, ["away"]), {"avoided"}),
         (replace(evaluation({"address": 1}), secrets={"pair.json": "1"}), {"members", "count", "avoided"}),
     ],

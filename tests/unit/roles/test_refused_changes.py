@@ -113,7 +113,8 @@ def test_a_value_that_only_a_role_can_evaluate_is_not_taken_for_a_change(tmp_pat
     }
     task = {
         "ansible.builtin.debug": {
-            "msg": "{{ hostvars | primacy.primacy.node_changes('db1', found, [], '/none') }}"
+            "msg": "{{ hostvars['db1'] | primacy.primacy.fixed_settings"
+            " | primacy.primacy.node_changes('db1', found, [], '/none') }}"
         }
     }
     (tmp_path / "hosts.yml").write_text(json.dumps({"all": {"hosts": {"db1": variables}}}))

@@ -78,3 +78,20 @@ def test_the_monitor_expects_the_timer_from_when_the_node_serves(tmp_path: Path)
     assert rotations.read(serving, 110) == {"silent_s": 5, "failing": {"app": (90, "why")}}
     leading = {"primacy_serving": 0, "primacy_lease_held": 1, "primacy_postgres_standby": 1}
     assert rotations.read(leading, 110) == rotations.read(serving, 110)
+
+
+def test_the_rules_depend_only_on_the_roles_that_rotate_or_that_they_name() -> None:
+    declared = [
+        {"name": "web", "password_file": "web", "rotate_days": 30},
+        {"name": "Night Copy", "password_file": "copy", "attributes": "REPLICATION"},
+        {"name": "other", "password_file": "other"},
+    ]
+    entries = [
+        {"database": "replication", "user": '"Night Copy"', "address": "10.0.0.0/16"},
+        {"database": "sameuser", "user": "all", "address": "10.0.0.0/16"},
+    ]
+
+    concerned = hba.concerned_roles(declared, entries)
+
+    assert concerned == declared[:2]
+    assert hba.lines(entries, concerned) == hba.lines(entries, declared)

@@ -112,6 +112,8 @@ primacy_password_files: >-
 primacy_declared_roles: >-
   {{ postgresql_roles
   | primacy.primacy.roles_with_ending_rotation(hostvars['localhost'].cluster_secrets__checked.result.ending | default([])) }}
+# All that pg_hba.conf and the poolers need to know. Any other new role leaves their parts of site.yml current.
+primacy_roles_in_rules: "{{ primacy_declared_roles | primacy.primacy.hba_roles(postgresql_hba_entries | default([])) }}"
 primacy_rotated_roles: "{{ postgresql_roles | default([], true) | primacy.primacy.roles_rotated }}"
 # The partner as it was last described (src/primacy/controller/partner/pairing.py), or empty until it has nodes.
 primacy_pair_file: "{{ primacy_secrets_dir }}/pair.json"
