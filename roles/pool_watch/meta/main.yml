@@ -6,4 +6,4 @@ galaxy_info:
   license: PostgreSQL
   min_ansible_version: "2.22"
   platforms: [{name: Debian, versions: [trixie]}]
-dependencies: [{role: primacy}, {role: file_set}]
+dependencies: [{role: primacy}]

@@ -7,4 +7,4 @@ galaxy_info:
   min_ansible_version: "2.22"
   platforms: [{name: Debian, versions: [trixie]}]
 # The settings in the arguments need `primacy`: an imported role does not see the defaults of its caller's dependencies.
-dependencies: [{role: primacy}, {role: file_set}]
+dependencies: [{role: primacy}]
