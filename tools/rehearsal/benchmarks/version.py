@@ -1,0 +1,109 @@
+"""A checkout whose `primacy` is timed, and the cluster that it builds for that with plain Ansible."""
+
+from __future__ import annotations
+
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+
+import yaml
+
+from rehearsal.benchmarks import apply_table as table
+from rehearsal.benchmarks.apply_delays import delayed
+from rehearsal.benchmarks.delays import Delays
+from rehearsal.cluster import Cluster, without_speedups
+from rehearsal.controller import Controller
+from rehearsal.errors import BuildFailed
+
+NO_CHANGES = "with no changes"
+BACKUP_S = 600.0
+
+
+@dataclass(frozen=True, slots=True)
+class Ran:
+    took_s: float
+    stdout: str
+    stderr: str
+
+
+@dataclass(frozen=True, slots=True)
+class Version:
+    """One checkout with its lab, and its figures so far."""
+
+    name: str
+    controller: Controller
+    environment: Mapping[str, str]
+    times_s: dict[str, float] = field(default_factory=dict)
+
+    @property
+    def cluster(self) -> Cluster:
+        return Cluster(self.controller.lab)
+
+    def run(self, *words: str, program: str = "primacy", more: Mapping[str, str] | None = None) -> Ran:
+        checkout = self.controller.checkout
+        began = time.monotonic()
+        done = subprocess.run(
+            [str(checkout / ".venv/bin" / program), *words],
+            cwd=checkout,
+            env={**self.environment, **(more or {})},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+        )
+        ran = Ran(time.monotonic() - began, done.stdout, done.stderr)
+        self.require(done.returncode == 0, f"{program} {' '.join(words)} exited with {done.returncode}", ran)
+        return ran
+
+    def timed(self, figure: str, *words: str) -> Ran:
+        ran = self.run(*words)
+        self.record(figure, ran)
+        return ran
+
+    def record(self, figure: str, *runs: Ran) -> None:
+        self.times_s[figure] = statistics.median(ran.took_s for ran in runs)
+        print(f"{self.name}: {figure}: {table.seconds(self.times_s[figure])} s", flush=True)
+
+    def require(self, holds: bool, otherwise: str, ran: Ran) -> None:
+        if not holds:
+            output = f"{ran.stdout[-2000:]}{ran.stderr[-2000:]}"
+            raise BuildFailed(f"{self.name}: {otherwise}:\n{output}", hint="No figure of this run counts.")
+
+    def require_no_changes(self, ran: Ran) -> None:
+        self.require(NO_CHANGES in ran.stdout + ran.stderr, "an unchanged apply made changes", ran)
+
+    def declare(self, file: str, **settings: object) -> None:
+        (self.controller.variables / f"{file}.yml").write_text(yaml.safe_dump(settings))
+
+    def answers(self, query: str, database: str = "postgres") -> set[str]:
+        """Return what the nodes answer, once they have replayed everything."""
+        self.cluster.wait_for_replay()
+        return {self.cluster.query(node, query, database) for node in self.cluster.nodes()}
+
+
+@contextmanager
+def built(name: str, controller: Controller, delays: Delays) -> Iterator[Version]:
+    lab = controller.lab
+    lab.up(sys.stderr)
+    try:
+        inherited = without_speedups(lab.environment())
+        with delays.injected(lab), delayed(inherited["AWS_ENDPOINT_URL"], delays) as url:
+            own = {
+                "AWS_ENDPOINT_URL": url,
+                "ANSIBLE_INVENTORY": str(lab.own_inventory),
+                "PATH": f"{controller.checkout}/.venv/bin:{inherited['PATH']}",
+                "XDG_CACHE_HOME": str(lab.secrets.with_name("cache")),  # empty, as a new user's
+            }
+            version = Version(name, controller, inherited | own)
+            controller.init("--pooler=pgpool")
+            version.timed(table.BUILD, "apply")
+
+            primary = version.cluster.wait_until_healthy(3)["holder"]
+            # Otherwise the timer would take the first backup during a measurement.
+            lab.execute(primary, "systemctl", "start", "failover-backup", timeout_s=BACKUP_S)
+            yield version
+    finally:
+        lab.down()
