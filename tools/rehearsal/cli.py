@@ -287,7 +287,7 @@ def faults(
 )
 @by_stack
 @in_mode
-@click.option("--only", multiple=True, metavar="NAME", help="Run only this step; may be repeated.")
+@click.option("--only", multiple=True, metavar="NAME", help="Run only this step or command; may be repeated.")
 @click.option("--calm", is_flag=True, help="Run the no-failover tests instead of the faults.")
 @click.option(
     "--pooler",
@@ -310,6 +310,7 @@ def faults(
 @click.option(
     "--apply", is_flag=True, help="Time `primacy apply` with plain Ansible, and the last release's."
 )
+@click.option("--commands", is_flag=True, help="Time each command of `primacy` at two sizes, with its floor.")
 @click.option("--s3", is_flag=True, help="Compare aws_s3 with a local COPY, for one million rows.")
 @click.option("--migrate", is_flag=True, help="Measure a move from PostgreSQL 15: first copy and pauses.")
 @click.option("--busy", is_flag=True, help="Measure faults with 2 GB of dirty buffers on limited volumes.")
@@ -388,6 +389,12 @@ def measure(
         _require_idle(lab, allow_busy)
         apply.report(lab, _delays(aws_delays, slow_api, late_routes))
         return
+    if series.pop("commands"):
+        sys.exit(
+            0
+            if _time_commands(lab, only, keep, _delays(aws_delays, slow_api, late_routes), allow_busy)
+            else 1
+        )
     if peer:
         sys.exit(0 if _compare(runs, lab, json_file, page, short, allow_busy) else 1)
     if short:
@@ -452,6 +459,16 @@ def _compare(
     _refuse_other_options("--peer chooses its own clusters and faults", *allowed)
     _require_idle(lab, allow_busy)
     return compare(runs, lab, json_file, page, short)
+
+
+def _time_commands(lab: str, only: tuple[str, ...], keep: bool, delays: Delays, allow_busy: bool) -> bool:
+    from rehearsal.benchmarks import commands, commands_table
+
+    allowed = ("commands", "only", "keep", "allow_busy", "aws_delays", "slow_api", "late_routes")
+    _refuse_other_options("--commands chooses its own cluster", *allowed)
+    chosen = commands_table.chosen(only)
+    _require_idle(lab, allow_busy)
+    return commands.report(lab, chosen, delays, keep=keep)
 
 
 def _require_idle(lab: str, allow_busy: bool) -> None:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import resource
 import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
@@ -21,6 +22,7 @@ from rehearsal.errors import BuildFailed
 
 NO_CHANGES = "with no changes"
 BACKUP_S = 600.0
+TIMEOUT = ("timeout", "--foreground", "--verbose", "--kill-after=10")  # SIGTERM lets a command unlock
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +30,12 @@ class Ran:
     took_s: float
     stdout: str
     stderr: str
+    cpu_s: float = 0.0  # of the program, and of the processes that it has waited for
+    status: int = 0
+
+    @property
+    def has_no_changes(self) -> bool:
+        return NO_CHANGES in self.stdout + self.stderr
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,19 +52,32 @@ class Version:
         return Cluster(self.controller.lab)
 
     def run(self, *words: str, program: str = "primacy", more: Mapping[str, str] | None = None) -> Ran:
+        ran = self.attempt(*words, program=program, more=more)
+        self.require(ran.status == 0, f"{program} {' '.join(words)} exited with {ran.status}", ran)
+        return ran
+
+    def attempt(
+        self,
+        *words: str,
+        program: str = "primacy",
+        more: Mapping[str, str] | None = None,
+        timeout_s: float | None = None,
+    ) -> Ran:
+        """Run a program of the checkout, or the one with this absolute path. It may fail."""
         checkout = self.controller.checkout
-        began = time.monotonic()
+        limit = (*TIMEOUT, f"{timeout_s:g}") if timeout_s else ()
+        began, cpu_before_s = time.monotonic(), _children_cpu_s()
         done = subprocess.run(
-            [str(checkout / ".venv/bin" / program), *words],
+            [*limit, str(checkout / ".venv/bin" / program), *words],
             cwd=checkout,
             env={**self.environment, **(more or {})},
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
+            errors="replace",
         )
-        ran = Ran(time.monotonic() - began, done.stdout, done.stderr)
-        self.require(done.returncode == 0, f"{program} {' '.join(words)} exited with {done.returncode}", ran)
-        return ran
+        took_s = time.monotonic() - began
+        return Ran(took_s, done.stdout, done.stderr, _children_cpu_s() - cpu_before_s, done.returncode)
 
     def timed(self, figure: str, *words: str) -> Ran:
         ran = self.run(*words)
@@ -73,7 +94,7 @@ class Version:
             raise BuildFailed(f"{self.name}: {otherwise}:\n{output}", hint="No figure of this run counts.")
 
     def require_no_changes(self, ran: Ran) -> None:
-        self.require(NO_CHANGES in ran.stdout + ran.stderr, "an unchanged apply made changes", ran)
+        self.require(ran.has_no_changes, "an unchanged apply made changes", ran)
 
     def declare(self, file: str, **settings: object) -> None:
         (self.controller.variables / f"{file}.yml").write_text(yaml.safe_dump(settings))
@@ -85,9 +106,22 @@ class Version:
 
 
 @contextmanager
-def built(name: str, controller: Controller, delays: Delays) -> Iterator[Version]:
+def built(
+    name: str,
+    controller: Controller,
+    delays: Delays,
+    *,
+    declare: Callable[[Version], object] = lambda _: None,
+    keep: bool = False,
+) -> Iterator[Version]:
+    """Yield the cluster of `primacy init --pooler pgpool`, with what `declare` adds before the build.
+
+    With `keep` it stays, and one that is running already is only applied, which brings it today's code.
+    """
     lab = controller.lab
-    lab.up(sys.stderr)
+    is_new = not (keep and lab.is_up())
+    if is_new:
+        lab.up(sys.stderr)
     try:
         inherited = without_speedups(lab.environment())
         with delays.injected(lab), delayed(inherited["AWS_ENDPOINT_URL"], delays) as url:
@@ -98,12 +132,20 @@ def built(name: str, controller: Controller, delays: Delays) -> Iterator[Version
                 "XDG_CACHE_HOME": str(lab.secrets.with_name("cache")),  # empty, as a new user's
             }
             version = Version(name, controller, inherited | own)
-            controller.init("--pooler=pgpool")
-            version.timed(table.BUILD, "apply")
+            if is_new:
+                controller.init("--pooler=pgpool")
+                declare(version)
+            version.timed(table.BUILD if is_new else "`apply` to the running cluster", "apply")
 
             primary = version.cluster.wait_until_healthy(3)["holder"]
             # Otherwise the timer would take the first backup during a measurement.
             lab.execute(primary, "systemctl", "start", "failover-backup", timeout_s=BACKUP_S)
             yield version
     finally:
-        lab.down()
+        if not keep:
+            lab.down()
+
+
+def _children_cpu_s() -> float:
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return used.ru_utime + used.ru_stime
