@@ -104,10 +104,14 @@ def operation_problems(hostvars: Variables, operation: str, secrets_dir: str) ->
     return [aliases.as_written(str(refused), written) for refused in matrix.refusals(operation, found)]
 
 
-def software_problems(hostvars: Variables, host: str, versions: str, **duties: bool) -> list[str]:
+def declared_features(variables: Variables) -> dict[str, str]:
+    return features.declared(_values(variables, features.VARIABLES))
+
+
+def software_problems(declared: Variables, host: str, versions: str, **duties: bool) -> list[str]:
     """Return one message for each declared feature that the host's software rules out."""
-    declared = features.declared(_values(hostvars[host], features.VARIABLES))
-    return [str(one) for one in matrix.conflicts(declared | features.installed(host, versions, **duties))]
+    found = {**declared, **features.installed(host, versions, **duties)}
+    return [str(one) for one in matrix.conflicts(found)]
 
 
 def unknown_settings(hostvars: Variables, hosts: Iterable[str], prefix: str = "") -> list[str]:
@@ -410,6 +414,7 @@ class FilterModule:
             "inventory_problems": inventory_problems,
             "role_problems": role_problems,
             "operation_problems": operation_problems,
+            "declared_features": declared_features,
             "software_problems": software_problems,
             "unknown_settings": unknown_settings,
             "defined_parts": defined_parts,

@@ -78,6 +78,7 @@ PROGRAMS = {  # the module and the function of each
     "read_pgbouncer": ("poolers", "read_pgbouncer"),
     "read_pgpool": ("poolers", "read_pgpool"),
     "read_settings": ("read_settings", "read"),
+    "read_versions": ("poolers", "read_versions"),
     "reload_corosync": ("reload_corosync", "run_step"),
     "require_forwarding": ("nat", "require_forwarding"),
     "require_healthy": ("installed_agent", "require_healthy"),

@@ -1,10 +1,9 @@
 ---
 # Changes nothing. The roles pacemaker and pgbouncer check the hosts that do not exist yet.
 - name: Read the versions of Debian and PgBouncer
-  ansible.builtin.command:
-    argv: [sh, -c, '. /etc/os-release; echo "$ID $VERSION_ID"; /usr/sbin/pgbouncer --version 2>/dev/null || true']
+  primacy.primacy.host_program:
+    name: read_versions
   register: primacy__software
-  changed_when: false
   check_mode: false
 
 - name: Check that these versions have what the features need
@@ -17,9 +16,9 @@
       {% endfor %}
       Nothing was changed.
   any_errors_fatal: true
-  when: primacy__software.stdout is defined
+  when: primacy__software.result is defined
   vars:
     primacy__problems: >-
-      {{ hostvars | primacy.primacy.software_problems(inventory_hostname, primacy__software.stdout,
+      {{ primacy__features | primacy.primacy.software_problems(inventory_hostname, primacy__software.result,
       is_node=inventory_hostname in primacy_node_hosts, has_pgdg=primacy_pgdg | bool,
       has_pgbouncer=primacy_pooler == 'pgbouncer' and inventory_hostname in primacy_pool_hosts) }}

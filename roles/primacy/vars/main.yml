@@ -22,3 +22,4 @@ primacy__apt_lists_s: "{{ 0 if hostvars[primacy_controller].check_unknown_settin
 primacy__fixed_here: "{{ hostvars[inventory_hostname] | primacy.primacy.fixed_settings }}"
 primacy__fixed_in_aws: "{{ hostvars['localhost'] | primacy.primacy.fixed_settings if inventory_hostname == primacy_controller else {} }}"
 primacy__placements: "{{ hostvars | primacy.primacy.placements if inventory_hostname == primacy_controller else [] }}"
+primacy__features: "{{ hostvars[inventory_hostname] | primacy.primacy.declared_features }}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import platform
 import pwd
 import re
 from pathlib import Path
@@ -28,6 +29,13 @@ def read_pgbouncer(directory: str) -> dict[str, Any]:
     output = run(str(PGBOUNCER), "--version").out if PGBOUNCER.exists() else ""
     version = "".join(re.findall(r"(?m)^PgBouncer (.*)", output))
     return {"version": version, "has_userlist": Path(directory, "userlist.txt").exists()}
+
+
+def read_versions() -> str:
+    """Return a line such as `debian 13`, and one such as `PgBouncer 1.24.1` if that is installed."""
+    release = platform.freedesktop_os_release()
+    pgbouncer = run(str(PGBOUNCER), "--version").out if PGBOUNCER.exists() else ""
+    return f"{release['ID']} {release.get('VERSION_ID', '')}\n{pgbouncer}"
 
 
 def retire(stays: str, dry: bool) -> dict[str, Any]:
