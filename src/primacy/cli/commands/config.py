@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import click
@@ -98,9 +99,10 @@ def _censored(cluster: Cluster, parameters: Sequence[Json]) -> list[Json]:
     is_known = all(text["name"] in secret or [text["name"], text["value"]] in public for text in texts)
     custom = sorted(name for name in defined if "." in name)  # they decide which settings are hidden
     if not (is_known and kept.answer.get("custom") == custom):
-        secrets = vault.indirect_values(cluster.inventory)
-        settings = list(_of_inventory(cluster))
-        if secrets is None:
+        with ThreadPoolExecutor(1) as pool:  # each starts Ansible
+            rendering = pool.submit(vault.indirect_values, cluster.inventory)
+            settings = list(_of_inventory(cluster))
+        if (secrets := rendering.result()) is None:
             message = "Ansible could not tell which settings come from Vault or a lookup"
             raise Failure("InventoryUnreadable", message, "`primacy plan` shows why.")
         censor = Censor(secrets)

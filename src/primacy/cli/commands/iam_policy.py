@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -67,8 +68,11 @@ def iam_policy(
         raise Failure("BadArgument", "--directory writes all parts", "Omit --part.")
     if backup_copy and (part or directory or buckets):
         raise Failure("BadArgument", "--backup-copy prints one policy of its own", "Omit the other options.")
-    settings = policies.Settings(inventory_files.variables(cluster.inventory, policies.VARIABLES))
-    _report_unread(cluster.inventory)
+    with ThreadPoolExecutor(1) as pool:  # each starts Ansible
+        unread = pool.submit(_unread, cluster.inventory)
+        settings = policies.Settings(inventory_files.variables(cluster.inventory, policies.VARIABLES))
+    for sentence in unread.result():
+        note(sentence)
     if not re.fullmatch(r"[\w.-]+", settings.cluster) or not re.fullmatch(r"[a-z0-9-]+", settings.region):
         message = f"primacy_cluster is '{settings.cluster}' and primacy_region is '{settings.region}'"
         hint = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and set both in it."
@@ -133,12 +137,11 @@ def _write(directory: Path, prefix: str, parts: Sequence[object]) -> list[str]:
     return list(map(str, files))
 
 
-def _report_unread(sources: Sequence[str]) -> None:
+def _unread(sources: Sequence[str]) -> list[str]:
     """Name the settings that have no effect, as the playbooks do. Only this needs the collection."""
     unread = "hostvars | primacy.primacy.unknown_settings(groups.all | union(['localhost']) | sort)"
     args = ("localhost", *WITH_COLLECTION, *inventory_options(sources))
     sentences, _ = render("", unread, args, inventory_files.OFFLINE, inventory_files.RENDER_S)
     if sentences is None:
-        note("could not look for misspelt settings; that needs the collection primacy.primacy")
-    for sentence in sentences or ():
-        note(sentence)
+        return ["could not look for misspelt settings; that needs the collection primacy.primacy"]
+    return list(sentences)

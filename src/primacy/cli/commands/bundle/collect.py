@@ -7,6 +7,7 @@ import re
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from importlib.metadata import version
@@ -23,6 +24,7 @@ from primacy_base.common.redaction.log_filter import FIELDS, Kind, LogFilter
 from primacy_base.common.redaction.secrets import Secrets
 
 AT_ONCE = 4  # commands on one host, so that one that hangs on a volume does not hold up the others
+LISTING_S = 5.0
 OWN_LOGS = ("failover-agent", "failover-gate", "failover-monitor", "failover-backup", "primacy-pool-watch")
 LOGIN_LOGS = ("failover-rotation", "failover-iam-login", "primacy-ldap-sync")
 OTHER_LOGS = ("pacemaker", "corosync", "corosync-qnetd", "primacy-nat", "failover-storage")
@@ -73,6 +75,12 @@ class Item:
     kind: str
     argv: tuple[str, ...] = ()
     route: str = ""  # of the monitor, instead of a command
+    unit: str = ""  # whose log it is
+
+
+LOGGED_UNITS = Item(
+    "", "", ("sh", "-c", 'a=$(journalctl -F _SYSTEMD_UNIT && journalctl -F UNIT) && echo "$a"')
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +104,9 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
     def log(unit: str, kind: str) -> Item:
         bounds = (f"--since=-{limits.hours}h", f"--lines={limits.lines}", "--reverse")
         form = ("--output=json", f"--output-fields={FIELDS}", "--quiet")
-        return Item(f"logs/{unit}.log", kind, ("journalctl", f"--unit={unit}", *bounds, *form))
+        return Item(
+            f"logs/{unit}.log", kind, ("journalctl", f"--unit={unit}", *bounds, *form), unit=f"{unit}.service"
+        )
 
     def read(name: str, kind: str, *patterns: str) -> Item:
         return Item(name, kind, ("python3", "-Ic", READ, *patterns))
@@ -129,7 +139,10 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
 
 def everything(cluster: Cluster, limits: Limits) -> Collected:
     """Ask every host, and return the files without secrets. Raises Failure if no host answers."""
-    answers = dict(cluster.on_each(cluster.hosts, lambda host: _from_host(cluster, host, limits)))
+    hosts = cluster.hosts
+    with ThreadPoolExecutor(1) as pool:  # Ansible takes seconds
+        rendering = pool.submit(vault.indirect_values, cluster.inventory, limits.timeout_s)
+        answers = dict(cluster.on_each(hosts, lambda host: _from_host(cluster, host, limits)))
     silent = {host.name: answer for host, answer in answers.items() if isinstance(answer, Failure)}
     if len(silent) == len(answers):
         raise none_answers(cluster.name, list(silent.values()))
@@ -140,7 +153,7 @@ def everything(cluster: Cluster, limits: Limits) -> Collected:
         for item, output in answer.items()
     ]
     secret_values, unread = secret.in_directory(cluster.secrets_dir)
-    indirect = vault.indirect_values(cluster.inventory, limits.timeout_s)
+    indirect = rendering.result()
     if indirect is None:
         unread.append("the inventory")
     files, missing, secrets = filtered(outputs, secret_values, indirect)
@@ -163,7 +176,9 @@ def everything(cluster: Cluster, limits: Limits) -> Collected:
 def _from_host(cluster: Cluster, host: Host, limits: Limits) -> dict[Item, str | Failure]:
     end = time.monotonic() + limits.timeout_s
     cluster.link(host, limits.timeout_s)
-    waiting, outputs = deque(items(host, limits)), dict[Item, str | Failure]()
+    logged = _logged_units(cluster, host, min(LISTING_S, limits.timeout_s / 4))
+    waiting = deque(item for item in items(host, limits) if not (item.unit and logged) or item.unit in logged)
+    outputs = dict[Item, str | Failure]()
 
     def work(_: Host) -> None:
         while True:
@@ -181,6 +196,14 @@ def _from_host(cluster: Cluster, host: Host, limits: Limits) -> dict[Item, str |
     if len(failures) == len(outputs):
         raise failures[0]
     return outputs
+
+
+def _logged_units(cluster: Cluster, host: Host, timeout_s: float) -> set[str]:
+    """Return the units in the host's journal, or none if it does not say. A host has few of our units."""
+    try:
+        return set(_output(cluster, host, LOGGED_UNITS, timeout_s).split())
+    except Failure:
+        return set()
 
 
 def _output(cluster: Cluster, host: Host, item: Item, left_s: float) -> str:
