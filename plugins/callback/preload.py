@@ -32,7 +32,12 @@ FILTERS = """
     rejectattr replace select selectattr sort string to_json to_nice_json trim union unique zip
 """.split()  # noqa: SIM905
 TESTS = "changed defined directory eq equalto file in match none skipped string subset truthy".split()  # noqa: SIM905
-LOOKUPS = ("ansible.builtin.env", "ansible.builtin.file", "ansible.builtin.template")
+LOOKUPS = (
+    "ansible.builtin.env",
+    "ansible.builtin.file",
+    "ansible.builtin.template",
+    "primacy.primacy.template",
+)
 GC_THRESHOLD = 100_000  # objects; few workers create that many
 
 

@@ -15,7 +15,6 @@ import os
 import sys
 from collections.abc import Callable
 from functools import cache
-from operator import methodcaller
 from pathlib import Path
 from types import CodeType
 from typing import Any
@@ -54,9 +53,6 @@ def prepare() -> None:
 def _load_plugins() -> None:
     for name in LOOKUPS:
         lookup_loader.get(f"ansible.builtin.{name}", class_only=True)
-    # This lookup copies every variable in depth, only to add a few at the top.
-    template = lookup_loader.get("ansible.builtin.template", class_only=True)
-    template.run.__globals__["deepcopy"] = methodcaller("copy")
     filter_loader.get("bool")
     test_loader.get("file")
     for file in (ROOT / "plugins/filter").glob("*.py"):

@@ -6,9 +6,9 @@
       - path: /etc/primacy/ca.crt
         content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"
       - path: /etc/primacy/app.pgpass
-        content: "{{ lookup('ansible.builtin.template', 'app.pgpass.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'app.pgpass.j2') }}"
         mode: "0600"
       - path: /etc/postgresql-common/pg_service.conf
-        content: "{{ lookup('ansible.builtin.template', 'pg_service.conf.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'pg_service.conf.j2') }}"
   no_log: true
   register: app_host__logins

@@ -10,7 +10,7 @@
   primacy.primacy.file_set:
     entries:
       - path: "{{ backup_reader_config }}"
-        content: "{{ lookup('ansible.builtin.template', 'pgbackrest.conf.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'pgbackrest.conf.j2') }}"
         group: postgres
         mode: "0640"
       - {path: /run/pgbackrest, state: directory, owner: postgres, group: postgres, mode: "0750"}

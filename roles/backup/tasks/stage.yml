@@ -3,4 +3,4 @@
 - name: Stage pgBackRest's settings
   primacy.primacy.file_set:
     root: "{{ upgrade__staged }}"
-    entries: [{path: /etc/pgbackrest.conf, content: "{{ lookup('ansible.builtin.template', 'pgbackrest.conf.j2') }}"}]
+    entries: [{path: /etc/pgbackrest.conf, content: "{{ lookup('primacy.primacy.template', 'pgbackrest.conf.j2') }}"}]

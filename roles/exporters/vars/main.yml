@@ -20,7 +20,7 @@ exporters__overrides: >-
   {%- set entries = [] -%}
   {%- for exporter in exporters__ports -%}
   {%- set directory = '/etc/systemd/system/prometheus-' ~ exporter ~ '-exporter.service.d' -%}
-  {%- set text = lookup('ansible.builtin.template', 'override.conf.j2', template_vars={'exporter': exporter}) -%}
+  {%- set text = lookup('primacy.primacy.template', 'override.conf.j2', template_vars={'exporter': exporter}) -%}
   {{- entries.extend([{'path': directory, 'state': 'directory'}, {'path': directory ~ '/60-primacy.conf', 'content': text}]) -}}
   {%- endfor -%}
   {{ entries }}

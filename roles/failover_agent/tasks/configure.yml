@@ -18,7 +18,7 @@
       - {path: /var/lib/failover-agent/upgrade/prepared.json, state: absent} # files staged for an upgrade are stale now
       - {path: /etc/failover-agent, state: directory, mode: "0700"}
       - path: "{{ failover_agent__config }}"
-        content: "{{ lookup('ansible.builtin.template', 'agent.yml.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'agent.yml.j2') }}"
         mode: "0600"
         validate: "{{ failover_agent__release_dir }}/bin/failoverctl --config %s check-config"
 

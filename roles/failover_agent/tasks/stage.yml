@@ -5,5 +5,5 @@
     root: "{{ upgrade__staged }}"
     entries:
       - path: "{{ failover_agent__config }}"
-        content: "{{ lookup('ansible.builtin.template', 'agent.yml.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'agent.yml.j2') }}"
         validate: "{{ failover_agent__home }}/current/bin/failoverctl --config %s check-config"

@@ -111,12 +111,12 @@ failover_agent__unit_files:
     mode: "0600"
     validate: /usr/sbin/nft -c -f %s
   - path: /etc/systemd/system/failover-gate.service
-    content: "{{ lookup('ansible.builtin.template', 'failover-gate.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-gate.service.j2') }}"
   - path: /etc/systemd/system/failover-agent.service
-    content: "{{ lookup('ansible.builtin.template', 'failover-agent.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-agent.service.j2') }}"
 failover_agent__helper_units:
   - path: /etc/systemd/system/failover-drain.service
-    content: "{{ lookup('ansible.builtin.template', 'failover-drain.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-drain.service.j2') }}"
   - path: /etc/systemd/system/failover-migration.service
     content: "{{ lookup('ansible.builtin.file', 'failover-migration.service') }}\n"
 failover_agent__token: /etc/primacy/secrets/bootstrap-token

@@ -7,16 +7,16 @@ host_base__wanted: "{{ host_base_packages + host_base__ahead | default([]) + (['
 host_base__previews_new_host: "{{ ansible_check_mode and '/etc/systemd/system/primacy-updates.timer' not in primacy__found_paths }}"
 host_base__files:
   - {path: /etc/hostname, content: "{{ inventory_hostname }}\n"}
-  - {path: /etc/hosts, content: "{{ lookup('ansible.builtin.template', 'hosts.j2') }}"}
+  - {path: /etc/hosts, content: "{{ lookup('primacy.primacy.template', 'hosts.j2') }}"}
   - {path: /etc/cloud/cloud.cfg.d, state: directory}
   # Otherwise cloud-init overwrites both files at every boot.
   - path: /etc/cloud/cloud.cfg.d/99-primacy.cfg
     content: "preserve_hostname: true\nmanage_etc_hosts: false\n"
   - path: "{{ host_base__sysctl_file }}"
-    content: "{{ lookup('ansible.builtin.template', 'sysctl.conf.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'sysctl.conf.j2') }}"
   - {path: /etc/systemd/journald.conf.d, state: directory}
   - path: /etc/systemd/journald.conf.d/60-primacy.conf
-    content: "{{ lookup('ansible.builtin.template', 'journald.conf.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'journald.conf.j2') }}"
   - {path: /usr/local/lib/primacy, state: directory}
   - path: /etc/systemd/system/primacy-updates.service
     content: "{{ lookup('ansible.builtin.file', 'primacy-updates.service', rstrip=false) }}"
@@ -32,7 +32,7 @@ host_base__clock:
     content: "[Unit]\nConditionVirtualization=!container\n"
   - {path: /etc/chrony/sources.d, state: directory}
   - path: /etc/chrony/sources.d/primacy.sources
-    content: "{{ lookup('ansible.builtin.template', 'primacy.sources.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'primacy.sources.j2') }}"
   - {path: /etc/chrony/conf.d, state: directory}
   - path: /etc/chrony/conf.d/primacy.conf
     content: "{{ lookup('ansible.builtin.file', 'chrony.conf', rstrip=false) }}"

@@ -17,7 +17,7 @@ monitor__files:
     state: "{{ 'file' if primacy_pool_hosts | intersect(groups['db'] | default([])) else 'absent' }}"
     content: "{{ primacy_pool_port | int }}\n"
   - path: /etc/systemd/system/failover-monitor.service
-    content: "{{ lookup('ansible.builtin.template', 'failover-monitor.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-monitor.service.j2') }}"
 monitor__unit:
   name: failover-monitor.service
   reads: [/opt/failover-agent/current, "{{ monitor__folder }}/*", /etc/systemd/system/failover-monitor.*]
@@ -38,7 +38,7 @@ monitor__drill: /etc/systemd/system/failover-schedule.service.d/drill.conf
 # No directory without a window: Debian's packages delete empty ones there when they are installed.
 monitor__drill_files: >-
   {{ [{'path': monitor__drill | dirname, 'state': 'directory'},
-  {'path': monitor__drill, 'content': lookup('ansible.builtin.template', 'failover-schedule-drill.conf.j2')}]
+  {'path': monitor__drill, 'content': lookup('primacy.primacy.template', 'failover-schedule-drill.conf.j2')}]
   if primacy_drill_window else [{'path': monitor__drill, 'state': 'absent'}] }}
 monitor__config:
   cluster: "{{ primacy_cluster }}"

@@ -14,7 +14,7 @@
 - name: Update Primacy's part of the Pacemaker configuration
   primacy.primacy.host_program:
     name: load_cib
-    arguments: {xml: "{{ lookup('ansible.builtin.template', 'cib.xml.j2') }}", dry: "{{ ansible_check_mode }}"}
+    arguments: {xml: "{{ lookup('primacy.primacy.template', 'cib.xml.j2') }}", dry: "{{ ansible_check_mode }}"}
   check_mode: false
   run_once: true
 

@@ -18,7 +18,7 @@ pacemaker__files:
   - {path: /etc/systemd/system/corosync-qnetd.service, link: /dev/null}
   - {path: /etc/systemd/system/pacemaker.service.d, state: directory}
   - path: /etc/systemd/system/pacemaker.service.d/60-primacy.conf
-    content: "{{ lookup('ansible.builtin.template', 'pacemaker.conf.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'pacemaker.conf.j2') }}"
   - {path: /usr/lib/ocf/resource.d/primacy, state: directory}
   - path: /usr/lib/ocf/resource.d/primacy/postgresql
     content: "{{ lookup('ansible.builtin.file', 'postgresql', rstrip=false) }}"
@@ -33,7 +33,7 @@ pacemaker__key:
   path: /etc/corosync/authkey
   content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/corosync-key') }}"
   mode: "0400"
-pacemaker__corosync: "{{ lookup('ansible.builtin.template', 'corosync.conf.j2') }}"
+pacemaker__corosync: "{{ lookup('primacy.primacy.template', 'corosync.conf.j2') }}"
 # The first node on which Pacemaker is running.
 pacemaker__speaker: >-
   {%- set able = [] -%}

@@ -33,21 +33,21 @@ pgbouncer__userlist:
 pgbouncer__directory: {path: "{{ pgbouncer__folder }}", state: directory, group: pgbouncer, mode: "0750"}
 pgbouncer__hba_file:
   path: "{{ pgbouncer__folder }}/hba.conf"
-  content: "{{ lookup('ansible.builtin.template', 'hba.conf.j2') }}"
+  content: "{{ lookup('primacy.primacy.template', 'hba.conf.j2') }}"
   group: pgbouncer
   mode: "0640"
 pgbouncer__files:
   - "{{ pgbouncer__directory }}"
   - "{{ pgbouncer__hba_file }}"
   - path: "{{ pgbouncer__folder }}/pgbouncer.ini"
-    content: "{{ lookup('ansible.builtin.template', 'pgbouncer.ini.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'pgbouncer.ini.j2') }}"
     group: pgbouncer
     mode: "0640"
   - path: "{{ pgbouncer__folder }}/metadata.nft"
-    content: "{{ lookup('ansible.builtin.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
+    content: "{{ lookup('primacy.primacy.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
       template_vars={'pool_watch__pooler': 'pgbouncer'}) }}"
   - path: /etc/systemd/system/primacy-pgbouncer.service
-    content: "{{ lookup('ansible.builtin.template', 'primacy-pgbouncer.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'primacy-pgbouncer.service.j2') }}"
 pgbouncer__certificates:
   - path: "{{ pgbouncer__folder }}/ca.crt"
     content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"

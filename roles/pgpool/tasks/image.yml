@@ -14,7 +14,7 @@
     root: "{{ pgpool_image_dir }}"
     entries:
       - path: /Dockerfile
-        content: "{{ lookup('ansible.builtin.template', 'Dockerfile.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'Dockerfile.j2') }}"
 
 - name: Write pgpool's files for the image
   primacy.primacy.file_set:

@@ -3,24 +3,24 @@ pgpool__folder: /etc/primacy/pgpool
 pgpool__run: /run/primacy-pgpool
 pgpool__hba_file:
   path: "{{ pgpool__folder }}/pool_hba.conf"
-  content: "{{ lookup('ansible.builtin.template', 'pool_hba.conf.j2') }}"
+  content: "{{ lookup('primacy.primacy.template', 'pool_hba.conf.j2') }}"
   group: pgpool
   mode: "0640"
 pgpool__directory: {path: "{{ pgpool__folder }}", state: directory, group: pgpool, mode: "0750"}
 pgpool__files:
   - "{{ pgpool__directory }}"
   - path: "{{ pgpool__folder }}/pgpool.conf"
-    content: "{{ lookup('ansible.builtin.template', 'pgpool.conf.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'pgpool.conf.j2') }}"
     group: pgpool
     mode: "0640"
   - "{{ pgpool__hba_file }}"
   # Empty, so that no PCP command is accepted: the agents control failover.
   - {path: "{{ pgpool__folder }}/pcp.conf", content: "", group: pgpool, mode: "0640"}
   - path: "{{ pgpool__folder }}/metadata.nft"
-    content: "{{ lookup('ansible.builtin.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
+    content: "{{ lookup('primacy.primacy.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
       template_vars={'pool_watch__pooler': 'pgpool'}) }}"
   - path: /etc/systemd/system/primacy-pgpool.service
-    content: "{{ lookup('ansible.builtin.template', 'primacy-pgpool.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'primacy-pgpool.service.j2') }}"
 # For the container only. It receives its certificate and key at startup.
 pgpool__image_files:
   - path: /usr/local/bin/pgpool-container

@@ -17,7 +17,7 @@ pool_watch__passwords:
     'content': lookup('ansible.builtin.file', pool_watch_password_file) ~ '\n', 'owner': pool_watch__pooler, 'mode': '0600'} }}"
 pool_watch__units:
   - path: /usr/local/bin/failover-pool-watch
-    content: "{{ lookup('ansible.builtin.template', 'failover-pool-watch.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-pool-watch.j2') }}"
     mode: "0755"
   - path: /etc/systemd/system/primacy-pool-watch.service
-    content: "{{ lookup('ansible.builtin.template', 'primacy-pool-watch.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'primacy-pool-watch.service.j2') }}"

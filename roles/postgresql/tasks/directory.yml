@@ -62,7 +62,7 @@
             content: "{{ lookup('ansible.builtin.file', 'primacy-ldap-sync.service') }}\n"
           - path: /etc/systemd/system/primacy-ldap-sync.timer
             state: "{{ postgresql__sync_state }}"
-            content: "{{ lookup('ansible.builtin.template', 'primacy-ldap-sync.timer.j2') }}"
+            content: "{{ lookup('primacy.primacy.template', 'primacy-ldap-sync.timer.j2') }}"
       no_log: true
       register: postgresql__directory
       vars:

@@ -12,7 +12,7 @@
   vars:
     postgresql__preview:
       conf: "{{ postgresql__files['postgresql.conf'] }}"
-      conf_alone: "{{ lookup('ansible.builtin.template', 'postgresql.conf.j2', template_vars={'postgresql__adopted': ''}) }}"
+      conf_alone: "{{ lookup('primacy.primacy.template', 'postgresql.conf.j2', template_vars={'postgresql__adopted': ''}) }}"
       hba: "{{ postgresql__files['pg_hba.conf'] }}"
       declared: >-
         {{ postgresql__declared + postgresql_settings | default({}, true) | dict2items | rejectattr('value', 'none') | map(attribute='key')

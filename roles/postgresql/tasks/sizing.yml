@@ -5,7 +5,7 @@
   vars:
     unit_set_name: failover-sizing
     unit_set_is_on: "{{ postgresql__is_sized }}"
-    unit_set_service_text: "{{ lookup('ansible.builtin.template', 'failover-sizing.service.j2') }}"
+    unit_set_service_text: "{{ lookup('primacy.primacy.template', 'failover-sizing.service.j2') }}"
     unit_set_files: "{{ postgresql__sizing_files if postgresql__is_sized else [] }}"
     unit_set_leftovers: [/usr/local/lib/primacy-sizing.py, /usr/local/lib/primacy-sizing.d, /etc/primacy/sizing.json,
                          "{{ postgresql__sizing_unit }}", "{{ postgresql__config_dir }}/sizing.conf"]

@@ -5,7 +5,7 @@
     root: "{{ upgrade__staged }}"
     entries:
       - path: /etc/systemd/system/primacy-postgresql.service
-        content: "{{ lookup('ansible.builtin.template', 'primacy-postgresql.service.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'primacy-postgresql.service.j2') }}"
       - {path: "{{ postgresql__config_dir }}/postgresql.conf", content: "{{ postgresql__files['postgresql.conf'] }}"}
       - {path: "{{ postgresql__config_dir }}/pg_hba.conf", content: "{{ postgresql__files['pg_hba.conf'] }}"}
 

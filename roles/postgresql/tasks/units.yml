@@ -10,9 +10,9 @@
   vars:
     postgresql__unit_files:
       - path: "/etc/systemd/system/{{ postgresql__mount_unit }}"
-        content: "{{ lookup('ansible.builtin.template', 'data.mount.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'data.mount.j2') }}"
       - path: /etc/systemd/system/primacy-postgresql.service
-        content: "{{ lookup('ansible.builtin.template', 'primacy-postgresql.service.j2') }}"
+        content: "{{ lookup('primacy.primacy.template', 'primacy-postgresql.service.j2') }}"
       # Each backend reads it at login, so it needs no restart, unlike the unit's environment.
       - path: ~postgres/ldaprc
         content: |

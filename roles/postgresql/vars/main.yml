@@ -69,10 +69,10 @@ postgresql__volume_directories:
 # systemd names a mount after its path: /srv/postgresql → srv-postgresql.mount.
 postgresql__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
 postgresql__files:
-  postgresql.conf: "{{ lookup('ansible.builtin.template', 'postgresql.conf.j2') }}"
+  postgresql.conf: "{{ lookup('primacy.primacy.template', 'postgresql.conf.j2') }}"
   pg_hba.conf: >-
-    {{ lookup('ansible.builtin.template', 'pg_hba.conf.j2') | primacy.primacy.hba_for_directory(postgresql_kerberos_principal) }}
-  pg_ident.conf: "{{ lookup('ansible.builtin.template', 'pg_ident.conf.j2') }}"
+    {{ lookup('primacy.primacy.template', 'pg_hba.conf.j2') | primacy.primacy.hba_for_directory(postgresql_kerberos_principal) }}
+  pg_ident.conf: "{{ lookup('primacy.primacy.template', 'pg_ident.conf.j2') }}"
 postgresql__requires_certificates: "{{ primacy_replication_auth == 'certificate' and primacy_certificates_marker is file }}"
 postgresql__member_method: "{{ 'cert map=members' if postgresql__requires_certificates else 'scram-sha-256' }}"
 postgresql__partner: "{{ primacy_pair | default({}) }}"
@@ -118,7 +118,7 @@ postgresql__sizing_setup:
   - {path: "{{ postgresql__config_dir }}", state: directory, group: postgres, mode: "0750"}
   - {path: /etc/primacy/sizing.json, content: "{{ postgresql__sizing_json }}"}
   - path: "{{ postgresql__sizing_unit }}"
-    content: "{{ lookup('ansible.builtin.template', 'failover-sizing.service.j2', template_vars={'postgresql__at_boot': true}) }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-sizing.service.j2', template_vars={'postgresql__at_boot': true}) }}"
   - {path: /etc/systemd/system/multi-user.target.wants/failover-sizing-boot.service, link: "{{ postgresql__sizing_unit }}"}
 postgresql__sizing_json: "{{ postgresql__sizing | combine(primacy_instance_size) | to_nice_json }}\n"
 postgresql__overcommit: "{{ 'strict' if primacy_has_strict_overcommit | default(false) else 'system' }}"
@@ -131,7 +131,7 @@ postgresql__memory_files: >-
   {{ 'memory' | primacy.primacy.host_program_files('/usr/local/lib/primacy-memory.py') + postgresql__memory_setup }}
 postgresql__memory_setup:
   - path: "{{ postgresql__memory_unit }}"
-    content: "{{ lookup('ansible.builtin.template', 'failover-memory.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-memory.service.j2') }}"
   - {path: /etc/systemd/system/multi-user.target.wants/failover-memory.service, link: "{{ postgresql__memory_unit }}"}
   # A unit's MemoryMin counts only as far as its slice's does. This one covers the agent's and sshd's.
   - {path: /etc/systemd/system/system.slice.d, state: directory}

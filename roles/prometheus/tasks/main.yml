@@ -11,10 +11,10 @@
     entries:
       - {path: /etc/systemd/system/prometheus.service.d, state: directory}
       - path: /etc/systemd/system/prometheus.service.d/60-primacy.conf
-        content: "{{ lookup('ansible.builtin.template', 'override.conf.j2', template_vars={'unit': 'prometheus'}) }}"
+        content: "{{ lookup('primacy.primacy.template', 'override.conf.j2', template_vars={'unit': 'prometheus'}) }}"
       - {path: /etc/systemd/system/prometheus-alertmanager.service.d, state: directory}
       - path: /etc/systemd/system/prometheus-alertmanager.service.d/60-primacy.conf
-        content: "{{ lookup('ansible.builtin.template', 'override.conf.j2', template_vars={'unit': 'prometheus-alertmanager'}) }}"
+        content: "{{ lookup('primacy.primacy.template', 'override.conf.j2', template_vars={'unit': 'prometheus-alertmanager'}) }}"
 
 - name: Install Prometheus and Alertmanager
   ansible.builtin.apt:

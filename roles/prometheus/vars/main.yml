@@ -22,7 +22,7 @@ prometheus__files:
   ca.crt: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"
   client.crt: "{{ lookup('ansible.builtin.file', prometheus__scraper ~ '.crt') }}\n"
   client.key: "{{ lookup('ansible.builtin.file', prometheus__scraper ~ '.key') }}\n"
-  scrape.yml: "{{ lookup('ansible.builtin.template', 'scrape.yml.j2') }}"
+  scrape.yml: "{{ lookup('primacy.primacy.template', 'scrape.yml.j2') }}"
   rules.yml: "{{ lookup('ansible.builtin.file', 'rules.yml') }}\n"
 prometheus__config:
   global: {evaluation_interval: 15s}
@@ -32,4 +32,4 @@ prometheus__config:
 # Check mode issues no certificates.
 prometheus__has_certificate: "{{ not ansible_check_mode or (prometheus__scraper ~ '.crt') is file }}"
 prometheus__main_file: {prometheus.yml: "{{ prometheus__config | to_nice_yaml(indent=2) }}"}
-prometheus__routes_file: {alertmanager.yml: "{{ lookup('ansible.builtin.template', 'alertmanager.yml.j2') }}"}
+prometheus__routes_file: {alertmanager.yml: "{{ lookup('primacy.primacy.template', 'alertmanager.yml.j2') }}"}

@@ -15,7 +15,7 @@
       backup: "{{ provision__backup_policy if primacy_backup | bool else {} }}"
       volume-keys: "{{ provision_key_policy if provision_needs_key_policy else {} }}"
       restore: "{{ provision__reads | primacy.primacy.with_expiry if provision__is_copy | bool else provision__reads }}"
-    provision__reads: "{{ lookup('ansible.builtin.template', provision__restore_template, template_vars=provision__restore) | from_json }}"
+    provision__reads: "{{ lookup('primacy.primacy.template', provision__restore_template, template_vars=provision__restore) | from_json }}"
     provision__restore_template: "{{ role_path }}/../restore/templates/read-policy.json.j2"
     # Only a strict inventory needs room for restore_as_of and a copy's expiry. A lenient one may be running without it.
     provision__is_strict: "{{ primacy_strict_inventory | bool }}"

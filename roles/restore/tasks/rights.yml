@@ -5,7 +5,7 @@
     iam_type: role
     iam_name: "{{ primacy_iam_prefix }}-db"
     policy_name: restore
-    policy_json: "{{ lookup('ansible.builtin.template', 'read-policy.json.j2') }}"
+    policy_json: "{{ lookup('primacy.primacy.template', 'read-policy.json.j2') }}"
     state: "{{ restore__rights }}"
     region: "{{ primacy_region }}"
   when: restore__rights == 'absent' or primacy_copy_of is falsy
@@ -16,5 +16,5 @@
     region: "{{ primacy_region }}"
     role: "{{ primacy_iam_prefix }}-db"
     name: restore
-    document: "{{ lookup('ansible.builtin.template', 'read-policy.json.j2') }}"
+    document: "{{ lookup('primacy.primacy.template', 'read-policy.json.j2') }}"
   when: restore__rights == 'present' and primacy_copy_of is truthy and not ansible_check_mode

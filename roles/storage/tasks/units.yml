@@ -4,8 +4,8 @@
   vars:
     unit_set_name: failover-storage
     unit_set_is_on: "{{ storage__is_on }}"
-    unit_set_service_text: "{{ lookup('ansible.builtin.template', 'failover-storage.service.j2') }}"
-    unit_set_trigger_text: "{{ lookup('ansible.builtin.template', 'failover-storage.timer.j2') }}"
+    unit_set_service_text: "{{ lookup('primacy.primacy.template', 'failover-storage.service.j2') }}"
+    unit_set_trigger_text: "{{ lookup('primacy.primacy.template', 'failover-storage.timer.j2') }}"
     unit_set_files: "{{ storage__files + (storage__at_boot if storage__is_on else []) }}"
 
 # Without autoscaling, the step before has disabled it.

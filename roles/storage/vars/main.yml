@@ -23,4 +23,4 @@ storage__files:
     content: "{{ storage__settings | to_nice_json if storage__is_on else '' }}\n"
   - path: /etc/systemd/system/failover-storage-boot.service
     state: "{{ 'file' if storage__grows_at_boot else 'absent' }}"
-    content: "{{ lookup('ansible.builtin.template', 'failover-storage-boot.service.j2') }}"
+    content: "{{ lookup('primacy.primacy.template', 'failover-storage-boot.service.j2') }}"

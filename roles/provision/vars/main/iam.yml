@@ -26,17 +26,17 @@ provision_node_policies: >-
   {{ provision__agent_policy | primacy.primacy.inline_policies(primacy_s3_statements,
   rotation=provision__rotation_policy if primacy_has_secrets_manager else none,
   partner=provision__partner_policy if primacy_pair else none) }}
-provision__agent_policy: "{{ lookup('ansible.builtin.template', 'node-policy.json.j2') | from_json }}"
+provision__agent_policy: "{{ lookup('primacy.primacy.template', 'node-policy.json.j2') | from_json }}"
 # The nodes may read and write backups, but not delete them permanently.
-provision__backup_policy: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') | from_json }}"
+provision__backup_policy: "{{ lookup('primacy.primacy.template', 'backup-policy.json.j2') | from_json }}"
 provision__rotation_policy: >-
-  {{ lookup('ansible.builtin.template', 'rotation-policy.json.j2') | from_json if primacy_rotated_roles else {} }}
-provision__partner_policy: "{{ lookup('ansible.builtin.template', 'partner-policy.yml.j2') | from_yaml }}"
+  {{ lookup('primacy.primacy.template', 'rotation-policy.json.j2') | from_json if primacy_rotated_roles else {} }}
+provision__partner_policy: "{{ lookup('primacy.primacy.template', 'partner-policy.yml.j2') | from_yaml }}"
 
 # To start an instance, a node needs a grant on its volumes' key. Without primacy_kms_key, only the volumes tell which key that is.
 provision_needs_key_policy: "{{ primacy_kms_key == '' and (provision_fencing_method == 'stop-instance' or provision_has_replicas) }}"
 provision_key_policy:
   Version: "2012-10-17"
   Statement: >-
-    {{ (lookup('ansible.builtin.template', 'node-policy.json.j2', template_vars={'primacy_kms_key': 'any'}) | from_json).Statement
+    {{ (lookup('primacy.primacy.template', 'node-policy.json.j2', template_vars={'primacy_kms_key': 'any'}) | from_json).Statement
     | selectattr('Sid', 'equalto', 'StartItWithItsKey') | map('combine', {'Resource': provision_volume_keys}) | list }}

@@ -15,7 +15,7 @@ provision__roles_request:
 provision__key_request:
   region: "{{ primacy_region }}"
   cluster: "{{ primacy_cluster | string }}"
-  policy: "{{ lookup('ansible.builtin.template', 'key-policy.json.j2') | from_json | to_json }}"
+  policy: "{{ lookup('primacy.primacy.template', 'key-policy.json.j2') | from_json | to_json }}"
 
 # Clusters share one table (the partition key is the cluster's name), so a stack's tags must be merged, which amazon.aws cannot do.
 provision__table_request:
