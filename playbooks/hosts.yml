@@ -36,7 +36,7 @@
       ansible.builtin.include_role:
         name: primacy
         tasks_from: compare_node
-      when: inventory_hostname in groups['db'] and primacy__node.result is not defined
+      when: inventory_hostname in groups['db'] and primacy__has_data is not defined
 
     - name: Record the controller's time
       ansible.builtin.set_fact:

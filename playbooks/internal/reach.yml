@@ -51,7 +51,7 @@
       ansible.builtin.include_role:
         name: primacy
         tasks_from: compare_node
-      when: "'db' in group_names and primacy__node.result is not defined"
+      when: "'db' in group_names and primacy__has_data is not defined"
 
     - name: Read the installed configuration
       ansible.builtin.import_role: {name: primacy, tasks_from: read_settings}

@@ -18,7 +18,7 @@
 - name: Compare a new node's collation versions with the cluster's
   ansible.builtin.include_tasks: compare_collations.yml
   when:
-    - primacy__node.result | default(true) is none
+    - not primacy__has_data | default(true)
     - not update_accept_collations | default(false) | bool
 
 - name: Build the agent

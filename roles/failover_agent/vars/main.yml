@@ -149,7 +149,7 @@ failover_agent__server:
 # As roles/primacy/tasks/compare_node.yml found them. A node that --limit excludes is taken to have data.
 failover_agent__nodes_with_data: >-
   {%- set found = [] -%}
-  {%- for name in groups['db'] | intersect(groups['up']) | sort if hostvars[name].primacy__node.result | default(true) is not none -%}
+  {%- for name in groups['db'] | intersect(groups['up']) | sort if hostvars[name].primacy__has_data | default(true) -%}
   {{- found.append(name) -}}
   {%- endfor -%}
   {{- found -}}

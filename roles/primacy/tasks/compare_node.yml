@@ -13,6 +13,12 @@
   failed_when: primacy__node.result is not defined and not primacy__may_fail | default(false)
   check_mode: false
 
+# Later parts read only this, so that a new database leaves them current.
+- name: Record whether the node has data
+  ansible.builtin.set_fact:
+    primacy__has_data: "{{ primacy__node.result is not none }}"
+  when: primacy__node.result is defined
+
 - name: Check that the inventory matches the node's data
   ansible.builtin.assert:
     that: primacy__problems | length == 0

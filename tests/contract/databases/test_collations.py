@@ -94,9 +94,9 @@ def test_the_role_refuses_only_a_new_node_and_only_unless_the_change_is_accepted
     older.write_text(f'#!/bin/sh\n{sys.executable} "$@" | sed \'s/"version": "/&0./g\'\n')
     older.chmod(0o755)
     hosts = {
-        "db1": {"primacy__node": {"result": {}}, "ansible_python_interpreter": str(older)},
-        "db2": {"primacy__node": {"result": None}},
-        "db3": {"primacy__node": {"result": None}, "update_accept_collations": "true"},
+        "db1": {"primacy__has_data": True, "ansible_python_interpreter": str(older)},
+        "db2": {"primacy__has_data": False},
+        "db3": {"primacy__has_data": False, "update_accept_collations": "true"},
     }
     shared = {
         "ansible_python_interpreter": sys.executable,
