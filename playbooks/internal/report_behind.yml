@@ -11,7 +11,7 @@
   vars:
     apply__silent: "{{ groups['apply_behind'] | sort | join(', ') }}"
     apply__hint: >-
-      HINT: when they answer, apply the {{ apply__part }} again. `primacy replace HOST` replaces one that is lost.
+      HINT: when they answer, run `primacy apply --only {{ apply__part }}` again. `primacy replace HOST` replaces one that is lost.
   tasks:
     - name: Fail if no host answered
       ansible.builtin.fail:

@@ -239,7 +239,7 @@ class CommitsUnprotected(AgentError):
 class ClusterNotWhole(AgentError):
     """The cluster is not healthy: there is no primary, a node is not streaming, or a route is wrong."""
 
-    remedy = "Run `primacy status`, then `primacy explain --node THIS_NODE`."
+    remedy = "Run `primacy status`, which says what is wrong with each node."
 
 
 class DrillRefused(AgentError):

@@ -80,7 +80,7 @@ def require_healthy(
         return _brief(status) if brief else status
 
     problem = json.loads(done.out or "{}").get("value") or done.err.strip() or f"exit status {done.status}"
-    hint = f"run `primacy status`, then `primacy explain --node {node}`. Then repeat the command."
+    hint = "run `primacy status`, which says what is wrong with each node. Then repeat the command."
     raise Failure("ClusterNotWhole", f"the cluster is not healthy, as seen from {node}: {problem}.", hint)
 
 
