@@ -17,7 +17,7 @@ import yaml
 from click.testing import CliRunner
 from tests.unit.operator.shop import Shop, shop
 
-from primacy.cli.cluster import inventory
+from primacy.cli.cluster import connection, inventory
 from primacy.cli.commands import config, dsn, rolling
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
@@ -534,3 +534,38 @@ def test_the_inventory_is_described_without_a_host_and_without_its_secrets(
     assert described["surplus"] == ["db2"]
     assert described["instances"] == [["db1", "db", "t3.small"], ["db2", "db", "t3.small"]]
     assert "172.16.0.2:5432" in described["summary"]["connections"]["reader"]
+
+
+@pytest.mark.parametrize(
+    ("work", "node"),
+    [
+        ({"db2": (False, 5), "db3": (False, 9)}, "db3"),
+        ({"db2": (True, 5), "db3": (False, 9)}, "db2"),
+        ({}, "db1"),
+    ],
+)
+def test_follow_finds_the_node_whose_work_runs_or_began_last(shop, monkeypatch, work, node):
+    def run(_cluster, host, _argv):
+        running, began_at = work.get(host.name, (None, None))
+        state = json.dumps({"running": running, "began_at": began_at})
+        return SimpleNamespace(ok=host.name in work, stdout=state)
+
+    monkeypatch.setattr(connection.Cluster, "run", run)
+
+    shop.run("follow")
+
+    assert shop.sent == [(node, ["follow"])]
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"), [("ClusterNotWhole: db3 silent.\nOther: x", "ClusterNotWhole"), ("No route: x", None)]
+)
+def test_with_json_a_playbooks_failure_names_its_tasks_error(shop, monkeypatch, text, cause):
+    def fail(*_, **__):
+        raise Failure("PlaybookFailed", f"restart.yml failed: 'Wait' on db2:\n{text}", "Repeat the command.")
+
+    monkeypatch.setattr(procedure, "play", fail)
+
+    answer = json.loads(shop.run("restart --yes --json").stdout)
+
+    assert (answer["error"], answer.get("cause")) == ("PlaybookFailed", cause)

@@ -13,7 +13,7 @@ VERBS = {
     "top": REPORT,
     "doctor": REPORT,
     "wait": REPORT,
-    "follow": REPORT,
+    "follow": Traits(changes=False, default_node="the one whose command began last"),
     "switchover": CHANGE,
     "failover": CHANGE,
     "pause": CHANGE,

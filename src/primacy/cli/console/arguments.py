@@ -27,6 +27,7 @@ MEANT = {
     "show-config": "config show",
 }
 COMMAND_WORDS = "primacy.command_words"  # in the context's `meta`, such as ["config", "show"]
+_TASK_ERROR = re.compile(r"(?m)^([A-Z][a-z]+(?:[A-Z][a-z]+)+): ")  # on a line after the task's name
 _WANTS_JSON = "primacy.wants_json"
 # As in PostgreSQL and the EC2 console, GB means GiB.
 _IN_GIB = {"m|mb|mi|mib": 1 / 1024, "g|gb|gi|gib": 1, "t|tb|ti|tib": 1024}
@@ -195,9 +196,9 @@ def _answering_in_json(context: click.Context) -> Iterator[None]:
         else:
             failure = Failure("BadArgument", error.format_message(), "See the command's --help.")
         if context.meta.get(_WANTS_JSON) and not (failure.is_answered or context.resilient_parsing):
-            click.echo(
-                json.dumps({"error": failure.name, "message": failure.message, "remedy": failure.hint})
-            )
+            fields = {"error": failure.name, "message": failure.message, "remedy": failure.hint}
+            causes = _TASK_ERROR.findall(failure.message) if failure.name == "PlaybookFailed" else []
+            click.echo(json.dumps(fields | ({"cause": causes[0]} if causes else {})))
         raise
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 from collections.abc import Sequence
 
@@ -18,6 +19,7 @@ from primacy_base.common.typed_commands import CTL_VARIABLE, NODE_VARIABLE, PART
 
 WATCH_OPTIONS = ("--watch", "-w", "--interval")
 LONG_COMMANDS = ("verify", "backup", "restore", "reinit")  # their work outlives a connection
+PATIENCE_S = 3.0  # for the other nodes, once one has answered
 AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--reset-env")
 
 
@@ -79,6 +81,8 @@ def node_for(cluster: Cluster, node: str | None, args: Sequence[str]) -> Host:
     if node is not None:
         return cluster.node(node)
 
+    if args[0] == "follow" and (busy := _with_last_work(cluster)):
+        return busy
     needs_no_primary = args[0] == "failover" and "--force" in args
     if needs_no_primary and (standby := any_standby(cluster)):
         return standby
@@ -100,6 +104,19 @@ def run_long(cluster: Cluster, host: Host, env: Sequence[str], args: Sequence[st
         argv = [*env, lasting.variable, *lasting.follow]
         for transcript in transcripts:
             transcript.reconnect()
+
+
+def _with_last_work(cluster: Cluster) -> Host | None:
+    """Return the node whose long work is running, or began last. The primary may have changed since."""
+
+    def rank(host: Host) -> tuple[bool, float]:
+        done = cluster.run(host, ("failoverctl", "follow", "--json"))
+        state = json.loads(done.stdout) if done.ok else {}
+        return state.get("running", False), state.get("began_at", 0)
+
+    outcomes = cluster.on_each(cluster.nodes, rank, PATIENCE_S)
+    ranked = [(found, host) for host, found in outcomes if isinstance(found, tuple) and any(found)]
+    return max(ranked, key=lambda one: one[0])[1] if ranked else None
 
 
 def _any_node(cluster: Cluster) -> Host:

@@ -31,6 +31,7 @@ class Traits:
     changes: bool = True
     needs_node: bool = False  # it acts on the node that runs it
     question: str = ""  # asked here, because failoverctl does not ask
+    default_node: str = "the primary, or any other"  # for --help
 
 
 REPORT = Traits(changes=False)
@@ -56,9 +57,7 @@ def verb(way: Sequence[str], traits: Traits, name: str = "") -> click.Command:
     command.params = parameters_of(way)
     if "--node" not in taken:
         where = (
-            "The standby."
-            if traits.needs_node
-            else "Run it on this node. Default: the primary, or any other."
+            "The standby." if traits.needs_node else f"Run it on this node. Default: {traits.default_node}."
         )
         option = click.option(
             "--node", "runs_on", type=NodeName(), metavar="NAME", required=traits.needs_node, help=where

@@ -26,7 +26,7 @@ def follow(path: Path, run_id: str | None, as_json: bool) -> None:
     wanted = [work for work in all_work if not run_id or work.has_run(run_id)]
     if not wanted:
         message = "no such command has run on this node since it booted."
-        failure = Failure("NothingToFollow", message, "Try the node on which it was started.")
+        failure = Failure("NothingToFollow", message, "Name the node on which it was started with --node.")
         if as_json:
             print_json({"error": failure.name, "message": failure.message, "remedy": failure.hint})
         sys.exit(str(failure))
@@ -45,6 +45,7 @@ def _state_of(work: long_work.Work) -> dict[str, object]:
     is_running = work.is_running()
     return {
         "command": work.read("command"),
+        "began_at": (work.directory / "command").stat().st_mtime,
         "running": is_running,
         "progress": work.progress(),
         "exit_status": work.status(),
