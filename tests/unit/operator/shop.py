@@ -33,14 +33,15 @@ class Shop:
     sent: list[tuple[str, list[str]]] = field(default_factory=list)  # the node, and failoverctl's arguments
     played: list[SimpleNamespace] = field(default_factory=list)
     failing: str = ""  # a playbook
+    hosts: dict[str, dict[str, Any]] = field(  # with their own variables
+        default_factory=lambda: {name: {"group_names": ["db"]} for name in ("db1", "db2", "db3")}
+    )
 
     def run(self, typed: str, answer: str | None = None) -> Result:
         return CliRunner().invoke(main, typed, input=answer, catch_exceptions=False)
 
     def read(self, _sources: object) -> inventory.Inventory:
-        return inventory.parse(
-            {name: self.settings | {"group_names": ["db"]} for name in ("db1", "db2", "db3")}
-        )
+        return inventory.parse({name: self.settings | own for name, own in self.hosts.items()})
 
     def attach(self, link: inventory.Host, argv: list[str], **_: object) -> int:
         self.sent.append((link.name, argv[argv.index("failoverctl") + 1 :]))

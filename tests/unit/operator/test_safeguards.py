@@ -6,6 +6,7 @@ import json
 import re
 import signal
 from contextlib import nullcontext
+from dataclasses import replace
 from functools import partial
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -13,7 +14,7 @@ from unittest.mock import Mock
 import pytest
 from click.testing import CliRunner
 
-from primacy.cli.cluster import safeguards
+from primacy.cli.cluster import inventory, safeguards
 from primacy.cli.cluster.connection import Result
 from primacy.cli.cluster.inventory import Host
 from primacy.cli.cluster.safeguards import Safeguard
@@ -26,6 +27,18 @@ PRIMARY = {"name": "db1", "state": "running"}
 STANDBY = {"name": "db2", "state": "streaming"}
 HEALTHY = {"holder": "db1", "paused": False, "members": [PRIMARY, STANDBY]}
 PAUSED = {"paused": True}
+DB1 = Host("db1", "db", "i-1", "", "running", (), 1)
+NAT = Host("nat-b", "nat", "i-b", "", "stopped", (), 1)
+START_NAT = "`aws ec2 start-instances --region eu-central-1 --instance-ids i-b`"
+
+
+@pytest.fixture(autouse=True)
+def in_ec2(monkeypatch, tmp_path) -> list[Host]:
+    """The hosts that a new reading of the inventory finds."""
+    hosts = [DB1]
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setattr(inventory, "read", lambda _: SimpleNamespace(hosts=hosts, region="eu-central-1"))
+    return hosts
 
 
 def fail(*_: object, **__: object) -> None:
@@ -128,3 +141,42 @@ def test_a_failed_retirement_of_a_generation_names_its_silence(monkeypatch) -> N
         generations.resume_retirement(cluster)
 
     assert still_off(raised.value.hint) == ["Prometheus's alerts about unreachable nodes"]
+
+
+@pytest.mark.parametrize("state", ["stopping", "stopped"])
+def test_ctrl_c_names_a_stopped_instance_and_the_command_that_starts_it(capsys, in_ec2, state) -> None:
+    cluster = cluster_with({})
+    in_ec2.append(replace(NAT, state=state))
+
+    with pytest.raises(KeyboardInterrupt), safeguards.guarded(lambda: safeguards.after_playbooks(cluster)):
+        raise KeyboardInterrupt
+
+    report = capsys.readouterr().err
+    assert (still_off(report), START_NAT in report) == (["the instance nat-b of shop"], True)
+    assert "primacy start" not in report
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [{"name": "read1", "group": "db"}, {"group": "db_retired"}, {"is_avoided": True}, {"name": "old"}],
+)
+def test_an_instance_that_should_stay_stopped_is_not_named(in_ec2, changes) -> None:
+    in_ec2.append(replace(NAT, **changes))
+
+    assert list(safeguards.after_playbooks(cluster_with({}), replaced="old")) == []
+
+
+def test_a_cluster_without_a_running_node_may_need_primacy_start(in_ec2) -> None:
+    in_ec2[:] = [replace(DB1, state="stopped")]
+
+    (found,) = safeguards.after_playbooks(cluster_with({}))
+
+    assert "`primacy start`" in found.state
+
+
+def test_an_unreadable_inventory_does_not_hide_the_pause(monkeypatch) -> None:
+    monkeypatch.setattr(inventory, "read", fail)
+
+    found = [one.name for one in safeguards.after_playbooks(cluster_with(PAUSED))]
+
+    assert found == ["failover of shop", "the instances of shop"]

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from primacy.cli.cluster import pair
+from primacy.cli.cluster import pair, stopped
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.text import progress, utc
 from primacy_base.common import errors
@@ -52,8 +52,11 @@ def guarded(find: Find, again: str = "") -> Iterator[None]:
             raise
 
 
-def after_playbooks(*clusters: Cluster) -> Iterator[Safeguard]:
-    """Yield what the clusters' status shows to be off. None is restored: it may be off for a reason."""
+def after_playbooks(*clusters: Cluster, replaced: str = "") -> Iterator[Safeguard]:
+    """Yield what the clusters' status and EC2 show to be off. None is restored: it may be off for a reason.
+
+    The instance of the host that is being `replaced` should stay stopped.
+    """
     for cluster in clusters:
         try:
             status = pair.status_of(cluster)
@@ -66,6 +69,20 @@ def after_playbooks(*clusters: Cluster) -> Iterator[Safeguard]:
             yield from _in_status(cluster.name, status)
         else:
             yield Safeguard(f"failover of {cluster.name}", f"unknown ({reason}). See `primacy status`.")
+        yield from _in_ec2(cluster, replaced)
+
+
+def _in_ec2(cluster: Cluster, replaced: str) -> Iterator[Safeguard]:
+    try:
+        states = stopped.now(cluster)
+    except errors.Failure as failure:
+        state = f"unknown ({_reason(failure)}). See `primacy status`."
+        yield Safeguard(f"the instances of {cluster.name}", state)
+        return
+
+    for name, state in states.items():
+        if name != replaced:
+            yield Safeguard(f"the instance {name} of {cluster.name}", state)
 
 
 def _in_status(cluster: str, status: ClusterStatus) -> Iterator[Safeguard]:

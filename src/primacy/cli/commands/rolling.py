@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from primacy.cli.cluster import inventory_files
+from primacy.cli.cluster import inventory_files, stopped
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.cluster.description import describe
 from primacy.cli.console.consent import lose_unlogged_option
@@ -96,7 +96,7 @@ def update(
         )
         variables["update_skip_hosts"] = [*re.findall(r"[\w.-]+", str(declared or "")), *skip]
     effect = f"This updates and restarts the hosts of {cluster.name} where that is due, {ONE_AT_A_TIME}"
-    return Procedure("update", effect, variables)
+    return Procedure("update", effect, variables, warnings=stopped.left_out(cluster))
 
 
 @procedure.command("resize")
@@ -116,13 +116,14 @@ def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, loses
             changes.append(f"{name} from {present} to {wanted}")
 
     effect = (
-        f"The instances of {cluster.name} have the types in primacy_instance_types already."
+        f"The running instances of {cluster.name} have the types in primacy_instance_types already."
         " This only finishes an interrupted change."
     )
     if changes:
         effect = f"In {cluster.name}, this changes {', '.join(changes)}, {ONE_AT_A_TIME}"
     variables = accepted("change_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
-    return Procedure("change_instance_type", effect, variables, follows_an_edit=True)
+    left_out = stopped.left_out(cluster)
+    return Procedure("change_instance_type", effect, variables, follows_an_edit=True, warnings=left_out)
 
 
 @procedure.command("shrink")

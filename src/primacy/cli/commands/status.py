@@ -14,6 +14,7 @@ import click
 from primacy.cli.cluster.choose import PATIENCE_S, choose, status_on
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.remote import Json
+from primacy.cli.cluster.stopped import start_command
 from primacy.cli.cluster.terminal import attach
 from primacy.cli.console import hints
 from primacy.cli.console.errors import Failure, Unreachable
@@ -135,8 +136,9 @@ def _stopped(cluster: Cluster) -> dict[str, str]:
 
 
 def _how_to_start(cluster: Cluster) -> Iterator[str]:
-    for name, its_id in _stopped(cluster).items():
-        yield f"{name} is stopped: aws ec2 start-instances --region {cluster.region} --instance-ids {its_id}"
+    for host in cluster.hosts:
+        if host.needs_a_start:
+            yield f"{host.name} is stopped: {start_command(host, cluster.region)}"
 
 
 def _lines(more: Json) -> Iterator[str]:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from failover_agent.core.lease.turns import partition_key
 from primacy.cli.cluster.connection import Cluster, Host
 from primacy.cli.cluster.safeguards import Safeguard
+from primacy.cli.cluster.stopped import start_command
 from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import progress
 from primacy.cli.hosts import egress, node, switchover
@@ -68,7 +69,8 @@ class Restarter:
 
     def left_stopped(self) -> Iterator[Safeguard]:
         for host in self.interrupted():
-            yield Safeguard(f"the instance {host.name}", "stopped", partial(self._bring_back, host))
+            state = f"stopped. Start it with `{start_command(host, self._cluster.region)}`."
+            yield Safeguard(f"the instance {host.name}", state, partial(self._bring_back, host))
 
     def in_order(self, hosts: Sequence[Host]) -> list[Host]:
         """Put the primary last, when a standby can be asked for the switchover."""

@@ -50,6 +50,7 @@ class Procedure:
     needs_apply: bool = False  # to be complete
     needs_nodes: bool = True
     more_sources: Sequence[str] = ()  # of the inventory
+    warnings: Sequence[str] = ()  # lines that follow the effect
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,15 +150,15 @@ class _Run:
         if procedure.needs_nodes:
             _ = self.cluster.name  # refuses an inventory without nodes, for which a playbook would succeed
         then_apply = self._then_apply()
-        effect = f"{procedure.effect} {then_apply}".strip()
+        announce = self.tell if self.options.dry_run else progress
+        for line in (f"{procedure.effect} {then_apply}".strip(), *procedure.warnings):
+            announce(line)
 
         if self.options.dry_run:
-            self.tell(effect)
             self._preview(self.tell)
             self.tell(consent.NOTHING_CHANGED)
             return 0
 
-        progress(effect)
         if procedure.asks and not self.options.yes:
             if procedure.previews_first:
                 self._preview(progress)

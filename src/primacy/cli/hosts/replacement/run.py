@@ -185,7 +185,7 @@ class _Run:
             start = partial(node.start, self.cluster, planned.host)
             yield Safeguard(f"the node {planned.host}", "stopped. `primacy apply` starts it.", start)
         else:
-            yield from safeguards.after_playbooks(self.cluster)
+            yield from safeguards.after_playbooks(self.cluster, replaced=planned.host)
 
         if planned.kept_volume and not is_member and planned.survey.primary in ("", planned.host):
             remedy = f"`primacy confirm-fenced {planned.host}` is safe once the volume has moved."
