@@ -180,3 +180,15 @@ def test_an_unreadable_inventory_does_not_hide_the_pause(monkeypatch) -> None:
     found = [one.name for one in safeguards.after_playbooks(cluster_with(PAUSED))]
 
     assert found == ["failover of shop", "the instances of shop"]
+
+
+@pytest.mark.parametrize(
+    ("since", "advises_to_resume"),
+    [("1970-01-01T00:00:59Z", False), ("1970-01-01T00:01:01Z", True), ("", True)],
+)
+def test_nobody_is_told_to_end_a_pause_from_before_the_command(since: str, advises_to_resume: bool) -> None:
+    cluster = cluster_with(PAUSED | {"paused_since": since}, opened_at=60.0)
+
+    (found,) = safeguards.after_playbooks(cluster)
+
+    assert ("`primacy resume`" in found.state) is advises_to_resume

@@ -94,6 +94,7 @@ class Cluster:
         With `shares_connections`, they stay open for later commands.
         """
         self.inventory = tuple(inventory)
+        self.opened_at = time.time()  # when the command began
         self._generation = generation
         self._asks_for_clients = asks_for_clients
         self._shares_connections = shares_connections

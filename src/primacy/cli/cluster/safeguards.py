@@ -8,6 +8,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from datetime import datetime
 
 from primacy.cli.cluster import pair, stopped
 from primacy.cli.cluster.connection import Cluster
@@ -66,6 +67,10 @@ def after_playbooks(*clusters: Cluster, replaced: str = "") -> Iterator[Safeguar
             reason = _reason(failure)
 
         if status:
+            if status["paused"]:
+                yield Safeguard(
+                    f"failover of {cluster.name}", _pause(cluster, status.get("paused_since", ""))
+                )
             yield from _in_status(cluster.name, status)
         else:
             yield Safeguard(f"failover of {cluster.name}", f"unknown ({reason}). See `primacy status`.")
@@ -85,10 +90,15 @@ def _in_ec2(cluster: Cluster, replaced: str) -> Iterator[Safeguard]:
             yield Safeguard(f"the instance {name} of {cluster.name}", state)
 
 
-def _in_status(cluster: str, status: ClusterStatus) -> Iterator[Safeguard]:
-    if status["paused"]:
-        yield Safeguard(f"failover of {cluster}", "paused. `primacy resume` ends the pause.")
+def _pause(cluster: Cluster, since: str) -> str:
+    """Describe a pause. One that is older than the command may be deliberate, so it gets no remedy."""
+    with contextlib.suppress(ValueError):  # the time is unknown
+        if datetime.fromisoformat(since).timestamp() < cluster.opened_at:
+            return f"paused since {since}, before this command began."
+    return "paused. `primacy resume` ends the pause."
 
+
+def _in_status(cluster: str, status: ClusterStatus) -> Iterator[Safeguard]:
     problems = ", ".join(healthy.problems(status, None, routed=False))
     if problems:
         yield Safeguard(f"the redundancy of {cluster}", f"{problems}. See `primacy status`.")
