@@ -13,6 +13,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from primacy.cli.cluster import connection, inventory, inventory_files, safeguards
+from primacy.cli.cluster.choose import Choice
 from primacy.cli.commands import ctl, remove, restore, rolling, upgrade
 from primacy.cli.console.errors import Failure
 from primacy.cli.main import main
@@ -81,6 +82,7 @@ def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Shop:
     monkeypatch.setattr(failoverctl, "_any_node", lambda cluster: cluster.node("db1"))
     monkeypatch.setattr(failoverctl, "any_standby", lambda cluster: cluster.node("db2"))
     monkeypatch.setattr(failoverctl, "attach", shop.attach)
+    monkeypatch.setattr(procedure, "choose", lambda cluster: Choice(cluster.node("db1"), "db1"))
     monkeypatch.setattr(ctl, "attach", shop.attach)
     for module in (procedure, restore, upgrade):
         monkeypatch.setattr(module, "play", shop.play)

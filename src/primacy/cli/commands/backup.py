@@ -10,7 +10,7 @@ from primacy.cli.cluster import inventory_files
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console.errors import Failure
 from primacy.cli.shared import procedure
-from primacy.cli.shared.procedure import ONE_AT_A_TIME, Procedure, accepted, outage_option
+from primacy.cli.shared.procedure import Procedure, accepted, in_turn, outage_option
 from primacy.cli.shared.verbs import CHANGE, REPORT, verb
 from primacy_base.inventory import defaults
 from primacy_base.inventory.features import is_true
@@ -46,10 +46,9 @@ def _switch(cluster: Cluster, extra: Sequence[str], *, is_wanted: bool, accept_o
         hint = f"Set `primacy_backup: {str(is_wanted).lower()}` in it, and repeat the command."
         raise Failure("NotConfigured", message, hint)
 
-    effect = (
-        f"This turns the backups of {cluster.name} {'on' if is_wanted else 'off'}, and restarts PostgreSQL on"
-        f" its nodes, {ONE_AT_A_TIME}"
-    )
+    nodes = [host.name for host in (*cluster.nodes, *cluster.replicas)]
+    turns = f"This turns the backups of {cluster.name} {'on' if is_wanted else 'off'}"
+    effect = in_turn(cluster, f"{turns}, and restarts PostgreSQL on {', '.join(nodes)}", nodes)
     variables = accepted("backup_without_standby", accept_outage)
     return Procedure("backup", effect, variables, preview=(), follows_an_edit=True)
 

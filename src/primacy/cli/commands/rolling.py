@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 import click
 
@@ -13,7 +13,7 @@ from primacy.cli.cluster.description import describe
 from primacy.cli.console.consent import lose_unlogged_option
 from primacy.cli.shared import procedure
 from primacy.cli.shared.completion import NodeName
-from primacy.cli.shared.procedure import ONE_AT_A_TIME, Procedure, accepted, outage_option
+from primacy.cli.shared.procedure import Procedure, accepted, in_turn, outage_option
 
 UNLOGGED = "update_lose_unlogged_rows"
 OTHER_GROUPS = ("nat", "pool", "quorum", "mon", "app")
@@ -47,16 +47,14 @@ def restart(
     variables = accepted("update_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
     where = f"{', '.join(nodes)} of {cluster.name}"
     if not pending:
-        effect = f"This restarts PostgreSQL on {where}, {ONE_AT_A_TIME}"
+        effect = in_turn(cluster, f"This restarts PostgreSQL on {where}", nodes)
         return Procedure("restart", effect, variables | ({"restart_nodes": nodes} if node else {}))
 
     others = [name for name in everyone if name not in nodes]
     variables |= {"update_packages": "none", "update_reboot": False}
     variables["update_skip_hosts"] = [*OTHER_GROUPS, *others]
-    effect = (
-        f"This writes the inventory's settings to {where}, and restarts where that is due, {ONE_AT_A_TIME}"
-    )
-    return Procedure("update", effect, variables, follows_an_edit=node is None)
+    action = f"This writes the inventory's settings to {where}, and restarts where that is due"
+    return Procedure("update", in_turn(cluster, action, nodes), variables, follows_an_edit=node is None)
 
 
 @procedure.command("update")
@@ -95,7 +93,10 @@ def update(
             "update_skip_hosts"
         )
         variables["update_skip_hosts"] = [*re.findall(r"[\w.-]+", str(declared or "")), *skip]
-    effect = f"This updates and restarts the hosts of {cluster.name} where that is due, {ONE_AT_A_TIME}"
+    names = [host.name for host in cluster.hosts if not {host.name, host.group} & {*skip}]
+    effect = in_turn(
+        cluster, f"This updates and restarts the hosts of {cluster.name} where that is due", names
+    )
     return Procedure("update", effect, variables, warnings=stopped.left_out(cluster))
 
 
@@ -109,21 +110,31 @@ def resize(cluster: Cluster, extra: Sequence[str], *, accept_outage: bool, loses
     stopped, and repeat the command.
     """
     described = describe(cluster.inventory, extra)
-    changes = []
+    changes = {}
     for name, role, present in described["instances"]:
         wanted = described["instance_types"].get(role, present)
         if wanted != present:
-            changes.append(f"{name} from {present} to {wanted}")
+            changes[name] = f"{name} from {present} to {wanted}"
 
     effect = (
         f"The running instances of {cluster.name} have the types in primacy_instance_types already."
         " This only finishes an interrupted change."
     )
     if changes:
-        effect = f"In {cluster.name}, this changes {', '.join(changes)}, {ONE_AT_A_TIME}"
+        effect = in_turn(cluster, f"In {cluster.name}, this changes {', '.join(changes.values())}", changes)
+        effect += _egress_meanwhile(cluster, changes)
     variables = accepted("change_without_standby", accept_outage) | accepted(UNLOGGED, loses_unlogged)
     left_out = stopped.left_out(cluster)
     return Procedure("change_instance_type", effect, variables, follows_an_edit=True, warnings=left_out)
+
+
+def _egress_meanwhile(cluster: Cluster, resized: Collection[str]) -> str:
+    running = [host.name for host in cluster.hosts if host.group == "nat" and not host.is_off]
+    if not any(name in resized for name in running):
+        return ""
+    if len(running) == 1:
+        return f" While {running[0]} is stopped, there is no egress: a failover cannot move the virtual IP."
+    return " Outbound connections break, and another NAT instance carries the routes meanwhile."
 
 
 @procedure.command("shrink")

@@ -8,13 +8,14 @@ import json
 import re
 import shlex
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 import click
 
 from primacy.cli.cluster import inventory, inventory_files, pair, safeguards
+from primacy.cli.cluster.choose import choose
 from primacy.cli.cluster.connection import Cluster
 from primacy.cli.console import consent
 from primacy.cli.console.errors import Failure
@@ -25,7 +26,6 @@ from primacy_base.inventory.features import is_true
 Tell = Callable[[str], None]
 THEN_APPLY = "Then the whole inventory is applied."
 FOR_REPLACEMENT = "Then the whole inventory is applied, so that automatic replacement stays enabled."
-ONE_AT_A_TIME = "one at a time. That ends their sessions. A primary hands over to a standby before its turn."
 TEMPLATE = re.compile("{[{%#]")
 
 verbose_option = click.option("-v", "--verbose", is_flag=True, help="Print Ansible's output.")
@@ -86,6 +86,32 @@ def command(name: str) -> Callable[[Callable[..., Procedure]], click.Command]:
 def accepted(variable: str, is_accepted: bool) -> dict[str, object]:
     """Return the variable for a flag. Without the flag, the inventory's value applies."""
     return {variable: True} if is_accepted else {}
+
+
+def in_turn(cluster: Cluster, action: str, names: Collection[str]) -> str:
+    """Return the sentence `action`, which interrupts these hosts, and what that means for their clients."""
+    sentences = [f"{action}, one at a time." if len(names) > 1 else f"{action}."]
+    serving = [host.name for host in cluster.hosts if host.name in names and host.group in ("db", "pool")]
+    if serving and len(serving) == len(names):
+        sentences.append(f"That ends {'their' if len(names) > 1 else 'its'} sessions.")
+    elif serving:
+        sentences.append(f"That ends the sessions on {', '.join(serving)}.")
+    if _may_switch_over(cluster, names):
+        sentences.append("A primary hands over to a standby before its turn.")
+    return " ".join(sentences)
+
+
+def _may_switch_over(cluster: Cluster, names: Collection[str]) -> bool:
+    """False for an only node, and if the primary is known not to be among `names`."""
+    are_named = [node.name in names for node in cluster.nodes]
+    if len(are_named) == 1 or not any(are_named):
+        return False
+    if all(are_named):
+        return True
+    try:
+        return choose(cluster).primary in ("", *names)
+    except Failure:  # the playbook reports it
+        return True
 
 
 def take_options(given: dict[str, Any]) -> Options:
