@@ -137,6 +137,7 @@ class EgressZoneStatus(TypedDict):
 class EgressStatus(TypedDict):
     kind: str
     zones: list[EgressZoneStatus]
+    age_s: NotRequired[int]  # since the agent read the routes; only if it has
 
 
 class ArchiveStatus(TypedDict):

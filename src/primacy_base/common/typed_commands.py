@@ -24,6 +24,7 @@ PROGRAM_VARIABLE = "PRIMACY_PROGRAM"
 NODE_VARIABLE = "PRIMACY_NODE"
 PARTNER_VARIABLE = "PRIMACY_PARTNER_INVENTORY"  # its paths, quoted as for a shell; empty if they are unknown
 CTL_VARIABLE = "PRIMACY_CTL"  # set if the operator typed `primacy ctl`, which adds nothing to the command
+STOPPED_VARIABLE = "PRIMACY_STOPPED"  # by `primacy status`: the hosts that EC2 shows stopped, with commas
 ANY_NODE = "NODE"
 PARTNER = "PARTNER_INVENTORY"
 

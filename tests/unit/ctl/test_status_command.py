@@ -18,6 +18,7 @@ from tests.support import pair_status
 from tests.support.one_agent import OneAgent, one_agent
 
 from primacy.node.ctl import status, table
+from primacy_base.common.typed_commands import STOPPED_VARIABLE
 
 NOW = time.time()
 MEMBER = {
@@ -136,3 +137,32 @@ def test_status_shows_the_partner_with_the_lag_that_the_holder_measured(
     assert result["partner"]["lag_s"] == lag_s
     assert [part for part in parts if part not in text] == []
     assert "generation" not in text
+
+
+def egress_shown(age_s: int = 0, **changes: object) -> str:
+    zone = {"az": "b", "table": "rtb-b", "leads_to": "nat-b", "open": True} | changes
+    zone |= dict.fromkeys(("belongs_to", "repaired_by", "repaired_at"), "")
+    cluster: Any = CLUSTER | {"way_out": {"kind": "nat-instances", "zones": [zone], "age_s": age_s}}
+    text = io.StringIO()
+    table.show(cluster, Console(file=text, width=200))
+    return " ".join(text.getvalue().split())
+
+
+@pytest.mark.parametrize(
+    ("stopped", "is_open", "row"),
+    [
+        ("nat-a", True, "nat-b yes"),
+        ("nat-a,nat-b", True, "nat-b (stopped) - -"),
+        ("nat-b", False, "nat-b (stopped) no"),
+    ],
+)
+def test_a_stopped_nat_instance_is_no_working_route(
+    monkeypatch: pytest.MonkeyPatch, stopped: str, is_open: bool, row: str
+) -> None:
+    monkeypatch.setenv(STOPPED_VARIABLE, stopped)
+
+    assert row in egress_shown(open=is_open)
+
+
+def test_old_routes_are_shown_with_their_age() -> None:
+    assert ("4 min ago" in egress_shown(240), "ago" in egress_shown(1)) == (True, False)

@@ -346,3 +346,14 @@ def test_no_table_returns_to_a_nat_without_power_although_ec2_shows_it_healthy(c
 
     nat.forwards = nat.answers = True
     assert cluster.run_until(lambda: cluster.leads("a") == "nat-a", 2 * WELL_S) >= WELL_S
+
+
+def test_the_status_says_how_old_its_routes_are(cluster: Cluster) -> None:
+    watch = cluster.watches["db1"]
+    before_s = watch.status()["age_s"]
+
+    cluster.run(100)
+    assert watch.status()["age_s"] == before_s + 100
+
+    cluster.run(POLL_S - 100)
+    assert watch.status()["age_s"] == before_s

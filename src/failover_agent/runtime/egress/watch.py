@@ -83,6 +83,7 @@ class EgressWatch:
         self._open_since = clock.now()
         self.seen = Seen(0.0, me, self._open_since, {me: NOT_READ}, NOT_READ, self._nats, NOT_READ)
         self.shown: NatsSeen | Unknown = NOT_READ  # the last result, however old, for status output
+        self._shown_at = 0.0
 
     def pause_s(self) -> float:
         return ROUND_S
@@ -105,7 +106,10 @@ class EgressWatch:
 
     def status(self) -> EgressStatus:
         """Return the egress section of `failoverctl status --json`."""
-        return {"kind": self.kind, "zones": zones(self.seen, self.shown)}
+        status: EgressStatus = {"kind": self.kind, "zones": zones(self.seen, self.shown)}
+        if status["zones"]:
+            status["age_s"] = round(self._clock.now() - self._shown_at)
+        return status
 
     def round(self) -> None:
         now = self._clock.now()
@@ -183,6 +187,7 @@ class EgressWatch:
 
         self._journal.resolved(where)
         found = with_the_gone(found, self._nats)
+        self._shown_at = now
         self.shown = found
         self.seen = replace(
             before,

@@ -21,6 +21,7 @@ from primacy.cli.console.errors import Failure, Unreachable
 from primacy.cli.console.text import note, printable, utc
 from primacy.cli.shared import failoverctl, verbs
 from primacy.cli.shared.completion import NodeName
+from primacy_base.common.typed_commands import STOPPED_VARIABLE
 
 
 # The first three options are those of failoverctl, which is slow to import. A test compares them.
@@ -71,7 +72,8 @@ def status(
             json.dumps(hints.in_document(status_on(cluster, choice.node) | more, choice.node.name), indent=2)
         )
         return
-    argv = [*failoverctl.environment(choice.node, is_verb=True), "failoverctl", "status"]
+    stopped = f"{STOPPED_VARIABLE}={','.join(more['stopped'])}"
+    argv = [*failoverctl.environment(choice.node, is_verb=True), stopped, "failoverctl", "status"]
     exit_status = failoverctl.unless_missing(choice.node, attach(cluster.link(choice.node), argv))
     lines = (*_how_to_start(cluster), *_lines(more), *_how_to_avoid(more["cut_off"], choice.primary))
     click.echo("\n".join(["", *map(printable, lines)]))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -16,6 +17,7 @@ from primacy.node.schedule import describe
 from primacy_base.common.cluster_status import (
     ArchiveStatus,
     ClusterStatus,
+    EgressStatus,
     EgressZoneStatus,
     EndpointStatus,
     LeaseStatus,
@@ -23,6 +25,7 @@ from primacy_base.common.cluster_status import (
     PartnerStatus,
     Problem,
 )
+from primacy_base.common.typed_commands import STOPPED_VARIABLE
 from primacy_base.common.units import duration, quantity, size
 from primacy_base.hosts.healthy import HEALTHY, is_parked
 
@@ -77,9 +80,16 @@ def _show_tables(cluster: ClusterStatus, console: Console) -> None:
 
     egress = cluster.get("way_out")
     if egress and egress["zones"]:
-        console.print(_egresses(egress["zones"]))
+        _show_egress(egress, console)
     elif egress and egress["kind"] in EGRESS:
         console.print(f"egress: {EGRESS[egress['kind']]}, managed by AWS")
+
+
+def _show_egress(egress: EgressStatus, console: Console) -> None:
+    """The agent reads the routes minutes apart, so the controller may know better which instances run."""
+    console.print(_egresses(egress["zones"], os.environ.get(STOPPED_VARIABLE, "").split(",")))
+    if (age_s := egress.get("age_s", 0)) >= STALENESS_SHOWN_S:
+        console.print(f"these routes were read {duration(age_s)} ago")
 
 
 def _show_upkeep(cluster: ClusterStatus, console: Console) -> None:
@@ -392,13 +402,17 @@ def _endpoints(endpoints: list[EndpointStatus], follows: bool) -> Table:
     return table
 
 
-def _egresses(zones: list[EgressZoneStatus]) -> Table:
+def _egresses(zones: list[EgressZoneStatus], stopped: list[str]) -> Table:
     table = Table("egress of", "route table", "routed to", "working", "repaired", box=None, pad_edge=False)
     for zone in zones:
         is_open = {True: "[green]yes[/]", False: "[red]no[/]", None: "-"}[zone["open"]]
+        target = _or_dash(zone["leads_to"])
+        if target in stopped:
+            target = f"[red]{target} (stopped)[/]"
+            is_open = "-" if zone["open"] else is_open  # its nodes must be using another route by now
         by = f"by {zone['repaired_by']}, {zone['repaired_at']}; normally {zone['belongs_to']}"
         repaired = by if zone["repaired_by"] else "-"
-        table.add_row(_or_dash(zone["az"]), zone["table"], _or_dash(zone["leads_to"]), is_open, repaired)
+        table.add_row(_or_dash(zone["az"]), zone["table"], target, is_open, repaired)
     return table
 
 
