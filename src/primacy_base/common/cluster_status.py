@@ -132,6 +132,7 @@ class EgressZoneStatus(TypedDict):
     belongs_to: str
     repaired_by: str
     repaired_at: str
+    bypasses: NotRequired[str]  # the zone's own NAT instance, if no agent will route the table back to it
 
 
 class EgressStatus(TypedDict):

@@ -166,3 +166,8 @@ def test_a_stopped_nat_instance_is_no_working_route(
 
 def test_old_routes_are_shown_with_their_age() -> None:
     assert ("4 min ago" in egress_shown(240), "ago" in egress_shown(1)) == (True, False)
+
+
+@pytest.mark.parametrize("own", ["nat-b", ""])
+def test_a_zone_that_is_left_on_another_nat_instance_gets_the_remedy(own: str) -> None:
+    assert ("`primacy resize`" in egress_shown(leads_to="nat-c", bypasses=own)) is bool(own)

@@ -357,3 +357,23 @@ def test_the_status_says_how_old_its_routes_are(cluster: Cluster) -> None:
 
     cluster.run(POLL_S - 100)
     assert watch.status()["age_s"] == before_s
+
+
+def bypassed(cluster: Cluster) -> list[str]:
+    return [row["bypasses"] for row in cluster.watches["db3"].status()["zones"]]
+
+
+def test_a_route_that_a_command_has_moved_stays_and_is_reported(cluster: Cluster) -> None:
+    cluster.region.tables["rtb-a"] = cluster.region.tables["rtb-c"]
+
+    cluster.run(3 * POLL_S)
+
+    assert (cluster.leads("a"), bypassed(cluster)) == ("nat-c", ["nat-a", "", ""])
+
+
+def test_a_route_that_the_agents_will_return_needs_no_operator(cluster: Cluster) -> None:
+    cluster.region.dies("a")
+
+    cluster.run(30)
+
+    assert (cluster.leads("a") != "nat-a", bypassed(cluster)) == (True, ["", "", ""])

@@ -20,6 +20,8 @@ def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[EgressZoneStatus]:
         egress_reports = [way for way in map(seen.ways.get, table.nodes) if isinstance(way, bool)]
         nat = nat_at(shown, table.leads_to)
         repair = _active_repairs(seen).get(table.table_id)
+        own = next((one.name for one in shown.nats if table.az and one.az == table.az), "")
+        is_astray = nat and nat.az != table.az and not repair and not isinstance(seen.repairs, Unknown)
         rows.append(
             {
                 "az": table.az,
@@ -30,6 +32,7 @@ def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[EgressZoneStatus]:
                 "belongs_to": repair.home_name if repair else "",
                 "repaired_by": repair.by if repair else "",
                 "repaired_at": _time(repair) if repair else "",
+                "bypasses": own if is_astray else "",
             }
         )
     return rows

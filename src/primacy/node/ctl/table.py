@@ -90,6 +90,13 @@ def _show_egress(egress: EgressStatus, console: Console) -> None:
     console.print(_egresses(egress["zones"], os.environ.get(STOPPED_VARIABLE, "").split(",")))
     if (age_s := egress.get("age_s", 0)) >= STALENESS_SHOWN_S:
         console.print(f"these routes were read {duration(age_s)} ago")
+    for zone in egress["zones"]:
+        if own := zone.get("bypasses"):
+            console.print(
+                f"[yellow]{zone['az']} uses {zone['leads_to']} of another zone, and no agent routes it back:"
+                f" once {own} runs, `primacy resize` does[/]",
+                soft_wrap=True,
+            )
 
 
 def _show_upkeep(cluster: ClusterStatus, console: Console) -> None:
