@@ -68,7 +68,8 @@ function topology(status) {
   const egress = (az) => {
     const route = status.way_out?.zones?.find((zone) => zone.az === az);
     if (route?.open === false) return el("span.toned.critical", "egress is down");
-    return route?.leads_to && el("span", `egress through ${route.leads_to}`);
+    const age = status.way_out?.age_s >= 5 ? `, as of ${duration(status.way_out.age_s)} ago` : "";
+    return route?.leads_to && el("span", `egress through ${route.leads_to}${age}`);
   };
   const zones = grouped(status.members.filter((member) => !isOff(member)), (member) => member.az)
     .sort(([a], [b]) => a.localeCompare(b))
