@@ -1,4 +1,4 @@
-"""What `./run measure --commands` runs and leaves out, and the table that it prints."""
+"""The commands that `./run measure --commands` runs and leaves out, and the table that it prints."""
 
 from __future__ import annotations
 
@@ -145,7 +145,7 @@ def chosen(only: Sequence[str]) -> list[Command]:
 
 @dataclass(frozen=True, slots=True)
 class Figures:
-    """What was measured at one size."""
+    """The figures of one size."""
 
     floors_s: dict[Floor, float] = field(default_factory=dict)
     runs: dict[Command, Ran] = field(default_factory=dict)
