@@ -32,7 +32,7 @@ options:
 
 EXAMPLES = r"""
 - name: Check the repository
-  pgdg_source:
+  primacy.primacy.pgdg_source:
     url: https://apt.postgresql.org/pub/repos/apt
     fingerprint: B97B0AFCAA1A47F044F244A07FCC7D46ACCC4CF8
 """

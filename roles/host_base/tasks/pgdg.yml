@@ -1,7 +1,7 @@
 ---
 # Replaces no installed package: the roles only install what is missing, and playbooks/update.yml updates.
 - name: Check PostgreSQL's apt repository and its key
-  pgdg_source:
+  primacy.primacy.pgdg_source:
     url: "{{ primacy_pgdg_url }}"
     key: "{{ primacy_pgdg_key }}"
     fingerprint: "{{ primacy_pgdg_fingerprint }}"

@@ -137,3 +137,15 @@ def test_programs_get_the_operators_name_and_nothing_else(monkeypatch: pytest.Mo
     monkeypatch.setenv("PGHOST", "elsewhere")
 
     assert system.run("printenv", "SUDO_USER", "PGHOST").out == "alice\n"
+
+
+def test_tasks_call_our_modules_by_their_full_names() -> None:
+    """A short name fails only once its file is included, and its calls would reach no receipt."""
+    modules = "|".join(path.stem for path in ROOT.glob("plugins/modules/*.py"))
+    files = (
+        *ROLES.glob("*/*/*.yml"),
+        *ROOT.glob("playbooks/*.yml"),
+        *ROOT.glob("playbooks/internal/**/*.yml"),
+    )
+
+    assert [file for file in files if re.search(rf"(?m)^[ -]*({modules}):", file.read_text())] == []
