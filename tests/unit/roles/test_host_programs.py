@@ -22,6 +22,11 @@ from primacy_base.hosts import healthy, system
 ROOT = ROLES.parent
 MODULE = ROOT / "plugins/module_utils/host_program.py"
 PROGRAMS = runpy.run_path(str(MODULE))["PROGRAMS"]
+YAML_FILES = (
+    *ROLES.glob("*/*/*.yml"),
+    *ROOT.glob("playbooks/*.yml"),
+    *ROOT.glob("playbooks/internal/**/*.yml"),
+)
 
 
 def test_shared_code_imports_itself_relatively_so_that_ansible_and_the_copy_find_it() -> None:
@@ -33,12 +38,7 @@ def test_shared_code_imports_itself_relatively_so_that_ansible_and_the_copy_find
 
 
 def test_the_tasks_call_exactly_the_programs_that_the_module_has() -> None:
-    files = (
-        *ROLES.glob("*/tasks/*.yml"),
-        *ROOT.glob("playbooks/*.yml"),
-        *ROOT.glob("playbooks/internal/*.yml"),
-    )
-    tasks = "".join(path.read_text() for path in files)
+    tasks = "".join(path.read_text() for path in YAML_FILES)
 
     assert set(re.findall(r"host_program:\s+name: (\w+)", tasks)) == PROGRAMS.keys()
 
@@ -142,10 +142,5 @@ def test_programs_get_the_operators_name_and_nothing_else(monkeypatch: pytest.Mo
 def test_tasks_call_our_modules_by_their_full_names() -> None:
     """A short name fails only once its file is included, and its calls would reach no receipt."""
     modules = "|".join(path.stem for path in ROOT.glob("plugins/modules/*.py"))
-    files = (
-        *ROLES.glob("*/*/*.yml"),
-        *ROOT.glob("playbooks/*.yml"),
-        *ROOT.glob("playbooks/internal/**/*.yml"),
-    )
 
-    assert [file for file in files if re.search(rf"(?m)^[ -]*({modules}):", file.read_text())] == []
+    assert [file for file in YAML_FILES if re.search(rf"(?m)^[ -]*({modules}):", file.read_text())] == []
