@@ -86,7 +86,7 @@ ADDITIONS: dict[str, dict[str, Any]] = {
     "client_network": {"primacy_client_cidrs": ["{{ primacy_vpc_cidr }}", "10.250.0.0/24"]},
     "sns_subscription": {"primacy_sns_subscriptions": ["oncall@example.com"]},
     "secret_parameter": {"primacy_secrets_parameters": ["app"]},
-    "volume_size": {"primacy_data_volume_gib": 9},
+    "volume_iops": {"primacy_data_volume_iops": 3500},  # not its size: the lab may not grow a mounted one
     "volume_limit": {"primacy_data_volume_max_gib": 100},
 }
 
