@@ -12,6 +12,7 @@ from typing import Any
 
 from rehearsal.aws import client
 from tests.lab.provisioning.short_runs import Controller
+from tests.support.capabilities import GROWS_MOUNTED
 from tests.support.certificates import Authority
 
 Change = Callable[[Controller], object]
@@ -86,7 +87,8 @@ ADDITIONS: dict[str, dict[str, Any]] = {
     "client_network": {"primacy_client_cidrs": ["{{ primacy_vpc_cidr }}", "10.250.0.0/24"]},
     "sns_subscription": {"primacy_sns_subscriptions": ["oncall@example.com"]},
     "secret_parameter": {"primacy_secrets_parameters": ["app"]},
-    "volume_iops": {"primacy_data_volume_iops": 3500},  # not its size: the lab may not grow a mounted one
+    "volume_iops": {"primacy_data_volume_iops": 3500},
+    **({"volume_size": {"primacy_data_volume_gib": 9}} if GROWS_MOUNTED else {}),
     "volume_limit": {"primacy_data_volume_max_gib": 100},
 }
 
