@@ -8,6 +8,7 @@ import signal
 import socket
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -98,6 +99,20 @@ def test_a_crashed_server_does_not_wait_for_a_silent_connection(
 
     assert look(node).crashed
     assert f"(PID {victim}) was terminated by signal 9" in node.unit.output(0)
+
+
+def test_the_watch_of_a_standby_sleeps_and_that_of_a_primary_does_not(pair: tuple[Node, Node]) -> None:
+    def wakeups() -> list[int]:
+        watches = [thread for thread in threading.enumerate() if thread.name == "crash-watch"][-len(pair) :]
+        statuses = (Path(f"/proc/self/task/{watch.native_id}/status").read_text() for watch in watches)
+        return [int(status.partition("\nvoluntary_ctxt_switches:")[2].split()[0]) for status in statuses]
+
+    def only_the_primarys_wakes() -> bool:
+        on_db1, on_db2 = wakeups()
+        until(lambda: wakeups()[0] >= on_db1 + 20)
+        return wakeups()[1] == on_db2
+
+    until(only_the_primarys_wakes)
 
 
 def test_a_crash_is_recognized_if_the_postmaster_exits_unaided(pair: tuple[Node, Node]) -> None:

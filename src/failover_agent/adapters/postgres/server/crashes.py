@@ -64,6 +64,8 @@ class CrashWatch:
         witnesses = [pid for kind in WITNESSES for pid in process.children(self._unit, kind)]
         if len(witnesses) < len(WITNESSES):
             return False
+        for pid in process.children(self._unit, "startup"):  # a standby's ends with a promotion or a crash
+            process.wait_for_end(pid, None)
         for pid in witnesses:
             while not process.wait_for_end(pid, EXITING_S) and not process.is_exiting(pid):
                 pass
