@@ -212,6 +212,16 @@ def test_a_server_that_is_busy_with_reads_is_not_stuck(node: Node, query: str) -
             assert watch.worst_stuck_s < LIMITS.stuck_after_s
 
 
+@pytest.mark.slow
+def test_the_monitors_long_queries_do_not_hide_a_stopped_postmaster(node: Node) -> None:
+    with Watch(node) as watch, connect(node) as monitor:
+        monitor.execute("SET application_name = 'failover-monitor jobs'")
+        with repeating(monitor, ["SELECT count(*), pg_sleep(1.5) FROM t"], every_s=0):
+            until(lambda: watch.health.no_commit_s > 0)
+            with standing_still(postmaster(node)):
+                until(watch.is_stuck)
+
+
 def test_observation_uses_its_persistent_session_when_no_new_one_is_available(node: Node) -> None:
     """Tried again: a look that takes too long, as on a busy machine, gives its session up."""
 
