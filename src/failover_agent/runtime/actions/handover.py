@@ -16,7 +16,7 @@ from failover_agent.core.failover.election import elect_successor
 from failover_agent.core.failover.foresight import LONG_REPLAY_S
 from failover_agent.core.failover.seals import have_every_commit
 from failover_agent.core.lease.lease_writes import wal_delivered
-from failover_agent.core.model import NodeReport, Server, ServerState, Unknown
+from failover_agent.core.model import NodeReport, PeerReport, Server, ServerState, Unknown
 from failover_agent.core.monitoring.liveness import why_cannot_write
 from failover_agent.core.replication.lsn import show
 from failover_agent.core.replication.slots import lost_by_promotion
@@ -344,9 +344,14 @@ def wait_for(
 
 
 def _ask_each(context: AgentContext, names: Iterable[str]) -> list[NodeReport]:
-    """Ask the nodes one after another, and return the reports of those that answer."""
-    answers = [context.ask(name) for name in names]
-    return [peer.report for peer in answers if peer is not None]
+    """Ask the nodes in parallel, and return the reports of those that answer, in the order of `names`."""
+    answers: dict[str, PeerReport | None] = dict.fromkeys(names)
+
+    def ask(name: str) -> None:
+        answers[name] = context.ask(name)
+
+    context.workers.all([partial(ask, name) for name in answers])
+    return [peer.report for peer in answers.values() if peer is not None]
 
 
 def _has(report: NodeReport, end: int) -> bool:
