@@ -37,7 +37,7 @@ argument_specs:
         type: int
         description: >-
           In `async` mode, a standby is not promoted automatically if it is more than this many bytes behind the last WAL position
-          recorded in the lease.
+          recorded in the lease. In every mode, a standby that lags by more serves no readers.
       failover_agent_max_staleness_s:
         type: int
         description: >-

@@ -253,7 +253,7 @@ class FenceRefused(AgentError):
 class FencePending(AgentError):
     """This node holds the lease, but is not promoted until EC2 shows that the old primary is fenced.
 
-    Clients are refused meanwhile: indefinitely with `when_unanswered: wait`, and for at most `timeout_s` with
+    Clients are refused meanwhile: indefinitely with `on_timeout: wait`, and for at most `timeout_s` with
     `promote`.
     """
 
