@@ -27,7 +27,7 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.connection_reset import TcpClients
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.pooler import UnitPooler
-from failover_agent.adapters.linux.state_files import JsonStateFiles, TokenFile
+from failover_agent.adapters.linux.state_files import CopiedStateFiles, JsonStateFiles, TokenFile
 from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit, Unit
 from failover_agent.adapters.pacemaker.attributes import PacemakerTools
 from failover_agent.adapters.postgres import LocalPostgres
@@ -48,7 +48,9 @@ from failover_agent.errors import AlreadyRunning, CannotListen
 from failover_agent.gate_plan import gate_plan, postgres_uid
 from failover_agent.partner_wiring import make_partner_peers, open_source, open_witness, partner_members
 from failover_agent.plans import member, others, postgres_plan, replicas
-from failover_agent.ports import Fence, Pooler
+from failover_agent.ports import VERIFY_DUE, Fence, Pooler
+from failover_agent.runtime import verification
+from failover_agent.runtime.actions import promotions
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.context import NoPooler
 from failover_agent.runtime.fencing.fence import NoFencing
@@ -149,6 +151,15 @@ def take_lock(run_dir: Path) -> int:
     return fd
 
 
+def make_state_files(config: Config) -> JsonStateFiles:
+    """What this node knows of its data moves with the data volume to a new instance (S12, N2).
+
+    The copy has the node's name, because a promotion means nothing to a cluster built from an EBS snapshot.
+    """
+    copy = config.postgres.data_dir.with_name(f".{config.cluster}.{config.node}.json")
+    return CopiedStateFiles(config.state_dir, copy, (verification.MARK, VERIFY_DUE, promotions.STATE_FILE))
+
+
 def make_ports(
     config: Config, clock: SystemClock, peers: HttpPeers, heartbeats: UdpHeartbeats, unit: Unit
 ) -> Ports:
@@ -202,7 +213,7 @@ def make_ports(
         peers=peers,
         supervisor=NotifySupervisor(),
         run_files=JsonStateFiles(config.run_dir),
-        state_files=JsonStateFiles(config.state_dir),
+        state_files=make_state_files(config),
         bootstrap_token=TokenFile(config.secrets.bootstrap_token),
         probes=NodeProbes(postgres_plan(config), config.limits(), clock),
         fence=make_fence(config, ec2),

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
-from collections.abc import Mapping
+import threading
+import time
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from failover_agent.errors import FileNotWritten
 from primacy_base.common.files import remove_durably, write_durably
 
 ADOPT = "adopt"
+COPY_READ = "copy-read"  # the state file which says that this instance has read the data volume's copy
+COPY_WAIT_S = 0.5
+COPY_RETRY_S = 5.0
 
 
 class JsonStateFiles:
@@ -19,37 +25,109 @@ class JsonStateFiles:
         self._directory = directory
 
     def load(self, key: str) -> Mapping[str, object] | None:
-        try:
-            value = json.loads(self._path(key).read_text())
-        except (FileNotFoundError, ValueError):
-            return None
-        except OSError as error:
-            raise self._failed("read", key, error) from error
-        return value if isinstance(value, dict) else None
+        return _read(self._path(key))
 
     def save(self, key: str, value: Mapping[str, object]) -> None:
         try:
             self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             write_durably(self._path(key), json.dumps(value, sort_keys=True))
         except OSError as error:
-            raise self._failed("written", key, error) from error
+            raise _failed("written", self._path(key), error) from error
 
     def forget(self, key: str) -> None:
         try:
             remove_durably(self._path(key))
         except OSError as error:
-            raise self._failed("removed", key, error) from error
+            raise _failed("removed", self._path(key), error) from error
 
     def _path(self, key: str) -> Path:
         if not key or "/" in key or key.startswith("."):
             raise ValueError(f"{key!r} is not a valid name for a state file")
         return self._directory / f"{key}.json"
 
-    def _failed(self, what: str, key: str, error: OSError) -> FileNotWritten:
-        return FileNotWritten(
-            f"{self._path(key)} could not be {what}: {error.strerror or error}",
-            hint="Check whether the disk is full or mounted read-only.",
-        )
+
+def _read(path: Path) -> Mapping[str, object] | None:
+    try:
+        value = json.loads(path.read_text())
+    except (FileNotFoundError, ValueError):
+        return None
+    except OSError as error:
+        raise _failed("read", path, error) from error
+    return value if isinstance(value, dict) else None
+
+
+def _failed(what: str, path: Path, error: OSError) -> FileNotWritten:
+    return FileNotWritten(
+        f"{path} could not be {what}: {error.strerror or error}",
+        hint="Check whether the disk is full or mounted read-only.",
+    )
+
+
+class CopiedStateFiles(JsonStateFiles):
+    """Also keeps the files that describe the data in one file on the data volume, for the next instance.
+
+    That copy is read only at an instance's first start. A thread writes it, and retries until it succeeds, so
+    a hung or full data volume delays a change by at most `COPY_WAIT_S`, and never fails it.
+    """
+
+    def __init__(self, directory: Path, copy: Path, keys: Collection[str]) -> None:
+        """Raises FileNotWritten if a new instance cannot tell what its volume says."""
+        super().__init__(directory)
+        self._copy = copy
+        self._keys = keys
+        self._lock = threading.Lock()
+        self._wanted: dict[str, Mapping[str, object]] | None = None
+        self._writer: threading.Thread | None = None
+
+        if self.load(COPY_READ) is None:
+            self._read_copy()
+        self._update_copy(wait_s=0)
+
+    def save(self, key: str, value: Mapping[str, object]) -> None:
+        super().save(key, value)
+        if key in self._keys:
+            self._update_copy(COPY_WAIT_S)
+
+    def forget(self, key: str) -> None:
+        super().forget(key)
+        if key in self._keys:
+            self._update_copy(COPY_WAIT_S)
+
+    def _read_copy(self) -> None:
+        for key, value in (_read(self._copy) or {}).items():
+            if key in self._keys and isinstance(value, dict) and self.load(key) is None:
+                super().save(key, value)
+        with contextlib.suppress(FileNotWritten):  # a full root volume must not keep the agent down
+            super().save(COPY_READ, {})
+
+    def _update_copy(self, wait_s: float) -> None:
+        with self._lock:
+            wanted = {key: value for key in self._keys if (value := self.load(key)) is not None}
+            if wanted == self._wanted:
+                return
+            self._wanted = wanted
+            if self._writer is None:
+                self._writer = threading.Thread(target=self._write_copy, name="state-copy", daemon=True)
+                self._writer.start()
+            writer = self._writer
+        writer.join(wait_s)
+
+    def _write_copy(self) -> None:
+        while True:
+            wanted = self._wanted
+            try:
+                if wanted:
+                    write_durably(self._copy, json.dumps(wanted, sort_keys=True))
+                else:
+                    remove_durably(self._copy)
+            except OSError:  # the probes report a volume that refuses writes
+                time.sleep(COPY_RETRY_S)
+                continue
+
+            with self._lock:
+                if wanted is self._wanted:
+                    self._writer = None
+                    return
 
 
 class TokenFile:
