@@ -142,8 +142,8 @@ class LogicalSlotsLost(AgentError):
 
     remedy = (
         "From PostgreSQL 17 on, see `primacy explain LogicalSlotsAtRisk`. To accept that their consumers"
-        " must resynchronize, run `primacy switchover` yourself. `update`, `restart` and `maintain`"
-        " accept it with `-e update_lose_logical_slots=true`."
+        " must resynchronize, add --lose-logical-slots, or -e update_lose_logical_slots=true for a playbook;"
+        " if the command has no such option, run `primacy switchover --lose-logical-slots`."
     )
 
 

@@ -10,6 +10,7 @@ from rehearsal.pair import SETTLE_S, holder, region
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
 from tests.lab.backups import back_up_what_is_due
+from tests.lab.regions import switch_over_losing_slots
 
 from .promises import NODES, assert_replicates, copied_at, rewound_since
 
@@ -32,7 +33,8 @@ def test_no_logical_slot_stays_behind_in_the_former_writer(pair):
     count, copy = "select count(*) from pg_replication_slots where slot_name = 'left'", follower(old)
     wait_for("the slot's copy", lambda: old.try_query(copy, count) == "1", SETTLE_S)
 
-    told = pair.switch_over(new)
+    assert region(new, "switchover", "--yes", check=False)["error"] == "LogicalSlotsLost"
+    told = switch_over_losing_slots(new)
 
     assert told["lost_logical_slots"] == ["left"]
     for node in old.nodes():

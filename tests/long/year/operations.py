@@ -17,9 +17,10 @@ from primacy_base.hosts.filesystem import GIB, MARKER
 from rehearsal import replicas
 from rehearsal.aws import client
 from rehearsal.cluster import ROOT, Cluster
-from rehearsal.pair import Pair, holder, name_of
+from rehearsal.pair import holder, name_of
 from rehearsal.waiting import wait_for
 from tests.lab.operator.command import PRIMACY, environment
+from tests.lab.regions import switch_over_losing_slots
 from tests.support.capabilities import GROWS_MOUNTED
 
 from . import application
@@ -334,7 +335,7 @@ def replace(team: Team) -> None:
 
 def region_switchover(team: Team) -> None:
     to = team.cluster_in(team.once("choose the other region", lambda: team.clusters[0].lab.region))
-    team.once("switch over", lambda: Pair.in_lab(team.lab_name).switch_over(to))
+    team.once("switch over", lambda: switch_over_losing_slots(to))
     team.notes.writer = to.lab.region
     _subscribe_again(team)  # no logical slot reaches the standby cluster
 

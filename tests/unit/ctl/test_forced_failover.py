@@ -11,6 +11,7 @@ from tests.support.operator import Operator, run_while_commands_wait
 from tests.support.world import VIP, World
 
 from failover_agent.core.model import Unknown
+from failover_agent.core.replication.slots import Slot
 from primacy.node.ctl import failover
 from primacy_base.common import wait
 
@@ -59,6 +60,15 @@ def test_the_named_standby_becomes_the_primary_with_every_commit(operate, target
 
     assert (outcome["from"], outcome["target"], world.primary()) == ("db1", target, target)
     assert world.postgres(target).disk.end >= world.acknowledged["db1"]
+
+
+def test_the_switchover_to_the_named_standby_loses_no_slot_that_has_survived(operate):
+    world = operate().world
+    world.postgres("db1").logical = (Slot("cdc", 50, logical=True, failover=True),)
+    world.postgres("db2").logical = (Slot("cdc", 50, logical=True, failover=True, synced=True),)
+    world.run(5)
+
+    assert (force("--to", "db3").get("error"), world.primary()) == ("LogicalSlotsLost", "db2")
 
 
 def test_a_pause_is_overridden_and_restored(operate):

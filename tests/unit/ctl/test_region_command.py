@@ -81,7 +81,7 @@ def test_status_warns_until_the_witness_has_the_end(ended: bool, warns: bool) ->
 def test_the_simulated_operator_types_every_command_and_flag() -> None:
     for name, command in region.commands.items():
         flags = {p.name for p in command.params if getattr(p, "is_flag", False)} - {"yes", "as_json"}
-        flags.discard("loses_unlogged")  # a simulated pair has no unlogged tables
+        flags -= {"loses_slots", "loses_unlogged"}  # a simulated pair has neither
         typed = [
             {w for w in flags if args.get(w)} for step, args in (*RARER, *AND_AGAIN, *SKIPS) if step == name
         ]
@@ -123,6 +123,20 @@ def test_a_switchover_names_the_writers_slots_before_the_question(standby: OneAg
     done = standby.run("region", "switchover", "--to", "west", terminal="n\n")
 
     assert ("cdc" in done.stderr, "unlogged" in done.stderr, changes(standby)) == (True, True, [])
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("options", "typed", "may_lose"),
+    [(["--yes"], None, []), ([], "y\n", ["cdc"]), (["--yes", "--lose-logical-slots"], None, None)],
+)
+def test_a_switchover_may_lose_only_the_slots_that_were_accepted(standby, options, typed, may_lose) -> None:
+    members = [{"name": "db2", "lost_logical_slots": ["cdc"]}]
+    standby.answers["/cluster"] = lambda _: {"cluster": "east", "members": members}
+
+    standby.run("region", "switchover", *options, terminal=typed)
+
+    assert [body.get("may_lose") for body in sent(standby)] == [may_lose]
 
 
 ARCHIVED = LOSS | {

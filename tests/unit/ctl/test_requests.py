@@ -151,7 +151,7 @@ ORDERS = {
     "confirm-fenced": (("confirm-fenced", "db1"), ("/confirm-fenced", {"name": "db1"}), "Are you sure"),
     "switchover": (
         ("switchover", "--to", "db2"),
-        ("/switchover", {"to": "db2", **BY, **WAITS}),
+        ("/switchover", {"to": "db2", "may_lose": [], **BY, **WAITS}),
         "from db1 to db2?",
     ),
 }
@@ -321,6 +321,28 @@ def test_keep_slots_refuses_at_once_unless_the_slot_may_still_be_synchronized(
 
     assert [body["may_lose"] for path, body in behind.requests if path == "/switchover"] == sent
     assert json.loads(done.stdout).get("error") == (None if sent else "LogicalSlotsLost")
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("options", "typed", "may_lose"),
+    [(["--yes"], None, []), ([], "y\n", ["cdc"]), (["--yes", "--lose-logical-slots"], None, None)],
+)
+def test_a_slot_needs_the_option_or_a_yes_to_the_question_that_names_it(
+    behind: OneAgent, options: list[str], typed: str | None, may_lose: list[str] | None
+) -> None:
+    members = [{"name": "db2", "lost_logical_slots": ["cdc"]}]
+    behind.answers["/cluster"] = lambda _: {"holder": "db1", "members": members}
+
+    behind.run("switchover", *options, terminal=typed)
+
+    assert [body.get("may_lose") for _, body in given(behind)] == [may_lose]
+
+
+def test_slots_cannot_be_both_kept_and_given_up(behind: OneAgent) -> None:
+    done = behind.run("switchover", "--yes", "--keep-slots", "--lose-logical-slots")
+
+    assert (done.exit_code, given(behind)) == (2, [])
 
 
 @pytest.mark.parametrize(("lacking", "status"), [([], 0), (["cdc"], 1)])

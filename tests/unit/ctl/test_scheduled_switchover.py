@@ -271,11 +271,15 @@ def test_a_switchover_that_advances_is_not_shown_as_failed(cluster: Cluster) -> 
 
 @pytest.mark.guard
 def test_it_may_lose_only_the_slots_that_its_author_was_shown(cluster: Cluster) -> None:
-    standbys = [{"name": "db2", "lost_logical_slots": ["cdc"]}, {"name": "db3", "lost_logical_slots": ["x"]}]
+    lacking = {"db2": ["cdc"], "db3": ["x"]}
+    standbys = [{"name": n, "can_take_over": True, "lost_logical_slots": s} for n, s in lacking.items()]
     cluster.agent.answers["/switchover-check"] = lambda _: POSSIBLE | {"standbys": standbys}
     cluster.agent.run("switchover", "--cancel")
+    words = ("switchover", "--to", "db2", "--at", f"@{AT}", "--yes")
 
-    shown = cluster.agent.run("switchover", "--to", "db2", "--at", f"@{AT}", "--yes").stderr
+    assert json.loads(cluster.agent.run(*words, "--json").stdout).get("error") == "LogicalSlotsLost"
+    assert cluster.agent.run("switchover", "--dry-run").exit_code == 1
+    shown = cluster.agent.run(*words, "--lose-logical-slots").stderr
     cluster.tick(0)
 
     assert ("cdc" in shown, [order["may_lose"] for order in cluster.orders()]) == (True, [["cdc"]])

@@ -5,13 +5,16 @@ from __future__ import annotations
 from dataclasses import asdict, replace
 from datetime import datetime
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
+from click.testing import CliRunner
 from tests.support.pair_status import partner
 
 from failover_agent.core.failover.fencing import Fencing
-from failover_agent.errors import DrillRefused, UnloggedRowsLost
+from failover_agent.errors import DrillRefused, LogicalSlotsLost, UnloggedRowsLost
 from primacy.cli.commands.drill import command
+from primacy.node.drill import main
 from primacy.node.drill.node import settled
 from primacy.node.drill.plan import FAILURES, KINDS, Plan, check_unattended, plan
 from primacy.node.drill.report import Report, broken_promises, longest_gap_s, text
@@ -58,9 +61,9 @@ def refused_kinds(**changes: Any) -> set[str]:
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_change_of_primary_names_unlogged_rows_and_needs_consent(kind: str) -> None:
     rows = DRY_RUN | {"unlogged_tables": ["shop.public.carts"]}
-    check_unattended(planned(kind, rows | {"needs_consent": False}))
+    check_unattended(planned(kind, rows | {"may_lose_unlogged_rows": True}))
 
-    found = planned(kind, rows | {"needs_consent": True})
+    found = planned(kind, rows)
 
     assert ("shop.public.carts" in " ".join(found.notices), bool(found.unlogged_loss)) == (kind != "nat",) * 2
     if found.unlogged_loss:
@@ -116,6 +119,26 @@ def test_the_plan_names_the_logical_slots_that_its_successor_lacks() -> None:
     dry_run = DRY_RUN | {"standbys": [one | {"lost_logical_slots": [one["name"]]} for one in STANDBYS]}
 
     assert [planned(kind, dry_run).lost_slots for kind in ("switchover", "nat")] == [["db3"], []]
+    assert planned("cut-off", dry_run).lost_slots == ["db2", "db3"]
+    assert planned("region", dry_run | {"failover_slots": ["cdc"]}).lost_slots == ["cdc", "db2", "db3"]
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "nat"])
+@pytest.mark.parametrize("options", [[], ["--lose-logical-slots"]])
+def test_a_drill_that_loses_a_slot_begins_only_with_consent(
+    kind: str, options: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    found = planned(kind, DRY_RUN | {"standbys": [one | {"lost_logical_slots": ["cdc"]} for one in STANDBYS]})
+    monkeypatch.setattr(main, "_plan", lambda *_: found)
+    confirmed = [f"--confirmed={notice}" for notice in found.notices]
+    node = Mock()
+
+    done = CliRunner().invoke(main.begin, [kind, "--by=alice", *confirmed, *options], obj=node)
+
+    is_refused = isinstance(done.exception, LogicalSlotsLost)
+    assert (is_refused, node.items.lock.called) == (not options, bool(options))
+    assert "cdc" in " ".join(found.notices)
 
 
 def test_only_a_failure_in_async_mode_warns_of_lost_commits() -> None:

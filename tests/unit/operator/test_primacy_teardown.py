@@ -30,6 +30,9 @@ def steps_of(monkeypatch):
                 raise Failure("RemoteCommandFailed", step, "")
             return ""
 
+        def order(on, verb, *_, variables=(), **__):
+            return take(" ".join((*variables, f"{verb} in {on.name}")))
+
         def play(_name, sources, _e, variables, *check, **_):
             assert (sources, check) in ((["a"], ()), (["a"], ("--check",)))
             backs_up = json.loads(variables).get("teardown_final_snapshot", True)
@@ -37,9 +40,7 @@ def steps_of(monkeypatch):
 
         monkeypatch.setattr("primacy.cli.cluster.pair.partner_of", lambda *_: b)
         monkeypatch.setattr("primacy.cli.cluster.pair.state_of", lambda one: one.state)
-        monkeypatch.setattr(
-            "primacy.cli.cluster.pair.order", lambda on, verb, *_, **__: take(f"{verb} in {on.name}")
-        )
+        monkeypatch.setattr("primacy.cli.cluster.pair.order", order)
         monkeypatch.setattr("primacy.cli.cluster.operations.locked", lambda *_: nullcontext())
         monkeypatch.setattr("primacy.cli.commands.teardown.play", play)
         monkeypatch.setattr(
@@ -78,6 +79,12 @@ def test_the_steps_follow_from_the_state_of_both(steps_of, ours, theirs, expecte
 @pytest.mark.parametrize("failing", ALL[:-1])
 def test_nothing_follows_a_step_that_fails(steps_of, failing):
     assert steps_of("writer", "standby", failing) == (ALL[: ALL.index(failing) + 1], False)
+
+
+def test_the_switchover_gets_the_consent_to_lose_slots(steps_of):
+    steps, _ = steps_of("writer", "standby", options=("--confirm", "a", "--lose-logical-slots"))
+
+    assert steps[1] == "PRIMACY_LOSE_LOGICAL_SLOTS=True switchover in a"
 
 
 def test_nothing_happens_without_the_confirmation(steps_of):

@@ -37,6 +37,7 @@ class Region(Command):
     def check(self, request: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if request.text("step") not in STEPS:
             raise impossible("step", repr(request.text("step")), f"one of {', '.join(STEPS)}")
+        request.names("may_lose")
 
     def acts_here(self, call: CommandContext) -> bool:
         return call.request.text("step") == "permission" or super().acts_here(call)

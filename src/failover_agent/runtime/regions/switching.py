@@ -9,7 +9,8 @@ from failover_agent.core.model import NodeReport, Pairing, Server, Unknown
 from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
 from failover_agent.core.replication.slots import NOTHING_RETAINED, lost_by_promotion
-from failover_agent.runtime.actions import unlogged
+from failover_agent.errors import AgentError
+from failover_agent.runtime.actions import logical_slots, unlogged
 from failover_agent.runtime.actions.targets import measure_backlogs
 from failover_agent.runtime.commands.command import CHECK_STATUS_FIRST, log_request
 from failover_agent.runtime.commands.long_waits import LongWaits, Sighting, work_of_holder, work_of_own_holder
@@ -19,6 +20,10 @@ from failover_agent.runtime.regions.loss import as_promoted, preview
 from failover_agent.runtime.regions.steps import AGAIN, POLL_S, Step
 
 TAKEOVER_S = 90.0  # allows for a new standby leader, which waits again
+SLOTS_HINT = (
+    "Nothing was changed. No logical slot reaches the partner. To accept that their consumers must"
+    " resynchronize, add --lose-logical-slots."
+)
 
 
 def switch_over(step: Step) -> dict[str, object]:
@@ -65,6 +70,7 @@ def _ask_writer(step: Step) -> dict[str, object]:
 def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
     context = step.context
     waits = LongWaits(step.call)
+    _require_consent_to_slots(step)
     emptied = unlogged.require_consent(context, step.call.request)
 
     def measure() -> tuple[str, Backlog]:
@@ -73,6 +79,7 @@ def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
     waits.for_replay(measure, lambda: "")
     waits.for_checkpoint(stops_cleanly=True)
     waits.for_replay(measure, lambda: "")
+    _require_consent_to_slots(step)  # one may have been created meanwhile
     log_request(context, step.call.request, step.held_lease().epoch)
 
     lost = lost_by_promotion(context.slots.retained_wal, NOTHING_RETAINED)
@@ -97,6 +104,17 @@ def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
         return result_so_far()
     primary = _await_primary(step, waits, result_so_far)
     return result_so_far() | {"primary": primary}
+
+
+def _require_consent_to_slots(step: Step) -> None:
+    """The word `may_lose` is as for a switchover. No logical slot reaches the partner. Raises AgentError."""
+    if (may_lose := step.call.request.names("may_lose")) is None:
+        return
+    try:
+        logical_slots.require_consent(step.context, step.partner, NOTHING_RETAINED, may_lose)
+    except AgentError as error:
+        error.hint = SLOTS_HINT
+        raise
 
 
 def _measure_leader(step: Step, own: Pairing) -> tuple[str, Backlog]:

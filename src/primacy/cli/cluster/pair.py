@@ -111,12 +111,12 @@ def writer_first(one: Cluster, other: Cluster) -> tuple[Cluster, Cluster]:
     raise Failure("PartnerRefused", f"{found}, so they are no writer and its standby cluster", hint)
 
 
-def order(writer: Cluster, *words: str, retry_s: float = ORDER_S) -> str:
+def order(writer: Cluster, *words: str, retry_s: float = ORDER_S, variables: Sequence[str] = ()) -> str:
     """Run `failoverctl region`. It is refused until agents that have just started answer each other."""
     with hints.about(writer.inventory):
         for _ in poll(retry_s, 2):
             primary = require_primary(writer, SEE_STATUS, STATUS_TIMEOUT_S)
-            done = lasting.run(writer, primary, ["failoverctl", "region", *words], ORDER_S)
+            done = lasting.run(writer, primary, [*variables, "failoverctl", "region", *words], ORDER_S)
             if done.ok:
                 return done.stdout.strip()
         message = f"failoverctl region {words[0]} failed on {done.host}: {done.stderr.strip()}"

@@ -46,6 +46,7 @@ class _States(NamedTuple):
 @pair.partner_option
 @pair.extra_vars_option
 @click.option("--confirm", metavar="NAME", help="The cluster's name. Without it, only show the steps.")
+@consent.lose_slots_option
 @consent.previews_without_yes("Like --confirm with the inventory's primacy_cluster.")
 @click.option("-v", "--verbose", is_flag=True, help="Print Ansible's output.")
 @click.pass_obj
@@ -55,6 +56,7 @@ def teardown(
     partner: Sequence[str],
     extra: Sequence[str],
     confirm: str | None,
+    loses_slots: bool,
     yes: bool,
     verbose: bool,
 ) -> None:
@@ -81,7 +83,7 @@ def teardown(
     if not confirm:
         _show_steps(cluster, options)
     elif other:
-        _leave_database_to(other, cluster, states, options)
+        _leave_database_to(other, cluster, states, options, loses_slots=loses_slots)
         _delete_former_partner(cluster, other, options, is_verbose=verbose)
     else:
         play(PLAYBOOK, cluster.inventory, *options, is_verbose=verbose, say=say)
@@ -94,7 +96,9 @@ def _show_steps(cluster: Cluster, options: Sequence[str]) -> None:
     click.echo("That is refused while the inventory has `primacy_deletion_protection: true`.")
 
 
-def _leave_database_to(other: Cluster, cluster: Cluster, states: _States, options: Sequence[str]) -> None:
+def _leave_database_to(
+    other: Cluster, cluster: Cluster, states: _States, options: Sequence[str], *, loses_slots: bool
+) -> None:
     """Return once the partner serves as a detached writer."""
     if states.theirs == "detached":
         _require_serving(other)
@@ -105,7 +109,9 @@ def _leave_database_to(other: Cluster, cluster: Cluster, states: _States, option
 
     with operations.locked(cluster, PLAYBOOK, AGAIN), operations.locked(other, PLAYBOOK, AGAIN):
         if states.ours == "writer":
-            progress(pair.order(cluster, "switchover", f"--to={other.name}", *ORDERED, retry_s=0))
+            accepted = ["PRIMACY_LOSE_LOGICAL_SLOTS=True"] if loses_slots else []  # 0.4.0 has no such option
+            words = ("switchover", f"--to={other.name}", *ORDERED)
+            progress(pair.order(cluster, *words, retry_s=0, variables=accepted))
         _require_serving(other)  # after the detach, this cluster cannot take over
         pair.order(other, "detach", "--as-writer", *ORDERED)
     progress("The pair has ended.")

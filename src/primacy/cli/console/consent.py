@@ -19,6 +19,12 @@ _IS_DRY_RUN = "primacy.is_dry_run"
 
 dry_run_option = click.option("--dry-run", is_flag=True, help=DRY_RUN_HELP)
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+lose_slots_option = click.option(
+    "--lose-logical-slots",
+    "loses_slots",
+    is_flag=True,
+    help="Accept that logical replication slots are lost. --yes alone does not.",
+)
 lose_unlogged_option = click.option(
     "--lose-unlogged-rows",
     "loses_unlogged",

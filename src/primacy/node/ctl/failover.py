@@ -117,7 +117,7 @@ def _force(
     if target and primary != target:
         show_progress(f"{primary} had more WAL and took over; switching over to {target}")
         wait_until(lambda: check(control, target)["possible"], REJOIN_S, POLL_S)  # else it says why not
-        change.run("switchover", to=target, lose_unlogged_rows=True, **who)
+        change.run("switchover", to=target, may_lose=[], lose_unlogged_rows=True, **who)
     else:
         change.await_writer(outcome)
     return outcome, f"{source} → {outcome['target']}"

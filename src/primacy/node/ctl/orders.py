@@ -36,6 +36,13 @@ reason_option = click.option(
     callback=_reason,
     help="Why, for `history`. It is logged with your name: $PRIMACY_OPERATOR, $SUDO_USER or the user name.",
 )
+lose_slots_option = click.option(
+    "--lose-logical-slots",
+    "loses_slots",
+    is_flag=True,
+    envvar="PRIMACY_LOSE_LOGICAL_SLOTS",  # for the controller: 0.4.0 would refuse the option
+    help="Accept that logical replication slots are lost. --yes alone does not.",
+)
 lose_unlogged_option = click.option(
     "--lose-unlogged-rows",
     "loses_unlogged",

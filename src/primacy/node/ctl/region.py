@@ -12,9 +12,9 @@ import click
 from failover_agent.errors import AgentError, LossNotAccepted
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, outlive_connection
-from primacy.node.ctl.orders import lose_unlogged_option, operator, reason_option
+from primacy.node.ctl.orders import lose_slots_option, lose_unlogged_option, operator, reason_option
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
-from primacy.node.ctl.switchover import consents_to_unlogged, show_emptied
+from primacy.node.ctl.switchover import consents_to_unlogged, show_emptied, slot_consent
 from primacy.node.long_work import RUN_VARIABLE
 from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
@@ -72,21 +72,24 @@ def attach(path: Path, again: bool, as_json: bool) -> None:
 @click.option(
     "--to", "target", default="", help="The cluster that is to write. Default: the standby cluster."
 )
+@lose_slots_option
 @lose_unlogged_option
 @reason_option
 @yes_option
 @node_command
-def switchover(path: Path, target: str, loses_unlogged: bool, reason: str, yes: bool, as_json: bool) -> None:
+def switchover(
+    path: Path, *, target: str, loses_slots: bool, loses_unlogged: bool, reason: str, yes: bool, as_json: bool
+) -> None:
     """Make the standby cluster the writer, without losing a commit. Run it in either cluster.
 
     Sessions end, and clients must connect to the other region. Refused unless that streams and could serve.
-    All logical replication slots are lost, and unlogged tables are emptied. The command names them first.
-    Rows in those tables need consent, as for `switchover`.
+    All logical replication slots are lost, and unlogged tables are emptied. Both need consent, as for
+    `switchover`. Only in the writer cluster can the question name the slots.
     """
     lost_slots = _lost_slots(path, target)
-    for line in lost_slots or ():
-        show_progress(line)
     if lost_slots is not None:
+        for line in SwitchoverLoss(lost_slots).lines():
+            show_progress(line)
         loses_unlogged = consents_to_unlogged(path, loses_unlogged, yes)
     if not yes:
         confirm(
@@ -96,7 +99,9 @@ def switchover(path: Path, target: str, loses_unlogged: bool, reason: str, yes: 
     if RUN_VARIABLE in os.environ:  # `primacy teardown` follows it
         outlive_connection(path)
     change = PrimaryChange(control_client(path), show_progress)
-    consent = {"lose_unlogged_rows": True} if loses_unlogged else {}
+    consent = slot_consent(loses_slots, () if yes else lost_slots or ())
+    if loses_unlogged:
+        consent["lose_unlogged_rows"] = True
     outcome = change.run("region", step="switchover", to=target, by=operator(), reason=reason, **consent)
     show_emptied(outcome)
     text = f"{outcome['writer']} is the writer in term {outcome['term']}"
@@ -110,7 +115,7 @@ def switchover(path: Path, target: str, loses_unlogged: bool, reason: str, yes: 
 
 
 def _lost_slots(path: Path, target: str) -> list[str] | None:
-    """Name the slots that the writer leaves behind, which only its nodes know. None if it will not move."""
+    """Return the slots that the writer leaves behind, which only its nodes know. None if it will not move."""
     from primacy.node.ctl import unreplicated  # slow to import
 
     try:
@@ -122,9 +127,8 @@ def _lost_slots(path: Path, target: str) -> list[str] | None:
         return None  # it is the writer already, or no cluster of this pair
 
     if follows:
-        return ["The switchover loses all logical slots of the writer, if it has any."]
-    slots = {*unreplicated.logical_slots(path), *SwitchoverLoss.of(status).slots}
-    return SwitchoverLoss(sorted(slots)).lines()
+        return []
+    return sorted({*unreplicated.logical_slots(path), *SwitchoverLoss.of(status).slots})
 
 
 @region.command()

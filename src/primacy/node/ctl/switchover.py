@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -18,7 +18,7 @@ from primacy.node import schedule
 from primacy.node.backup.restore import times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, lease_store
-from primacy.node.ctl.orders import lose_unlogged_option, operator, reason_option
+from primacy.node.ctl.orders import lose_slots_option, lose_unlogged_option, operator, reason_option
 from primacy.node.ctl.output import confirm, node_command, respond, show_progress, yes_option
 from primacy.node.monitor import pair
 from primacy.node.primary_change import PrimaryChange
@@ -35,7 +35,13 @@ class _Consent(NamedTuple):
 
     yes: bool
     keeps_slots: bool
+    loses_slots: bool
     loses_unlogged: bool
+
+    @property
+    def accepts_named_slots(self) -> bool:
+        """True with the option, or if a question follows, whose yes accepts the slots that it has named."""
+        return self.loses_slots or not (self.yes or self.keeps_slots)
 
 
 @click.command()
@@ -62,8 +68,9 @@ class _Consent(NamedTuple):
     "--keep-slots",
     "keeps_slots",
     is_flag=True,
-    help="Refuse if a logical replication slot would be lost.",
+    help="Refuse if a logical replication slot would be lost, instead of asking.",
 )
+@lose_slots_option
 @lose_unlogged_option
 @reason_option
 @yes_option
@@ -77,6 +84,7 @@ def switchover(
     cancel: bool,
     max_wait_s: float | None,
     keeps_slots: bool,
+    loses_slots: bool,
     loses_unlogged: bool,
     reason: str,
     yes: bool,
@@ -84,8 +92,9 @@ def switchover(
 ) -> None:
     """Make another node the primary without data loss, and wait until clients reach it.
 
-    Client sessions are terminated. The command first names the logical replication slots that would be lost.
-    It prefers a standby that has the slots, and waits for failover slots while they synchronize.
+    Client sessions are terminated. The command prefers a standby that has the logical replication slots, and
+    waits for failover slots while they synchronize. The loss of a slot needs a yes to the question that names
+    it, or --lose-logical-slots.
     Unlogged tables are emptied. If one has rows, that needs a yes to the question, --lose-unlogged-rows, or
     the inventory's primacy_lose_unlogged_rows.
     Clients are served until the target has replayed nearly all WAL, for as long as that backlog shrinks.
@@ -101,12 +110,14 @@ def switchover(
         raise click.UsageError("--cancel cannot be combined with --to, --dry-run or --at.")
     if dry_run and at is not None:
         raise click.UsageError("--dry-run checks the cluster as it is now. Use either --dry-run or --at.")
-    consent = _Consent(yes, keeps_slots, loses_unlogged)
+    if keeps_slots and loses_slots:
+        raise click.UsageError("Use either --keep-slots or --lose-logical-slots.")
+    consent = _Consent(yes, keeps_slots, loses_slots, loses_unlogged)
     if cancel:
         outcome, text = _cancel(path)
     elif dry_run:
         outcome = _dry_run(path, target, consent)
-        text = _checked(outcome)
+        text = _checked(outcome, consent)
     elif at is not None:
         outcome, text = _schedule(path, target, _time(at), reason, consent)
     else:
@@ -125,14 +136,14 @@ def _now(
     cluster = change.control.cluster()
     if consent.keeps_slots:  # before the question
         _require_slots(check(change.control, target))
-    _warn_of_slots(cluster["members"], target)
+    named = _warn_of_slots(cluster["members"], target)
     follows = pair.is_standby_cluster(cluster)
     loses_unlogged = not follows and consents_to_unlogged(path, consent.loses_unlogged, consent.yes)
     if not consent.yes:
         holder, successor = cluster.get("holder") or "no primary", target or "the best standby"
         effect = "This only moves the standby leader" if follows else "This ends all client sessions"
         confirm(f"Switch over from {holder} to {successor}? {effect}", "a switchover")
-    words: dict[str, object] = {"may_lose": []} if consent.keeps_slots else {}
+    words = slot_consent(consent.loses_slots, named if consent.accepts_named_slots else ())
     if loses_unlogged:
         words["lose_unlogged_rows"] = True
     outcome = change.run("switchover", to=target, by=operator(), reason=reason, **words)
@@ -149,6 +160,11 @@ def _now(
     if (clients_s := outcome.get("clients_outage_s")) is not None:
         took += f", {clients_s:.2f} s until clients reached it"
     return outcome, f"{outcome.get('from')} → {outcome.get('target')}{took}"
+
+
+def slot_consent(has_option: bool, confirmed: Iterable[str] = ()) -> dict[str, object]:
+    """Return the words with which the agent refuses to lose any slot that the operator has not accepted."""
+    return {} if has_option else {"may_lose": sorted(confirmed)}
 
 
 def _warn_of_slots(members: list[MemberStatus], target: str) -> set[str]:
@@ -204,10 +220,18 @@ def _dry_run(path: Path, target: str, consent: _Consent) -> dict[str, Any]:
         if found.unlogged_tables is not None:
             checked |= {"unlogged_tables": found.unlogged_tables, "unlogged_unknown": found.unlogged_unknown}
 
-    has_consent = consent.loses_unlogged or checked.get("may_lose_unlogged_rows")
-    return checked | {
-        "needs_consent": bool(SwitchoverLoss.of_unlogged(checked).unlogged_loss()) and not has_consent
-    }
+    return checked | {"needs_consent": bool(_missing_options(checked, consent))}
+
+
+def _missing_options(checked: Mapping[str, Any], consent: _Consent) -> list[str]:
+    """Return the options without which --yes would be refused."""
+    missing = []
+    if SwitchoverLoss.of(checked).slots and not consent.loses_slots:
+        missing.append("--lose-logical-slots")
+    may_lose_rows = consent.loses_unlogged or checked.get("may_lose_unlogged_rows")
+    if SwitchoverLoss.of_unlogged(checked).unlogged_loss() and not may_lose_rows:
+        missing.append("--lose-unlogged-rows")
+    return missing
 
 
 def check(control: ControlClient, target: str) -> dict[str, Any]:
@@ -215,7 +239,7 @@ def check(control: ControlClient, target: str) -> dict[str, Any]:
     return control.order("switchover-check", to=target)
 
 
-def _checked(outcome: dict[str, Any]) -> str:
+def _checked(outcome: dict[str, Any], consent: _Consent) -> str:
     lines = []
     for standby in outcome["standbys"]:
         verdict = "can take over" if standby["can_take_over"] else f"cannot take over: {standby['why_not']}"
@@ -226,7 +250,8 @@ def _checked(outcome: dict[str, Any]) -> str:
     if outcome.get("would_wait"):
         return "\n".join((*lines, f"a switchover would wait while clients are served: {outcome['why_not']}"))
     if outcome["possible"] and outcome["needs_consent"]:
-        return "\n".join((*lines, "a switchover would need a yes to its question, or --lose-unlogged-rows"))
+        options = " and ".join(_missing_options(outcome, consent))
+        return "\n".join((*lines, f"a switchover would need a yes to its question, or {options}"))
     if outcome["possible"]:
         return "\n".join((*lines, f"a switchover would go from {outcome['from']} to {outcome['target']}"))
     return "\n".join((*lines, f"a switchover would be refused: {outcome['why_not']}"))
@@ -260,6 +285,8 @@ def _schedule(path: Path, target: str, at: int, reason: str, consent: _Consent) 
             hint="Run `primacy apply` on the controller, which installs it. Nothing was changed.",
         )
     checked = _dry_run(path, target, consent)
+    if not consent.accepts_named_slots:
+        _require_slots(checked)
     if checked["needs_consent"] and consent.yes:
         raise unlogged_loss.without_consent(
             "scheduled switchover", SwitchoverLoss.of_unlogged(checked).unlogged_loss()
@@ -290,7 +317,7 @@ def _schedule(path: Path, target: str, at: int, reason: str, consent: _Consent) 
         "by": operator(),
         "reason": reason,
         "outcome": "",
-        "may_lose": "" if consent.keeps_slots else " ".join(sorted(named)),
+        "may_lose": " ".join(sorted(named)) if consent.accepts_named_slots else "",
     }
     if loses_unlogged:
         item["lose_unlogged_rows"] = "true"

@@ -38,6 +38,7 @@ class Drill:
     fault_by: float = 0.0  # no fault may begin later
     log: list[str] = field(default_factory=list)
     loses_unlogged: bool = False  # its operator has accepted that
+    loses_slots: bool = False
 
     @property
     def reason(self) -> str:

@@ -12,12 +12,20 @@ import click
 from failover_agent import config
 from failover_agent.errors import AgentError, DrillFailed
 from primacy.node.arguments import not_understood
-from primacy.node.ctl.orders import lose_unlogged_option
+from primacy.node.ctl.orders import lose_slots_option, lose_unlogged_option
 from primacy.node.drill import faults, participant
 from primacy.node.drill.items import LOCK_S, Drill
 from primacy.node.drill.node import Node
 from primacy.node.drill.observer import Observer
-from primacy.node.drill.plan import KINDS, SCHEDULE, Plan, check_consent, check_unattended, refused
+from primacy.node.drill.plan import (
+    KINDS,
+    SCHEDULE,
+    Plan,
+    check_consent,
+    check_slots,
+    check_unattended,
+    refused,
+)
 from primacy.node.drill.report import Report, drill_id
 from primacy.node.drill.writer import check_unpublished
 from primacy.node.monitor import pair
@@ -62,11 +70,16 @@ def check(node: Node, kind: str) -> dict[str, Any]:
 @kind_argument
 @click.option("--by", required=True)
 @click.option("--confirmed", multiple=True, help="A notice that the operator has accepted.")
+@lose_slots_option
 @lose_unlogged_option
 @click.pass_obj
-def begin(node: Node, kind: str, by: str, confirmed: tuple[str, ...], loses_unlogged: bool) -> dict[str, Any]:
+def begin(
+    node: Node, kind: str, by: str, confirmed: tuple[str, ...], *, loses_slots: bool, loses_unlogged: bool
+) -> dict[str, Any]:
     """Check again and take the lock. Nothing happens until every node has joined."""
-    drill = replace(_new(node, kind, by), loses_unlogged=loses_unlogged)
+    drill = replace(_new(node, kind, by), loses_slots=loses_slots, loses_unlogged=loses_unlogged)
+    if not loses_slots:
+        check_slots(kind, drill.plan.lost_slots)
     if not loses_unlogged:
         check_consent(kind, drill.plan.unlogged_loss)
     if list(confirmed) != drill.plan.notices:

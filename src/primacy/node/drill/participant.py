@@ -14,7 +14,14 @@ from primacy.node.drill import faults, region
 from primacy.node.drill.items import Drill
 from primacy.node.drill.node import COMMAND_S, Node, settled
 from primacy.node.drill.observer import POLL_S
-from primacy.node.drill.plan import FAILURES, SCHEDULE, check_consent, unhealthy, unlogged_loss
+from primacy.node.drill.plan import (
+    FAILURES,
+    check_consent,
+    check_slots,
+    lost_slots,
+    unhealthy,
+    unlogged_loss,
+)
 from primacy.node.primary_change import PrimaryChange
 from primacy_base.common import programs
 from primacy_base.common.wait import poll
@@ -68,8 +75,12 @@ def _step(node: Node, drill: Drill, state: str) -> tuple[str, str] | None:
 def announce_fault(node: Node, drill: Drill) -> None:
     """Check the cluster one last time, and record that the fault begins. Raises AgentError."""
     kind = drill.plan.kind
-    if kind in FAILURES and not drill.loses_unlogged:  # no agent can refuse these
-        check_consent(kind, unlogged_loss(kind, node.ctl("switchover", "--dry-run")))
+    if kind in FAILURES:  # no agent can refuse these
+        dry_run = node.ctl("switchover", "--dry-run")
+        if not drill.loses_slots:
+            check_slots(kind, lost_slots(kind, dry_run))
+        if not drill.loses_unlogged:
+            check_consent(kind, unlogged_loss(kind, dry_run))
 
     status = settled(node.control.cluster)
     wrong = list(unhealthy(status))
@@ -87,7 +98,7 @@ def _cause(node: Node, drill: Drill) -> tuple[str, str]:
     try:
         if plan.kind == "switchover":
             change = PrimaryChange(node.control, max_wait_s=SWITCHOVER_WAIT_S)
-            consent: dict[str, object] = {"may_lose": []} if drill.by == SCHEDULE else {}
+            consent: dict[str, object] = {} if drill.loses_slots else {"may_lose": []}
             if drill.loses_unlogged:
                 consent["lose_unlogged_rows"] = True
             change.run("switchover", to=plan.successor, by=drill.by, reason=drill.reason, **consent)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.failover.unlogged_loss import without_consent
-from failover_agent.errors import DrillRefused
+from failover_agent.errors import DrillRefused, LogicalSlotsLost
 from primacy.node.monitor import pair
 from primacy.node.monitor.pair import Json
 from primacy_base.common.cluster_status import ClusterStatus, MemberStatus
@@ -59,7 +59,7 @@ def plan(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing, ttl_
         hint = "Run `primacy resume`." if status["paused"] else "See `primacy status`."
         raise refused(kind, "; ".join(wrong), "a healthy cluster", hint)
     if kind == "region":
-        return replace(_of_region(status, dry_run), unlogged_loss=unlogged_loss(kind, dry_run))
+        return _with_losses(_of_region(status, dry_run), dry_run)
     if not dry_run.get("possible"):
         why = [f"{s['name']}: {s['why_not']}" for s in dry_run.get("standbys", ()) if s["why_not"]]
         value = "; ".join(why) or dry_run.get("why_not") or dry_run.get("message") or "no standby"
@@ -72,19 +72,43 @@ def plan(kind: str, status: ClusterStatus, dry_run: Json, fencing: Fencing, ttl_
     victim = _nat(status) if kind == "nat" else primary
     hold_s = {"switchover": 0, "nat": NAT_HOLD_S}.get(kind, max(SHORTEST_HOLD_S, round(3 * ttl_s)))
     planned = Plan(kind, victim, observer, primary, successor, status["epoch"], status["mode"], hold_s)
-    planned = replace(planned, unlogged_loss=unlogged_loss(kind, dry_run))
     planned.notices.extend(_notices(planned, dry_run, fencing))
-    if kind != "nat":
-        loss = SwitchoverLoss.of(dry_run)
-        planned.lost_slots.extend(loss.slots if kind == "switchover" else loss.slots_at_risk)
-    return planned
+    return _with_losses(planned, dry_run)
+
+
+def _with_losses(planned: Plan, dry_run: Json) -> Plan:
+    kind = planned.kind
+    return replace(planned, lost_slots=lost_slots(kind, dry_run), unlogged_loss=unlogged_loss(kind, dry_run))
+
+
+def lost_slots(kind: str, dry_run: Json) -> list[str]:
+    """Return the logical slots that a drill may lose. A switchover waits for those that synchronize."""
+    if kind == "nat":
+        return []
+    if kind == "switchover":
+        return list(SwitchoverLoss.of(dry_run).slots)
+
+    lacking = SwitchoverLoss.of({**dry_run, "target": ""}).slots_at_risk  # any standby may be elected
+    return sorted({*lacking, *dry_run.get("failover_slots", ())}) if kind == "region" else lacking
+
+
+def check_slots(kind: str, slots: Sequence[str]) -> None:
+    """Raise LogicalSlotsLost if a drill without consent would lose these slots."""
+    if slots:
+        raise LogicalSlotsLost.about(
+            f"{kind} drill",
+            value=f"it would lose the logical slots {', '.join(slots)}",
+            expected="consent",
+            hint="Nothing was changed. To accept that their consumers must resynchronize, run `primacy drill`"
+            " with --lose-logical-slots.",
+        )
 
 
 def unlogged_loss(kind: str, dry_run: Json) -> str:
     """Return what a drill does to unlogged rows, if that needs consent."""
     return (
         SwitchoverLoss.of_unlogged(dry_run).unlogged_loss()
-        if kind != "nat" and dry_run.get("needs_consent")
+        if kind != "nat" and not dry_run.get("may_lose_unlogged_rows")
         else ""
     )
 
@@ -98,10 +122,7 @@ def check_consent(kind: str, loss: str) -> None:
 def check_unattended(planned: Plan) -> None:
     """Raise AgentError if the drill would destroy something, which needs an operator's yes."""
     check_consent(planned.kind, planned.unlogged_loss)
-    if planned.lost_slots:
-        value = f"promoting {planned.successor} would lose the logical slots {', '.join(planned.lost_slots)}"
-        hint = "Run `primacy drill switchover`, which asks, or unset primacy_drill_window."
-        raise refused(planned.kind, value, "a scheduled drill that loses nothing", hint)
+    check_slots(planned.kind, planned.lost_slots)
 
 
 def refused(kind: str, value: str, expected: str, hint: str) -> DrillRefused:
@@ -124,10 +145,11 @@ def _of_region(status: ClusterStatus, dry_run: Json) -> Plan:
         value = f"{partner['cluster']} is not streaming"
         raise refused("region", value, "a standby cluster that can take over", "See `primacy status`.")
     observer = max((member["name"] for member in _counting(status)), key=lambda name: (name != primary, name))
+    slots = ", ".join(lost_slots("region", dry_run))
     notices = [
         f"{partner['cluster']} in {partner['region']} becomes the writer, and then hands back.",
         "Sessions on the primary end twice. Clients that know only this region cannot write in between.",
-        "Consumers of logical replication slots find no slot in the partner, and may have to copy again.",
+        *([f"It LOSES the logical replication slots {slots}."] if slots else []),
         *_emptied(dry_run),
         "With backups, each cluster starts a full backup when it becomes the writer.",
     ]

@@ -31,7 +31,11 @@ def there_and_back(node: Node, drill: Drill) -> None:
 def _switch(node: Node, to: str, drill: Drill) -> str:
     """Return why the switchover failed; empty if `to` is the writer. The command ends when it stalls."""
     limit = Stall(STALLED_S, (node.lock_expiry,))
-    consent = ("--yes", "--lose-unlogged-rows") if drill.loses_unlogged else ("--yes",)
+    consent = ["--yes"]
+    if drill.loses_slots:
+        consent.append("--lose-logical-slots")
+    if drill.loses_unlogged:
+        consent.append("--lose-unlogged-rows")
     answer = node.ctl("region", "switchover", "--to", to, "--reason", drill.reason, *consent, timeout_s=limit)
     return str(answer.get("message", ""))
 

@@ -26,6 +26,7 @@ KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 @click.argument("kind", type=click.Choice(KINDS, case_sensitive=False), required=False)
 @consent.dry_run_option
 @consent.yes_option
+@consent.lose_slots_option
 @consent.lose_unlogged_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON document.")
 @click.option(
@@ -45,11 +46,11 @@ def drill(
     kind: str | None,
     dry_run: bool,
     yes: bool,
-    loses_unlogged: bool,
     as_json: bool,
     file: Path | None,
     listing: bool,
     shown: str | None,
+    **losses: bool,
 ) -> None:
     """Cause a fault in the live cluster, and measure the outage and the loss.
 
@@ -77,7 +78,7 @@ def drill(
             answer = json.dumps({"dry_run": True, "kind": kind, "notices": notices}, indent=2)
             click.echo(answer if as_json else consent.NOTHING_CHANGED)
             return
-        report = _run(cluster, kind, yes, loses_unlogged) if kind else _earlier(cluster, shown or "")
+        report = _run(cluster, kind, yes, **losses) if kind else _earlier(cluster, shown or "")
     except Failure as failure:
         if as_json:
             fields = {"error": failure.name, "message": failure.message, "remedy": failure.hint}
@@ -104,15 +105,18 @@ def _check(cluster: Cluster, kind: str) -> dict[str, Any]:
     return plan
 
 
-def _run(cluster: Cluster, kind: str, yes: bool, loses_unlogged: bool) -> dict[str, Any]:
+def _run(
+    cluster: Cluster, kind: str, yes: bool, *, loses_slots: bool, loses_unlogged: bool
+) -> dict[str, Any]:
     plan = _check(cluster, kind)
     if not yes:
         consent.ask(f"Run this drill on {cluster.name}?")
-        loses_unlogged |= bool(plan.get("unlogged_loss"))  # a notice has named it
+        loses_slots |= bool(plan["lost_slots"])  # the notices have named both
+        loses_unlogged |= bool(plan.get("unlogged_loss"))
 
     try:
         by = os.environ.get("PRIMACY_OPERATOR") or getpass.getuser()
-        drill_id = remote.begin(cluster, plan, by, loses_unlogged=loses_unlogged)
+        drill_id = remote.begin(cluster, plan, by, loses_slots=loses_slots, loses_unlogged=loses_unlogged)
         progress(f"Drill {drill_id} has begun")
         return remote.follow(cluster, plan, drill_id)
     except KeyboardInterrupt:

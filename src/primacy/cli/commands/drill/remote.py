@@ -31,9 +31,13 @@ def check(cluster: Cluster, kind: str) -> Json:
     return plan
 
 
-def begin(cluster: Cluster, plan: Mapping[str, Any], by: str, *, loses_unlogged: bool) -> str:
+def begin(
+    cluster: Cluster, plan: Mapping[str, Any], by: str, *, loses_slots: bool, loses_unlogged: bool
+) -> str:
     """Take the lock, start every node's part, and return the drill's ID."""
     confirmed = [f"--confirmed={notice}" for notice in plan["notices"]]
+    if loses_slots:
+        confirmed.append("--lose-logical-slots")
     if loses_unlogged:
         confirmed.append("--lose-unlogged-rows")
     observer = plan["observer"]
